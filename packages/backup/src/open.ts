@@ -13,10 +13,11 @@ import type { Logger } from "@patina/telemetry";
 import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { RecoveryConfig } from "./config.js";
-import type { StartOptions } from "./restoring/prepare-data-dir.js";
+import type { StartOptions } from "./restoring/start-options.js";
 import type { Restored } from "./restoring/restore-event.js";
 import { prepareOrWait } from "./restoring/wait-for-restorable.js";
-import { CheckpointService, type StoreAtStart } from "./service.js";
+import { CheckpointService } from "./service.js";
+import type { StoreAtStart } from "./service-options.js";
 import { openStore } from "./store/open-store.js";
 import type { StoreLocation } from "./store/store-setting.js";
 

@@ -28,12 +28,12 @@ export async function refuseForeignDatabase(
   if (recorded === undefined || recorded.authorities.some((it) => ownIdentity.authorities.includes(it))) return;
   // A host that was down during a CA rotation also has unknown CAs in its database. If the store cannot settle the
   // question, accept the database provided that its node id matches the certificate.
-  const isKnown =
-    objects &&
-    (await answerWithin(isKnownTo(objects, cluster.name, recorded, ownIdentity), ANSWER_WITHIN_MS, objects).catch(
-      () => undefined,
-    ));
-  const isOwnFleet = isKnown ?? recorded.node === ownIdentity.node;
+  let isOwnFleet = recorded.node === ownIdentity.node;
+  if (objects !== undefined) {
+    const asking = isKnownTo(objects, cluster.name, recorded, ownIdentity);
+    const storeVerdict = await answerWithin(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
+    if (storeVerdict !== undefined) isOwnFleet = storeVerdict;
+  }
   if (isOwnFleet) return;
   throw new AppError(
     "data-dir-foreign",

@@ -1,72 +1,39 @@
 /**
- * Creates and connects all backup components of a running agent. They take checkpoints, run test restores ("drills"),
- * repair and prune the backup, serve the checkpoint API, and watch the object store for an operator's restore. Most
- * components have a `fault` property, which the agent reports to `patina status`.
+ * Creates and connects the backup components of a running agent, in three groups:
+ *
+ * - Guards check that the object store is this fleet's (`ownership`) and the same for all members (`separateStore`),
+ *   that this host is not revoked (`shutOut`), that it has all backed-up writes (`lostWrites`), and that no operator
+ *   has restored the cluster (`generations`). Each has a `fault`, which the agent reports to `patina status`.
+ * - Three kinds of work run outside the main thread: bases (full checkpoints), deltas (incremental checkpoints) and
+ *   drills (test restores).
+ * - That work is started by the API (`checkpoints`), or by the scheduler. The scheduler takes due checkpoints, runs the
+ *   daily test restore and pruning, and repairs a damaged backup (`upkeep`).
  */
-import { type AppError, isUpFor } from "@patina/base";
-import {
-  type Claimant,
-  DEFAULT_SCHEDULE,
-  guardWrites,
-  isFutureDated,
-  type Manifest,
-  type ObjectStore,
-  partsOfId,
-  type Proof,
-  type RetentionName,
-  readManifest,
-} from "@patina/checkpoint";
-import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
+import { isUpFor } from "@patina/base";
+import { DEFAULT_SCHEDULE, guardWrites, type Manifest, type Proof, readManifest } from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
 import { everySecondsWithoutOverlap, OneShotProcess, type Stop, systemNow } from "@patina/system";
-import type { Logger } from "@patina/telemetry";
-import type { RunningAgent } from "./running-agent.js";
-import { DeltaThread } from "./taking/delta-thread.js";
-import { CheckpointScheduler } from "./schedule/scheduler.js";
-import { watchDivergence } from "./taking/divergence.js";
-import { DueCheckpoints } from "./taking/due-checkpoints.js";
-import type { BaseRequest } from "./taking/base.js";
+import { announce, announceVerified } from "./announce.js";
 import { Checkpoints } from "./checkpoints.js";
-import { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
-import { CheckpointMaintenance } from "./schedule/maintenance.js";
-import { Upkeep, type UpkeepOptions } from "./schedule/upkeep.js";
 import { DrillRunner } from "./drill/drill-runner.js";
+import { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
 import { GenerationWatch } from "./restoring/generation-watch.js";
+import type { RunningAgent } from "./running-agent.js";
+import { CheckpointMaintenance } from "./schedule/maintenance.js";
+import { CheckpointScheduler } from "./schedule/scheduler.js";
+import type { UpkeepOptions } from "./schedule/upkeep-options.js";
+import { Upkeep } from "./schedule/upkeep.js";
 import { SeparateStoreWatch } from "./separate-store.js";
+import type { CheckpointServiceOptions } from "./service-options.js";
 import { revokedNodesIn, ShutOutWatch } from "./shut-out-watch.js";
 import { CheckpointStatus } from "./status.js";
 import { StoreClock } from "./store-clock.js";
 import { StoreOwnership } from "./store-ownership.js";
+import type { BaseRequest } from "./taking/base.js";
+import { DeltaThread } from "./taking/delta-thread.js";
+import { watchDivergence } from "./taking/divergence.js";
+import { DueCheckpoints } from "./taking/due-checkpoints.js";
 import { CheckpointWriter } from "./taking/taking.js";
-
-/** What the agent found out about the object store during startup. */
-export interface StoreAtStart {
-  /** The damage that made the agent copy its data from a member, if there was any. */
-  readonly damageAtStart: string | undefined;
-  /** Why the store could not be read; undefined if it was. */
-  readonly whyUnread: string | undefined;
-}
-
-export interface CheckpointServiceOptions extends StoreAtStart {
-  readonly objects: ObjectStore;
-  /** Opens the same store again, as a new host would. */
-  readonly openAfresh: () => Promise<ObjectStore>;
-  /** Returns this agent's current fleet identity, with which it shows that it may write to the store. */
-  readonly claimant: () => Claimant;
-  /** The store's URL and key file. Bases and test restores run in child processes, which open the store themselves. */
-  readonly location: { readonly store: string; readonly keyFile: string | undefined };
-  /** The retention policy, or undefined to keep all checkpoints. */
-  readonly retention: RetentionName | undefined;
-  /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
-  readonly schedule: string | undefined;
-  readonly database: ReplicatedDatabase;
-  readonly driver: RunningAgent;
-  readonly databasePath: string;
-  readonly nodeDir: string;
-  readonly nodeId: string;
-  readonly version: string;
-  readonly log: Logger;
-  readonly onFatal: (error: AppError) => void;
-}
 
 /**
  * How often `LostWritesWatch` runs. Deltas are less frequent, so the watch sees each delta's announcement, and need not
@@ -81,6 +48,9 @@ const FAILURE_MESSAGES = {
   check: "cannot check that the newest checkpoint can be restored",
 } as const;
 
+/** The options that most components have in common. */
+type SharedOptions = Pick<UpkeepOptions, "objects" | "cluster" | "self" | "others" | "notes">;
+
 export class CheckpointService {
   readonly checkpoints: Checkpoints;
   readonly generations: GenerationWatch;
@@ -91,6 +61,9 @@ export class CheckpointService {
   readonly clock: StoreClock;
   readonly upkeep: Upkeep;
   readonly lostWrites: LostWritesWatch;
+  readonly #options: CheckpointServiceOptions;
+  readonly #shared: SharedOptions;
+  readonly #writer: CheckpointWriter;
   readonly #stopComparing: Stop;
   readonly #drills: DrillRunner;
   readonly #deltas: DeltaThread;
@@ -102,153 +75,81 @@ export class CheckpointService {
   readonly #scheduler: CheckpointScheduler | undefined;
 
   constructor(options: CheckpointServiceOptions) {
-    const { schedule, database, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
+    const { schedule, database, driver, nodeId, log, location, nodeDir, databasePath } = options;
     const cluster = database.cluster.name;
     const onFailed = (err: unknown): void =>
       log.debug({ err }, "cannot read or write the fleet's records in the checkpoint store");
     this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
     // Every write through `objects` first checks that the store belongs to this fleet.
     const objects = guardWrites(options.objects, async () => this.ownership.permit());
-    this.#deltas = new DeltaThread(options.databasePath);
-    const deltas = this.#deltas;
-    const clock = (this.clock = new StoreClock(objects, () => systemNow().wallMs));
-    const writer = this.#createWriter({ ...options, objects }, clock);
-    const onTaken = async (manifest: Manifest): Promise<void> => {
-      await announce(driver, database, manifest);
-      log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
-    };
     const others = (): string[] => aliveIn(driver.members());
-    this.shutOut = new ShutOutWatch({ ...options, objects, onFailed, isAlone: () => others().length === 0 });
+    // The members' announcements of their newest checkpoints.
+    const notes = (): readonly CheckpointNote[] => database.checkpoints.list();
+    this.#options = { ...options, objects };
+    this.#shared = { objects, cluster: database.cluster, self: nodeId, others, notes };
+
+    this.#deltas = new DeltaThread(databasePath);
+    this.clock = new StoreClock(objects, () => systemNow().wallMs);
+    this.#writer = this.#createWriter();
+    this.shutOut = new ShutOutWatch({ ...this.#options, onFailed, isAlone: () => others().length === 0 });
     this.status = new CheckpointStatus({
       database,
-      clock,
+      clock: this.clock,
       digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
-    this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath }, location);
-    // Test restores go through `Upkeep`, which remembers failures, and calls `#drill` to do the work.
-    const drill = async (id: string): Promise<Proof> => this.upkeep.drill(id);
-    const notes = (): readonly CheckpointNote[] => database.checkpoints.list();
+    this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath: databasePath }, location);
     this.separateStore = new SeparateStoreWatch({
-      objects,
-      cluster: database.cluster,
-      notes,
+      ...this.#shared,
       others: () => others().length,
-      nowMs: () => clock.estimateMs(),
+      nowMs: () => this.clock.estimateMs(),
       monotonicMs: () => systemNow().monotonicMs,
     });
-    const takeBase = async (): Promise<Manifest> => {
-      const manifest = await writer.base();
-      await onTaken(manifest);
-      return manifest;
-    };
-    const parts = { objects, cluster, takeBase, deltas, drill, notes, status: this.status };
-    this.checkpoints = new Checkpoints({ ...parts, onFailed: this.#requestReporter(log) });
-    const sharedOptions = {
-      objects,
-      cluster: database.cluster,
-      self: nodeId,
-      others,
-      notes,
-      onFailed: this.#reporter(log),
-    };
-    this.upkeep = this.#openUpkeep({ ...sharedOptions, takeBase }, options);
-    [this.lostWrites, this.#stopComparing] = this.#watchLostWrites({ ...options, objects }, others);
-    const maintenance = new CheckpointMaintenance({
-      ...sharedOptions,
-      retention: options.retention,
-      drill,
-      takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
-      onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
-    });
-    this.generations = this.#watchGenerations({ ...options, objects }, others);
-    this.#dueCheckpoints = new DueCheckpoints({
-      objects,
-      database,
-      taking: writer,
-      self: nodeId,
-      others,
-      clock,
-      onTaken,
-    });
-    const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
-    this.#scheduler = schedule === undefined ? undefined : this.#startScheduler(schedule, options, maintain);
-  }
+    this.checkpoints = this.#createApi();
+    this.upkeep = this.#createUpkeep();
 
-  /** Whether this host is still accepted by its cluster, and the store belongs to its fleet. */
-  get #isEntitled(): boolean {
-    return this.shutOut.fault === undefined && this.ownership.fault === undefined;
-  }
+    // This watch has its own timer, because it must also run without a schedule, or on a full disk.
+    this.lostWrites = this.#createLostWritesWatch();
+    void this.lostWrites.doWhatIsDue();
+    this.#stopComparing = everySecondsWithoutOverlap(COMPARE_EVERY_SECONDS, async () => this.lostWrites.doWhatIsDue());
 
-  /**
-   * This watch has its own timer, because it must also run when the scheduler does not: without a schedule, or on a
-   * full disk.
-   */
-  #watchLostWrites(options: CheckpointServiceOptions, others: () => string[]): [LostWritesWatch, Stop] {
-    const watch = new LostWritesWatch({
-      ...options,
-      clock: this.clock,
-      self: options.nodeId,
-      others,
-      takesTurns: options.schedule !== undefined,
-      hasSynced: () => options.driver.agent.hasSynced,
-      isEntitled: () => this.#isEntitled,
-      onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
-    });
-    void watch.doWhatIsDue();
-    return [watch, everySecondsWithoutOverlap(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
-  }
-
-  #watchGenerations(options: CheckpointServiceOptions, others: () => string[]): GenerationWatch {
-    const { database, log } = options;
-    return new GenerationWatch({
-      ...options,
+    this.generations = new GenerationWatch({
+      ...this.#options,
       cluster: database.cluster,
       others: () => others().length,
       checkOwnership: async () => this.ownership.ask(),
       onSuperseded: options.onFatal,
       onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
     });
-  }
-
-  #requestReporter(log: Logger): (work: "take" | "drill", err: unknown) => void {
-    return (work, err) => {
-      this.status.onFailed(work, err);
-      log.error({ err, work }, "a requested checkpoint or test restore failed");
-    };
-  }
-
-  #reporter(log: Logger): (work: keyof typeof FAILURE_MESSAGES, err: unknown) => void {
-    return (work, err) => {
-      this.status.onFailed(work, err);
-      log.error({ err }, FAILURE_MESSAGES[work]);
-    };
-  }
-
-  #openUpkeep(
-    work: Pick<UpkeepOptions, "objects" | "cluster" | "self" | "others" | "notes" | "onFailed" | "takeBase">,
-    options: CheckpointServiceOptions,
-  ): Upkeep {
-    const { openAfresh, damageAtStart, database, log } = options;
-    return new Upkeep({
-      ...work,
-      openAfresh,
-      damageAtStart,
-      revoked: () => revokedNodesIn(database),
-      isEntitled: () => this.#isEntitled,
-      drill: async (id) => this.#drill(id, options),
-      onRecords: (kept) =>
-        log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
+    this.#dueCheckpoints = new DueCheckpoints({
+      ...this.#shared,
+      database,
+      taking: this.#writer,
+      clock: this.clock,
+      onTaken: async (manifest) => this.#announceTaken(manifest),
     });
+    this.#scheduler = schedule === undefined ? undefined : this.#startScheduler(schedule);
   }
 
-  #createWriter(options: CheckpointServiceOptions, clock: StoreClock): CheckpointWriter {
-    const { driver, log, location, databasePath } = options;
+  async close(): Promise<void> {
+    this.generations.close();
+    this.ownership.close();
+    this.shutOut.close();
+    this.#stopComparing();
+    this.#dueCheckpoints.close();
+    await this.#scheduler?.close();
+    await this.#drills.close();
+    await this.#bases.close();
+    await this.#deltas.close();
+  }
+
+  #createWriter(): CheckpointWriter {
+    const { driver, log, location, databasePath, claimant } = this.#options;
     return new CheckpointWriter({
-      ...options,
-      authority: () => options.claimant().issuer,
+      ...this.#options,
+      authority: () => claimant().issuer,
       deltas: this.#deltas,
-      divergence: watchDivergence(driver, clock),
+      divergence: watchDivergence(driver, this.clock),
       takeBase: async (request) => {
         // The child process opens the store without the write guard, so the ownership is checked here.
         await this.ownership.permit("afresh");
@@ -266,7 +167,94 @@ export class CheckpointService {
     });
   }
 
-  async #drill(id: string, { driver, database, log }: CheckpointServiceOptions): Promise<Proof> {
+  #createApi(): Checkpoints {
+    return new Checkpoints({
+      ...this.#shared,
+      cluster: this.#shared.cluster.name,
+      takeBase: async () => this.#takeBase(),
+      deltas: this.#deltas,
+      drill: async (id) => this.upkeep.drill(id),
+      status: this.status,
+      onFailed: (work, err) => {
+        this.status.onFailed(work, err);
+        this.#options.log.error({ err, work }, "a requested checkpoint or test restore failed");
+      },
+    });
+  }
+
+  /** Only `Upkeep` calls `#drill`. All other test restores go through `Upkeep`, so that it knows of every failure. */
+  #createUpkeep(): Upkeep {
+    const { openAfresh, damageAtStart, database, log } = this.#options;
+    return new Upkeep({
+      ...this.#shared,
+      openAfresh,
+      damageAtStart,
+      revoked: () => revokedNodesIn(database),
+      isEntitled: () => this.#isEntitled,
+      takeBase: async () => this.#takeBase(),
+      drill: async (id) => this.#drill(id),
+      onFailed: (work, err) => this.#reportFailure(work, err),
+      onRecords: (kept) =>
+        log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
+    });
+  }
+
+  #createLostWritesWatch(): LostWritesWatch {
+    const options = this.#options;
+    return new LostWritesWatch({
+      ...options,
+      ...this.#shared,
+      clock: this.clock,
+      takesTurns: options.schedule !== undefined,
+      hasSynced: () => options.driver.agent.hasSynced,
+      isEntitled: () => this.#isEntitled,
+      onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
+    });
+  }
+
+  #startScheduler(schedule: string): CheckpointScheduler {
+    const { objects, driver, database, retention, log } = this.#options;
+    const maintenance = new CheckpointMaintenance({
+      ...this.#shared,
+      retention,
+      drill: async (id) => this.upkeep.drill(id),
+      takerOf: rememberLast(async (id) => (await readManifest(objects, database.cluster.name, id)).by.node),
+      onFailed: (work, err) => this.#reportFailure(work, err),
+      onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
+    });
+    return new CheckpointScheduler(schedule, {
+      isReady: () => driver.agent.hasSynced && database.isComplete && !database.refusesWrites,
+      onTick: () => {
+        this.status.measure();
+        this.separateStore.check().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
+      },
+      takeDelta: async () => this.#dueCheckpoints.takeDelta(),
+      longWork: [
+        async () => this.#dueCheckpoints.takeBase(),
+        async () => maintenance.doWhatIsDue(this.clock),
+        async () => this.upkeep.doWhatIsDue(this.clock),
+      ],
+      onFailed: (err) => {
+        this.status.onFailed("take", err);
+        log.error({ err }, "cannot take a checkpoint");
+      },
+    });
+  }
+
+  async #takeBase(): Promise<Manifest> {
+    const manifest = await this.#writer.base();
+    await this.#announceTaken(manifest);
+    return manifest;
+  }
+
+  async #announceTaken(manifest: Manifest): Promise<void> {
+    const { driver, database, log } = this.#options;
+      await announce(driver, database, manifest);
+      log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
+  }
+
+  async #drill(id: string): Promise<Proof> {
+    const { driver, database, log } = this.#options;
     await this.ownership.permit();
     const proof = await this.#drills.run(id);
     this.status.onDrilled(proof);
@@ -278,72 +266,20 @@ export class CheckpointService {
     return proof;
   }
 
-  #startScheduler(
-    schedule: string,
-    { driver, database, log }: CheckpointServiceOptions,
-    maintain: () => Promise<void>,
-  ): CheckpointScheduler {
-    return new CheckpointScheduler(schedule, {
-      isReady: () => driver.agent.hasSynced && database.isComplete && !database.refusesWrites,
-      onTick: () => {
-        this.status.measure();
-        this.separateStore.check().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
-      },
-      takeDelta: async () => this.#dueCheckpoints.takeDelta(),
-      longWork: [
-        async () => this.#dueCheckpoints.takeBase(),
-        maintain,
-        async () => this.upkeep.doWhatIsDue(this.clock),
-      ],
-      onFailed: (err) => {
-        this.status.onFailed("take", err);
-        log.error({ err }, "cannot take a checkpoint");
-      },
-    });
+  #reportFailure(work: keyof typeof FAILURE_MESSAGES, err: unknown): void {
+    this.status.onFailed(work, err);
+    this.#options.log.error({ err }, FAILURE_MESSAGES[work]);
   }
 
-  async close(): Promise<void> {
-    this.generations.close();
-    this.ownership.close();
-    this.shutOut.close();
-    this.#stopComparing();
-    this.#dueCheckpoints.close();
-    await this.#scheduler?.close();
-    await this.#drills.close();
-    await this.#bases.close();
-    await this.#deltas.close();
+  /** Whether this host is still accepted by its cluster, and the store belongs to its fleet. */
+  get #isEntitled(): boolean {
+    return this.shutOut.fault === undefined && this.ownership.fault === undefined;
   }
 }
 
 /** Returns the node ids of the members that are up, and so can take a share of the work. */
 export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
   return members.flatMap(({ nodeId: node, state }) => (isUpFor("work", state) ? [node] : []));
-}
-
-/** Announces a new checkpoint to all members, through a replicated table. */
-async function announce(driver: RunningAgent, database: ReplicatedDatabase, manifest: Manifest): Promise<void> {
-  const { id, level, takenAtMs: atMs } = manifest;
-  await write(driver, database, { level, manifest: id, atMs });
-}
-
-/**
- * Announces that a base has passed a test restore, unless a newer base already has. `atMs` is the object store's time.
- */
-async function announceVerified(
-  driver: RunningAgent,
-  database: ReplicatedDatabase,
-  { base, atMs }: Proof,
-): Promise<void> {
-  const lastVerifiedId = database.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
-  // Ids sort by generation and time. A base that is dated in the future must not block later announcements.
-  const isNewest = base >= lastVerifiedId || isFutureDated(partsOfId(lastVerifiedId)?.takenAtMs ?? 0, atMs);
-  if (isNewest) await write(driver, database, { level: "verified", manifest: base, atMs });
-}
-
-async function write(driver: RunningAgent, database: ReplicatedDatabase, noted: CheckpointNote): Promise<void> {
-  const row = database.checkpoints.note(noted);
-  const outcome = await driver.write({ kind: "rows", rows: [row] });
-  if (!outcome.ok) throw outcome.error;
 }
 
 /** Caches the result for the most recent id, which is safe because a manifest never changes. */

@@ -62,7 +62,9 @@ export class ShutOutWatch {
   }
 
   async #tick(): Promise<void> {
-    const isDue = this.#ticks++ % ASK_EVERY_TICKS[this.#options.isAlone() ? "alone" : "amongMembers"] === 0;
+    const tick = this.#ticks++;
+    const askEveryTicks = this.#options.isAlone() ? ASK_EVERY_TICKS.alone : ASK_EVERY_TICKS.amongMembers;
+    const isDue = tick % askEveryTicks === 0;
     if (isDue || this.#fault !== undefined) this.#fault = await this.#ask();
     if (this.#fault === undefined) await this.#post();
   }
@@ -71,6 +73,7 @@ export class ShutOutWatch {
   async #ask(): Promise<string | undefined> {
     const { objects, database, nodeId, claimant } = this.#options;
     const { issuer = "" } = claimant();
+    // The store's backup copy of its records, in case the originals are lost.
     const spare = await readSpare(objects, database.cluster.name);
     if (await hasNotice(objects, database.cluster.name, nodeId, spare))
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";

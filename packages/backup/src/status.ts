@@ -4,21 +4,19 @@
  * the replicated database, rather than from the object store. It therefore still reports when the store has lost its
  * content or rejects writes.
  */
-import { asAppError } from "@patina/base";
 import { isFutureDated, partsOfId, type Proof } from "@patina/checkpoint";
-import type { CheckpointStats } from "@patina/telemetry";
 import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
+import type { CheckpointStats } from "@patina/telemetry";
+import { type BacklogOptions, Backlog } from "./backlog.js";
+import { BaseFailures } from "./base-failures.js";
+import { failureReason } from "./failure-reason.js";
 import type { StoreClock } from "./store-clock.js";
 
-export interface CheckpointStatusOptions {
+export interface CheckpointStatusOptions extends BacklogOptions {
   readonly database: Pick<ReplicatedDatabase, "digest"> & {
     readonly checkpoints: Pick<ReplicatedDatabase["checkpoints"], "list">;
   };
   readonly clock: Pick<StoreClock, "estimateMs" | "invalidate">;
-  /** Reads the digest of the checkpoint that was the newest when this process started. */
-  readonly digestIn: (checkpoint: string) => Promise<string>;
-  /** Called if that digest cannot be read, in which case the backlog from before the start is unknown. */
-  readonly onUnread: (error: unknown) => void;
 }
 
 /**
@@ -30,103 +28,23 @@ const BEHIND_SECONDS_MAX = 60;
 /** The backlog above which a failed attempt gives an early warning. By then the next member has had its turn. */
 const REFUSED_SECONDS_MAX = 15;
 
-/**
- * Failing bases are reported only after this time, because deltas continue meanwhile, and another member may succeed.
- */
-const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
-
-const REASON_CHARS_MAX = 400;
-
 export class CheckpointStatus {
   readonly #database: CheckpointStatusOptions["database"];
   readonly #clock: Pick<StoreClock, "estimateMs" | "invalidate">;
-  readonly #digestIn: (checkpoint: string) => Promise<string>;
-  readonly #onUnread: (error: unknown) => void;
-  /**
-   * The id and digest of the newest checkpoint, and the time since which the data has differed from it. The id is ""
-   * while no checkpoint is known, and the time is undefined while the data matches.
-   */
-  #covered = { manifest: "", digest: "", changedAtMs: undefined as number | undefined };
+  readonly #backlog: Backlog;
+  readonly #baseFailures: BaseFailures;
   /** The checkpoints that were dated in the future at the last measurement. */
   #datedAhead: readonly string[] = [];
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
-  /**
-   * The newest checkpoint when this agent last failed to take one. The failure is obsolete once there is a newer
-   * checkpoint.
-   */
-  #failedAfter: string | undefined;
-  /** The reason for that failure. */
-  #failure = "";
-  /**
-   * The current series of failed bases: the id of the last successful base, the time of the first failure, and the
-   * latest reason.
-   */
-  #failedBase: { readonly after: string | undefined; readonly atMs: number; readonly reason: string } | undefined;
+  /** This agent's last failure to take a checkpoint. It is obsolete once another checkpoint is the newest. */
+  #failedCheckpoint: { readonly newestThen: string; readonly reason: string } | undefined;
 
-  constructor({ database, clock, digestIn, onUnread }: CheckpointStatusOptions) {
-    this.#database = database;
-    this.#clock = clock;
-    this.#digestIn = digestIn;
-    this.#onUnread = onUnread;
-  }
-
-  onFailed(work: "take" | "drill" | "prune" | "check", error?: unknown): void {
-    this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
-    if (work !== "take") return;
-    this.#failedAfter = this.#covered.manifest;
-    this.#failure = reasonOf(error);
-  }
-
-  /** Awaits a base that is being taken, and records it if it fails. The result or error is passed on. */
-  async watchBase<T>(taking: Promise<T>): Promise<T> {
-    try {
-      return await taking;
-    } catch (thrown) {
-      const { code, message, hint = "" } = asAppError(thrown);
-      const { after, atMs } = this.#failedBase ?? {};
-      // If no base has succeeded since the previous failure, this failure continues that series.
-      const sinceMs = atMs !== undefined && after === this.#newestBase ? atMs : this.#clock.estimateMs();
-      // An agent that is still catching up has not really failed.
-      if (code !== "not-ready")
-        this.#failedBase = { after: this.#newestBase, atMs: sinceMs, reason: `${message}. ${hint}` };
-      throw thrown;
-    }
-  }
-
-  get #newestBase(): string | undefined {
-    return this.#database.checkpoints.list().find(({ level }) => level === "base")?.manifest;
-  }
-
-  /**
-   * The message for `patina status` if this agent's checkpoints have been failing for a while, and no other member has
-   * stepped in.
-   */
-  get fault(): string | undefined {
-    const failedBase = this.#failedBase;
-    if (
-      failedBase !== undefined &&
-      failedBase.after === this.#newestBase &&
-      this.#clock.estimateMs() - failedBase.atMs > BASE_FAILS_FOR_MS_MAX
-    )
-      return `this agent failed to write a full checkpoint, and no other agent has written one since: ${failedBase.reason}`;
-    if (this.#failedAfter !== this.#covered.manifest || this.measure().behindSeconds <= BEHIND_SECONDS_MAX)
-      return undefined;
-    return `the backup is more than a minute behind, because checkpoints are failing: ${this.#failure}`;
-  }
-
-  /**
-   * An early warning after a failed attempt, so that an operator need not wait a minute for `fault`. It clears when any
-   * member takes a checkpoint.
-   */
-  get refusal(): string | undefined {
-    if (this.#failedAfter !== this.#covered.manifest || this.measure().behindSeconds <= REFUSED_SECONDS_MAX)
-      return undefined;
-    return `the last checkpoint failed: ${this.#failure}`;
-  }
-
-  onDrilled(proof: Proof): void {
-    this.#lastDrill = proof;
+  constructor(options: CheckpointStatusOptions) {
+    this.#database = options.database;
+    this.#clock = options.clock;
+    this.#backlog = new Backlog(options);
+    this.#baseFailures = new BaseFailures(options.database.checkpoints, options.clock);
   }
 
   /**
@@ -136,14 +54,15 @@ export class CheckpointStatus {
   measure(): CheckpointStats {
     const nowMs = this.#clock.estimateMs();
     const notes = this.#notesUpTo(nowMs);
+    // A note of the level `verified` announces a successful test restore ("drill") rather than a new checkpoint.
     const newest = notes
       .filter(({ level }) => level !== "verified")
       .toSorted((a, b) => a.atMs - b.atMs)
       .at(-1);
     const verified = notes.find(({ level }) => level === "verified");
     const verifiedAtMs = verified === undefined ? undefined : partsOfId(verified.manifest)?.takenAtMs;
-    this.#trackBacklog(newest, nowMs);
-    const { changedAtMs } = this.#covered;
+    this.#backlog.update(newest, nowMs);
+    const { changedAtMs } = this.#backlog;
     return {
       ageSeconds: secondsSince(nowMs, newest?.atMs),
       behindSeconds: changedAtMs === undefined ? 0 : secondsSince(nowMs, changedAtMs),
@@ -151,6 +70,52 @@ export class CheckpointStatus {
       drillSeconds: this.#lastDrill === undefined ? undefined : this.#lastDrill.tookMs / 1000,
       failures: this.#failures,
     };
+  }
+
+  onDrilled(proof: Proof): void {
+    this.#lastDrill = proof;
+  }
+
+  onFailed(work: "take" | "drill" | "prune" | "check", error?: unknown): void {
+    this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
+    if (work === "take") this.#failedCheckpoint = { newestThen: this.#backlog.checkpointId, reason: failureReason(error) };
+  }
+
+  /** Awaits a base (full checkpoint) that is being taken, and records a failure. The result or error is passed on. */
+  async watchBase<T>(taking: Promise<T>): Promise<T> {
+    try {
+      return await taking;
+    } catch (thrown) {
+      this.#baseFailures.record(thrown);
+      throw thrown;
+    }
+  }
+
+  /**
+   * The message for `patina status` if this agent's checkpoints have been failing for a while, and no other member has
+   * stepped in.
+   */
+  get fault(): string | undefined {
+    const baseFault = this.#baseFailures.fault;
+    if (baseFault !== undefined) return baseFault;
+    const reason = this.#failureIfBehindBy(BEHIND_SECONDS_MAX);
+    if (reason === undefined) return undefined;
+    return `the backup is more than a minute behind, because checkpoints are failing: ${reason}`;
+  }
+
+  /**
+   * An early warning after a failed attempt, so that an operator need not wait a minute for `fault`. It clears when any
+   * member takes a checkpoint.
+   */
+  get refusal(): string | undefined {
+    const reason = this.#failureIfBehindBy(REFUSED_SECONDS_MAX);
+    return reason === undefined ? undefined : `the last checkpoint failed: ${reason}`;
+  }
+
+  #failureIfBehindBy(seconds: number): string | undefined {
+    const failure = this.#failedCheckpoint;
+    if (failure?.newestThen !== this.#backlog.checkpointId) return undefined;
+    return this.measure().behindSeconds > seconds ? failure.reason : undefined;
   }
 
   /**
@@ -165,50 +130,6 @@ export class CheckpointStatus {
     this.#datedAhead = ahead;
     return notes.filter(({ manifest }) => !ahead.includes(manifest));
   }
-
-  /**
-   * Tracks when the data first differed from the newest checkpoint. A newly announced checkpoint is assumed to match
-   * the current data.
-   */
-  #trackBacklog(newest: CheckpointNote | undefined, nowMs: number): void {
-    const { manifest = "", atMs = nowMs } = newest ?? {};
-    const digest = this.#database.digest();
-    if (manifest !== this.#covered.manifest) {
-      // The first checkpoint that this process sees may predate its start, so its real digest has to be read.
-      if (this.#covered.manifest === "" && manifest !== "")
-        this.#findBacklogFromBeforeStart(manifest, atMs).catch(this.#onUnread);
-      this.#covered = { manifest, digest, changedAtMs: undefined };
-    } else if (digest === this.#covered.digest) this.#covered.changedAtMs = undefined;
-    else this.#covered.changedAtMs ??= nowMs;
-  }
-
-  /**
-   * After a restart, checks whether the previous process left changes that are not backed up. They have waited at most
-   * since the newest checkpoint.
-   */
-  async #findBacklogFromBeforeStart(manifest: string, takenAtMs: number): Promise<void> {
-    const digest = await this.#digestIn(manifest);
-    if (this.#covered.manifest !== manifest || digest === this.#database.digest()) return;
-    this.#covered = { manifest, digest, changedAtMs: takenAtMs };
-  }
-}
-
-/**
- * Reduces an error to its cause. It removes the operation and the object's name, which differ between attempts, so that
- * all agents report one cause in the same words. It also removes secrets: a store's URL never has any, but a server's
- * response may echo the signed request.
- */
-function reasonOf(error: unknown): string {
-  const { message, details } = asAppError(error);
-  const [line = ""] = message.split("\n");
-  const general = typeof details["object"] === "string" ? line.replace(/^cannot .*? in /, "cannot use ") : line;
-  // The first pattern reduces a file error, such as `EACCES: permission denied, open '/x'`, to `permission denied`. The
-  // other two remove secret values, and the credentials in a URL.
-  return general
-    .replace(/\bE[A-Z]+: ([^,]+), \w+ '.*/, "$1")
-    .replaceAll(/(credential|signature|token)(=|:(?! ))[^\s&,)]+/gi, "$1$2…")
-    .replaceAll(/\/\/[^/\s]+@/g, "//")
-    .slice(0, REASON_CHARS_MAX);
 }
 
 /** A checkpoint with a wrong, future date does not count as the newest. */

@@ -30,19 +30,19 @@ export class StoreClock {
   /** Returns the store's time, and measures the offset first if it may be out of date. Store errors are thrown. */
   async nowMs(): Promise<number> {
     const wallMs = this.#wallMs();
-    const mayHaveJumped = wallMs < this.#readAtMs || wallMs - this.#readAtMs > STEP_MS_MAX;
-    if (
-      this.#measured === undefined ||
-      this.#isInvalidated ||
-      mayHaveJumped ||
-      wallMs - this.#measured.atMs > KNOWN_FOR_MS
-    ) {
+    if (this.#needsMeasuring(wallMs)) {
       const storeMs = await this.#objects.now();
       this.#measured = { atMs: this.#wallMs(), aheadMs: storeMs - this.#wallMs() };
       this.#isInvalidated = false;
     }
     this.#readAtMs = wallMs;
     return this.estimateMs();
+  }
+
+  #needsMeasuring(wallMs: number): boolean {
+    if (this.#measured === undefined || this.#isInvalidated) return true;
+    const mayHaveJumped = wallMs < this.#readAtMs || wallMs - this.#readAtMs > STEP_MS_MAX;
+    return mayHaveJumped || wallMs - this.#measured.atMs > KNOWN_FOR_MS;
   }
 
   /** Makes the next `nowMs` ask the store. Call it if the store's own clock may have jumped. */

@@ -46,7 +46,8 @@ export class StoreOwnership {
     const { objects, cluster, claimant } = this.#options;
     const isStillOwn =
       this.#lastCheck?.verdict === "own" && this.#lastCheck.authorities === claimant().authorities.join();
-    if ((!isStillOwn || how === "afresh") && (await this.ask()) !== "own") throw foreignStore(objects, cluster);
+    if (isStillOwn && how !== "afresh") return;
+    if ((await this.ask()) !== "own") throw foreignStore(objects, cluster);
   }
 
   /** Checks the ownership at the store, and records any new CAs there. Concurrent callers share one check. */

@@ -14,21 +14,15 @@
  *   lock          locked while a process uses the directory
  *   probe         written briefly, to test the disk
  */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { messageOf, type NodeId } from "@patina/base";
 import { isRemembered, type RememberedMember } from "@patina/replication";
-import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
-import { Database } from "@patina/sqlite";
-import { BackgroundFile, makeDirectoryDurably, newNodeId, removeDurably, writeDurably } from "@patina/system";
-
-export interface Identity {
-  readonly nodeId: NodeId;
-  /**
-   * The start number, which is greater than at any earlier start. It is at least the current time, so it normally
-   * increases even if the previous number could not be saved.
-   */
-  readonly boot: number;
-}
+import type { Database } from "@patina/sqlite";
+import { BackgroundFile, removeDurably } from "@patina/system";
+import { takeLock } from "./directory-lock.js";
+import { type Identity, nextIdentity, readIdentity } from "./identity.js";
+import { readText, writeText, tryParseJson } from "./text-files.js";
 
 const JOINING_FILE = "joining";
 const IDENTITY_FILE = "node.json";
@@ -126,7 +120,7 @@ export class DataDir {
 
   /** The members known when the process last ran. A damaged file counts as empty, since seeds are configured, too. */
   static peersIn(path: string): RememberedMember[] {
-    const peers = parsed(readText(join(path, PEERS_FILE)));
+    const peers = tryParseJson(readText(join(path, PEERS_FILE)));
     return Array.isArray(peers) ? peers.filter(isRemembered) : [];
   }
 
@@ -165,98 +159,5 @@ export class DataDir {
     } catch (thrown) {
       this.#unsaved.set(name, { text, reason: messageOf(thrown) });
     }
-  }
-}
-
-/** Locks the directory with SQLite's file lock, which the kernel releases however the process exits. */
-function takeLock(path: string): Database {
-  let lock: Database | undefined;
-  try {
-    makeDirectoryDurably(path);
-    lock = new Database(join(path, "lock"), { timeout: 0 });
-    lock.pragma("locking_mode = EXCLUSIVE");
-    lock.pragma("journal_mode = MEMORY"); // A journal file could not be created on a full disk.
-    lockFully(lock);
-    return lock;
-  } catch (cause) {
-    lock?.close();
-    if (cause instanceof Database.SqliteError && cause.code.startsWith("SQLITE_BUSY")) {
-      throw new AppError("data-dir-in-use", `another process is using ${path}`, {
-        cause,
-        hint: "Stop that process first, or give this one a data directory of its own.",
-      });
-    }
-    throw new AppError("store-failed", `cannot use the data directory ${path}: ${messageOf(cause)}`, {
-      cause,
-      hint: "Check that it exists, is writable and is not full.",
-    });
-  }
-}
-
-/**
- * Takes an exclusive lock. A read-only file allows only a shared lock, which still excludes any process that writes.
- */
-function lockFully(lock: Database): void {
-  try {
-    lock.exec("BEGIN EXCLUSIVE");
-  } catch (thrown) {
-    if (!(thrown instanceof Database.SqliteError && thrown.code.startsWith("SQLITE_READONLY"))) throw thrown;
-    lock.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
-  }
-}
-
-function nextIdentity(path: string, wallMs: number, certificateNodeId: NodeId | undefined): Identity {
-  const storedIdentity = readIdentity(path);
-  if (storedIdentity !== undefined && certificateNodeId !== undefined && storedIdentity.nodeId !== certificateNodeId) {
-    throw new AppError(
-      "config-invalid",
-      `the certificate is for node ${certificateNodeId}, and ${path} is node ${storedIdentity.nodeId}`,
-      {
-        hint: "Give the certificate's node its own directory. Only if this one is from the same fleet, issue a certificate for it: `patina tls issue --node-dir DIR --ca DIR --out DIR`.",
-      },
-    );
-  }
-  return {
-    nodeId: storedIdentity?.nodeId ?? certificateNodeId ?? newNodeId(),
-    boot: Math.max((storedIdentity?.boot ?? 0) + 1, Math.floor(wallMs)),
-  };
-}
-
-function readIdentity(path: string): Identity | undefined {
-  const text = readText(path);
-  if (text === undefined) return undefined;
-  const { nodeId, boot } = (parsed(text) ?? {}) as Partial<Identity>;
-  if (typeof nodeId === "string" && isNodeId(nodeId) && Number.isSafeInteger(boot)) return { nodeId, boot: boot ?? 0 };
-  throw new AppError("store-failed", `${path} is not a node identity`, {
-    hint: "Restore the file from a copy, or move the whole data directory away to start as a new node.",
-  });
-}
-
-/** Undefined for invalid JSON. */
-function parsed(text: string | undefined): unknown {
-  try {
-    return text === undefined ? undefined : JSON.parse(text);
-  } catch {
-    return undefined; // Each caller handles invalid JSON in its own way.
-  }
-}
-
-function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw new AppError("store-failed", `cannot read ${path}: ${messageOf(thrown)}`, { cause: thrown });
-  }
-}
-
-function writeText(path: string, text: string): void {
-  try {
-    writeDurably(path, text);
-  } catch (cause) {
-    throw new AppError("store-failed", `cannot write ${path}: ${messageOf(cause)}`, {
-      cause,
-      hint: "Check that the disk is writable and is not full.",
-    });
   }
 }

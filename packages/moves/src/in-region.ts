@@ -2,7 +2,10 @@
  * The rules by which one region handles its move notes. When a machine moves between regions, each region keeps a note
  * beside the machine's row, which tells readers (the agents that build endpoint lists) which row counts. These
  * functions decide how long a note is included in responses, when it blocks a new row with the same id, and whether a
- * step of a move may still be applied. `move-notes.ts` in the `endpoints` package describes the steps.
+ * step of a move may still be applied.
+ *
+ * In a move from iad to fra, iad's note is first `leaving`, and then `gone` with a copy of the row. fra's note is
+ * `here`, and is `open` until the move is finished. Responses include the copy for ten minutes, and notes for a week.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 
@@ -73,7 +76,9 @@ export function isRecentMove({ note, atMs }: StoredNote, nowMs: number): boolean
 
 /** Whether the app may not create a row with this id, because it would be mistaken for the machine that has left. */
 export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): boolean {
-  return stored.note.state !== "here" && !isExpired(stored, nowMs) && (stored.app === "" || stored.app === app);
+  if (stored.note.state === "here" || isExpired(stored, nowMs)) return false;
+  const isAppUnknown = stored.app === "";
+  return isAppUnknown || stored.app === app;
 }
 
 /** One region's row and move note for a machine id. */
@@ -100,5 +105,6 @@ export type RowRead = { readonly app: string; readonly writtenMs?: number | unde
 /** Whether the region's row is still the one on which the step was planned. */
 export function isAsRead(plannedRow: RowRead, { row, app, writtenMs }: MachineAt): boolean {
   if (plannedRow === null || row === undefined) return plannedRow === null && row === undefined;
-  return plannedRow.app === app && (plannedRow.writtenMs ?? writtenMs) === writtenMs;
+  const expectedWrittenMs = plannedRow.writtenMs ?? writtenMs;
+  return plannedRow.app === app && writtenMs === expectedWrittenMs;
 }

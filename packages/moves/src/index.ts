@@ -18,5 +18,6 @@ export {
   noteUnchangedUntilMs,
 } from "./in-region.js";
 export { type MovePlan, planMove } from "./plan.js";
-export { planSettling, type Settling } from "./settle.js";
-export type { MoveStep } from "./survey.js";
+export { planSettling } from "./settle.js";
+export type { Settling } from "./settling.js";
+export type { MoveStep } from "./steps.js";

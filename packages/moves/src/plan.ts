@@ -3,23 +3,19 @@
  * destination then creates its row, and the source finally deletes the old row. Each step is derived only from the rows
  * and move notes that the regions have now, so an interrupted move continues where it stopped. The caller performs the
  * step, reads the regions again, and repeats until the plan is `done`.
+ *
+ * For a request to move a machine from iad to fra, the first case that applies gives the step:
+ *
+ * 1. iad already has the note `leaving`, so fra creates the row (`arrive`).
+ * 2. Some move of the machine is unfinished, and is finished or cancelled ("settled"). This deletes iad's old row.
+ * 3. The machine is not in fra yet, so iad writes the note `leaving` (`leave`).
  */
 import type { MachineAt } from "./in-region.js";
-import { type Settling, settleLives, stay, step } from "./settle.js";
-import {
-  appOfNote,
-  firstNote,
-  hasNotedRow,
-  hasUnexpiredNotedRow,
-  isNoted,
-  hasExpired,
-  isSameApp,
-  type MoveStep,
-  type NotedAt,
-  noteOf,
-  stepAt,
-  Survey,
-} from "./survey.js";
+import { appOfNote, hasNotedRow, hasUnexpiredNotedRow, isNoted, hasExpired, isSameApp, type NotedAt } from "./lives.js";
+import { settleLives } from "./settle.js";
+import type { Settling } from "./settling.js";
+import { keepMachineAt, step, firstNote, type MoveStep, followingNote, stepAt } from "./steps.js";
+import { Survey } from "./survey.js";
 
 export interface MoveRequest {
   /** The destination, which must be among the regions that were read. */
@@ -54,38 +50,54 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   if (leaving !== undefined && leaving.region !== to.region) return arrive(survey, leaving, to);
   // The request is for the region that the machine is leaving. Cancel that move, although its destination was not read.
   if (leaving !== undefined && survey.at(leaving.note.region) === undefined)
-    return stay(survey, leaving, leaving, leaving.note.region);
-  // Earlier moves have to be finished or cancelled before a new one begins.
-  const settling = settleLives(survey, heads);
-  // A request to move the machine implies that it is running, so its old row can count again.
-  if (settling?.kind === "orphaned") return step(settling.revival);
-  if (settling?.kind === "step" && isCancelledBy(settling.step, to, machine))
-    return stay(survey, to, to, to.note.region);
-  if (settling !== undefined && settling.kind !== "unread") return settling;
+    return keepMachineAt(survey, leaving, leaving, leaving.note.region);
+  const settling = settleUnfinished(survey, heads, to, machine);
+  if (settling !== undefined) return settling;
   if (machine === undefined) return release(survey, to, app);
   return machine === to ? { kind: "done" } : leave(survey, machine, to);
+}
+
+/** Returns undefined if no unfinished move is in the way. One that only waits for an unreachable region is not. */
+function settleUnfinished(
+  survey: Survey,
+  heads: readonly NotedAt[],
+  to: MachineAt,
+  machine: MachineAt | undefined,
+): MovePlan | undefined {
+  const settling = settleLives(survey, heads);
+  if (settling === undefined || settling.kind === "unread") return undefined;
+  // Only an old row is left. A request to move the machine implies that it is running, so that row can count again.
+  if (settling.kind === "orphaned") return step(settling.revival);
+  if (settling.kind === "step" && wouldDeleteRequestedRow(settling.step, to, machine)) return keepMachineAt(survey, to, to, to.note.region);
+  return settling;
 }
 
 /**
  * Whether the step would delete an unfinished move's old row in the requested destination. The move is then cancelled
  * instead, so that this row counts again.
  */
-function isCancelledBy({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
-  if (kind !== "depart" || region !== to.region || !isNoted(to) || machine?.region !== note.region) return false;
-  return to.note.state === "leaving" && to.note.number === note.number && to.note.region === note.region;
+function wouldDeleteRequestedRow({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
+  const deletesRequestedRow = kind === "depart" && region === to.region;
+  if (!deletesRequestedRow || !isNoted(to)) return false;
+  const hasArrivedElsewhere = machine?.region === note.region;
+  const isSameMove = to.note.number === note.number && to.note.region === note.region;
+  const isStillLeaving = isSameMove && to.note.state === "leaving";
+  return hasArrivedElsewhere && isStillLeaving;
 }
 
 /** The first step of a move, in which the source notes that the machine is leaving. */
 function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
-  // The move is blocked by a row in the destination, or if another app still needs either region's note.
-  const occupiedPlace = to.row === undefined ? [from, to].find((it) => survey.isReserved(it, from.app)) : to;
-  if (occupiedPlace !== undefined) return { kind: "occupied", region: occupiedPlace.region };
+  if (to.row !== undefined) return { kind: "occupied", region: to.region };
+  // A region has only one note per id, and another app may still need it.
+  const reserved = [from, to].find((place) => survey.isReserved(place, from.app));
+  if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
   // A machine that has moved recently continues its life. Any other begins a new one.
+  const hasMovedRecently = isNoted(from) && hasUnexpiredNotedRow(from);
   const note =
-    isNoted(from) && hasUnexpiredNotedRow(from) && from.note.life !== undefined
-      ? noteOf(from, survey.nextNumber, "leaving", to.region)
+    hasMovedRecently && from.note.life !== undefined
+      ? followingNote(from, survey.nextNumber, "leaving", to.region)
       : firstNote(from, survey.nextNumber, "leaving", to.region);
-  return step({ ...stepAt(from, from.app, true), kind: "leave", note });
+  return step({ ...stepAt(from, from.app, { toleratesUpdates: true }), kind: "leave", note });
 }
 
 /**
@@ -95,7 +107,7 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
   const { region, note, app } = from;
   if (note.region !== to.region) return { kind: "underway", from: region, to: note.region };
   if (to.row !== undefined || survey.isReserved(to, app)) return { kind: "occupied", region: to.region };
-  const arrived = { ...noteOf(from, note.number, "here", region), open: true } as const;
+  const arrived = { ...followingNote(from, note.number, "here", region), open: true } as const;
   return step({ ...stepAt(to, app), kind: "arrive", row: from.row ?? {}, note: arrived });
 }
 
@@ -104,7 +116,8 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
  * machine.
  */
 function release(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
-  const isIdBlocked = isNoted(to) && to.note.state === "gone" && !hasExpired(to) && isSameApp(appOfNote(to), app);
+  if (!isNoted(to) || hasExpired(to)) return { kind: "absent" };
+  const isIdBlocked = to.note.state === "gone" && isSameApp(appOfNote(to), app);
   if (!isIdBlocked || !survey.isWhole) return { kind: "absent" };
   const note = firstNote(to, survey.nextNumber, "here", to.region);
   return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note });

@@ -9,13 +9,12 @@
  *   PATINA_CA                 additional CA certificates to trust for HTTPS
  */
 import { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { expectedNameAt, type Identity, useIdentity } from "@patina/api/client";
-import { AppError, messageOf } from "@patina/base";
+import { AppError } from "@patina/base";
 import { clientNameOf, clientUri, type KeyPair, signIdentity } from "@patina/security";
-import { decodePem, systemNow } from "@patina/system";
+import { systemNow } from "@patina/system";
 import { type Fleet, isLocalSocket } from "./fleet-file.js";
+import { keyPairIn, authoritiesIn, readPem } from "./identity-files.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -66,34 +65,44 @@ export function learnApi(api: string, cluster: string): void {
 function callerIn(env: Environment): Identity | undefined {
   const [dir, ca] = [env["PATINA_IDENTITY"], env["PATINA_CA"]].map((path) => (path === "" ? undefined : path));
   const tokens = Object.entries(env).filter(([name]) => name.startsWith("PATINA_TOKEN"));
-  // Reject invalid characters here. The error from `fetch` would reveal the token, and look like an outage.
-  const [invalidVariable] = tokens.find(([, token = ""]) => /[^ -~]/.test(token.trim())) ?? [];
-  if (invalidVariable !== undefined) {
-    throw new AppError("config-invalid", `${invalidVariable} has a line break or another character that no token has`, {
-      hint: "Set it to the line that `patina token create` has printed on standard output.",
-    });
-  }
-  if (dir === undefined && ca === undefined && tokens.length === 0) return undefined;
-  let caCertificates: string | undefined;
-  // The latest signed header for each cluster and host. `header` is undefined if there is no certificate to sign with.
-  const signedHeaders = new Map<string, { readonly header: Promise<string> | undefined; readonly atMs: number }>();
+  for (const [variable, token = ""] of tokens) assertPrintable(variable, token);
+  const hasCredential = dir !== undefined || tokens.length > 0;
+  if (!hasCredential && ca === undefined) return undefined;
+  const readCaCertificates = (): string => authoritiesIn(dir) + (ca === undefined ? "" : readPem(ca, "PATINA_CA"));
+  let cachedCaCertificates: string | undefined;
+  const signHeader = cachingSigner(dir);
   return {
-    authorities: () => (caCertificates ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
+    authorities: () => (cachedCaCertificates ??= readCaCertificates()),
     clusterOf: (url) => clusters.get(url),
     authorize: async (url) => {
       const cluster = clusters.get(url) ?? "";
       const token = tokenFor(cluster, env);
-      if (token !== undefined) return `Bearer ${token}`;
-      // A signature is valid only for the agent's own host name, which differs from the URL's behind a tunnel.
-      const host = expectedNameAt(url) ?? new URL(url).hostname;
-      const { monotonicMs, wallMs } = systemNow();
-      const cached = signedHeaders.get(`${cluster} ${host}`);
-      if (cached !== undefined && monotonicMs - cached.atMs < SIGN_EVERY_MS) return cached.header;
-      const pair = keyPairIn(dir, cluster);
-      const header = pair && signIdentity(pair, host, wallMs);
-      signedHeaders.set(`${cluster} ${host}`, { header, atMs: monotonicMs });
-      return header;
+      return token === undefined ? signHeader(cluster, url) : `Bearer ${token}`;
     },
+  };
+}
+
+/** Rejects anything but printable ASCII. The error from `fetch` would reveal the token, and look like an outage. */
+function assertPrintable(variable: string, token: string): void {
+  if (!/[^ -~]/.test(token.trim())) return;
+  throw new AppError("config-invalid", `${variable} has a line break or another character that no token has`, {
+    hint: "Set it to the line that `patina token create` has printed on standard output.",
+  });
+}
+
+/** The returned function signs an Authorization header with the cluster's certificate, if `dir` has one. */
+function cachingSigner(dir: string | undefined): (cluster: string, url: string) => Promise<string> | undefined {
+  const signedHeaders = new Map<string, { readonly header: Promise<string> | undefined; readonly atMs: number }>();
+  return (cluster, url) => {
+    // A signature is valid only for the agent's own host name, which differs from the URL's behind a tunnel.
+    const host = expectedNameAt(url) ?? new URL(url).hostname;
+    const { monotonicMs, wallMs } = systemNow();
+    const cached = signedHeaders.get(`${cluster} ${host}`);
+    if (cached !== undefined && monotonicMs - cached.atMs < SIGN_EVERY_MS) return cached.header;
+    const pair = keyPairIn(dir, cluster);
+    const header = pair && signIdentity(pair, host, wallMs);
+    signedHeaders.set(`${cluster} ${host}`, { header, atMs: monotonicMs });
+    return header;
   };
 }
 
@@ -125,41 +134,4 @@ export function authoritiesOfCaller(env: Environment): string {
 function tokenFor(cluster: string, env: Environment): string | undefined {
   const token = env[`PATINA_TOKEN_${cluster.toUpperCase().replaceAll("-", "_")}`] ?? env["PATINA_TOKEN"];
   return token === "" ? undefined : token;
-}
-
-function keyPairIn(dir: string | undefined, cluster: string): KeyPair | undefined {
-  if (dir === undefined || dir === "" || !existsSync(join(dir, `${cluster}.crt`))) return undefined;
-  const read = (suffix: string): string => textOf(join(dir, cluster + suffix), "PATINA_IDENTITY");
-  return { certificate: read(".crt"), key: read(".key") };
-}
-
-const CA_SUFFIX = ".ca.crt";
-
-function authoritiesIn(dir: string | undefined): string {
-  if (dir === undefined) return "";
-  const names = namesIn(dir).filter((name) => name.endsWith(CA_SUFFIX));
-  return names.map((name) => textOf(join(dir, name), "PATINA_IDENTITY")).join("");
-}
-
-function namesIn(dir: string): string[] {
-  try {
-    return readdirSync(dir);
-  } catch (cause) {
-    throw unreadable("PATINA_IDENTITY", cause);
-  }
-}
-
-function textOf(path: string, variable: string): string {
-  try {
-    return decodePem(readFileSync(path), path);
-  } catch (cause) {
-    throw cause instanceof AppError ? cause : unreadable(variable, cause);
-  }
-}
-
-function unreadable(variable: string, cause: unknown): AppError {
-  return new AppError("config-invalid", `${variable}: ${messageOf(cause)}`, {
-    cause,
-    hint: "`patina tls client --ca DIR --out DIR --name NAME --right read` writes such a directory.",
-  });
 }

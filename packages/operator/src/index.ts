@@ -5,18 +5,8 @@
  */
 export { type QueryTargets, bestQueryTargets, findFleetAgent, wholeFleetTargets } from "./query-targets.js";
 export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller, useOnlySockets } from "./caller.js";
-export {
-  type AgentDigest,
-  checkIndex,
-  digestsOf,
-  type IndexCheck,
-  isEqual,
-  isIndexCorrect,
-  persistentIndexErrors,
-  regionOfEntry,
-  waitUntil,
-  waitUntilConsistent,
-} from "./consistency.js";
+export { type AgentDigest, digestsOf, isEqual, waitUntil, waitUntilConsistent } from "./consistency.js";
+export { checkIndex, type IndexCheck, isIndexCorrect, persistentIndexErrors, regionOfEntry } from "./index-check.js";
 export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.js";
 export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable, rememberEntryAgent } from "./find-agent.js";
 export {
@@ -36,7 +26,8 @@ export {
   routersOf,
 } from "./fleet-file.js";
 export { mapLimited } from "./map-limited.js";
-export { moveMachine, moveMachines, REGISTRAR_ROW_ID } from "./move-machine.js";
+export { moveMachine, moveMachines } from "./move-machine.js";
+export { REGISTRAR_ROW_ID } from "./move-checks.js";
 export { persistentOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";
 export { persistentFindings } from "./repeated-check.js";
 export { isSameStore } from "./store-url.js";

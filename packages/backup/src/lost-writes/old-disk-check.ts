@@ -18,6 +18,11 @@ import { newestAnnouncedMs } from "../schedule/announced.js";
  */
 const ANSWER_WITHIN_MS = 1500;
 
+/** The store failed, was too slow, or could not settle the question. */
+const UNCONFIRMED = "unconfirmed";
+
+type Verdict = "current" | "old-copy" | typeof UNCONFIRMED;
+
 type Database = Pick<ReplicatedDatabase, "cluster" | "origin" | "held" | "checkpoints" | "lineage">;
 
 /**
@@ -28,22 +33,16 @@ export async function checkForOldDisk(database: Database, objects: ObjectStore, 
   const lastOwnVersion = database.held.get(database.origin)?.head ?? 0;
   // A database that has never written anything is not checked.
   if (lastOwnVersion === 0) return;
-  const asking =
-    whyUnread === undefined ? hasLaterVersions(database, objects, lastOwnVersion) : Promise.resolve(undefined);
-  // Undefined means that the store failed, was too slow, or could not settle the question.
-  const hasLater = await answerWithin(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
-  if (hasLater !== false) database.lineage.storeDoubt = hasLater === true ? "old-copy" : "unconfirmed";
+  const asking = whyUnread === undefined ? askStore(database, objects, lastOwnVersion) : Promise.resolve<Verdict>(UNCONFIRMED);
+  const verdict = await answerWithin<Verdict>(asking, ANSWER_WITHIN_MS, objects).catch((): Verdict => UNCONFIRMED);
+  if (verdict !== "current") database.lineage.storeDoubt = verdict;
 }
 
 /**
- * Whether the backup has versions of this database's origin above `lastOwnVersion`. The result is undefined if the
- * store lacks even the checkpoints that the database knows of, as an empty mount point does.
+ * For example, a database whose last transaction is number 40 is an old copy if a checkpoint has its number 41. A store
+ * that lacks even the checkpoints that the database knows of, as an empty mount point does, proves nothing.
  */
-async function hasLaterVersions(
-  database: Database,
-  objects: ObjectStore,
-  lastOwnVersion: number,
-): Promise<boolean | undefined> {
+async function askStore(database: Database, objects: ObjectStore, lastOwnVersion: number): Promise<Verdict> {
   const { cluster, origin } = database;
   const announcements = database.checkpoints.list();
   const readNewest = async (nowMs: number) =>
@@ -56,9 +55,11 @@ async function hasLaterVersions(
     objects.now().then(readNewest),
     readLostWrites(objects, cluster.name, cluster.generation),
   ]);
-  if (manifests.length === 0 && announcements.length > 0) return undefined;
+  if (manifests.length === 0 && announcements.length > 0) return UNCONFIRMED;
   const ownVersions = Ranges.of(1, lastOwnVersion);
-  return [...manifests, ...lostWrites].some(
-    ({ holdings }) => !Ranges.parse(holdings[origin] ?? "").subtract(ownVersions).isEmpty,
-  );
+  const hasLaterVersions = [...manifests, ...lostWrites].some(({ holdings }) => {
+    const backedUpVersions = Ranges.parse(holdings[origin] ?? "");
+    return !backedUpVersions.subtract(ownVersions).isEmpty;
+  });
+  return hasLaterVersions ? "old-copy" : "current";
 }

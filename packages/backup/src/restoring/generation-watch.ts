@@ -7,6 +7,7 @@
  * that is what an agent sees once its peers are in a newer generation. If the agent started without reaching the store,
  * the watch retries until it succeeds.
  */
+import { AppError } from "@patina/base";
 import {
   foreignStore,
   generationAfter,
@@ -14,8 +15,8 @@ import {
   type ObjectStore,
   type OwnershipVerdict,
 } from "@patina/checkpoint";
-import { AppError, asAppError } from "@patina/base";
 import type { Answer, Api } from "@patina/contract";
+import { FirstStoreRead } from "./first-store-read.js";
 import { writeGenerationOverMarker } from "./generation-over-marker.js";
 
 export interface GenerationWatchOptions {
@@ -36,9 +37,6 @@ export interface GenerationWatchOptions {
   readonly onFailed: (error: unknown) => void;
 }
 
-/** Until the store has been read once, the pause between retries doubles from the minimum to the maximum. */
-const UNREAD_PAUSE_MIN_MS = 1000;
-const UNREAD_PAUSE_MAX_MS = 10_000;
 const TICK_MS = 30_000;
 /**
  * While other members respond, a check only requests the next generation's record, and every fortieth check lists the
@@ -50,35 +48,27 @@ const LISTING_EVERY = 40;
 const CHECKS_PER_TICK_MAX = 30;
 
 /** Stands in for a generation's record (`opened`) that is missing or damaged. */
-const UNKNOWN = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
+const MISSING_RECORD = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
 
 /** A restore's generation, operator, reason and time, or null if no restore is pending. */
-type Pending = Answer<Api["getPendingRestore"]>["pending"];
-
-const TEST_THE_STORE = "`patina checkpoint doctor` tests the store";
+type PendingRestore = Answer<Api["getPendingRestore"]>["pending"];
 
 export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #ticks = 0;
-  /** Why the store has not been read since the agent started. It is undefined once a read has succeeded. */
-  #whyUnread: string | undefined;
-  #remedy = TEST_THE_STORE;
-  #retryTimer: NodeJS.Timeout | undefined;
-  #pendingRequest: Promise<Pending> | undefined;
-  #isClosed = false;
+  readonly #firstRead: FirstStoreRead;
+  #pendingRequest: Promise<PendingRestore> | undefined;
 
   constructor(options: GenerationWatchOptions) {
     this.#options = options;
     this.#timer = setInterval(() => void this.#onTick(), TICK_MS);
-    this.#whyUnread = options.whyUnread;
-    this.#retryAfter(UNREAD_PAUSE_MIN_MS);
+    this.#firstRead = new FirstStoreRead(options.whyUnread, async () => this.check());
   }
 
   /** The message for `patina status` while the store has never been read, and otherwise undefined. */
   get fault(): string | undefined {
-    if (this.#whyUnread === undefined) return undefined;
-    return `this agent has not been able to read the checkpoint store since it started, so it can neither take checkpoints nor follow a restore: ${this.#whyUnread}. ${this.#remedy}`;
+    return this.#firstRead.fault;
   }
 
   /**
@@ -89,10 +79,10 @@ export class GenerationWatch {
     const { objects, cluster, onSuperseded } = this.#options;
     if ((await this.#options.checkOwnership()) === "foreign") throw foreignStore(objects, cluster.name);
     const newerGeneration = await generationAfter(objects, cluster.name, cluster.generation);
-    this.#whyUnread = undefined;
+    this.#firstRead.markDone();
     if (newerGeneration === undefined) return cluster.generation;
     const { generation, opened } = newerGeneration;
-    const { by, reason } = opened ?? UNKNOWN;
+    const { by, reason } = opened ?? MISSING_RECORD;
     try {
       writeGenerationOverMarker(this.#options.nodeDir);
     } catch (thrown) {
@@ -114,47 +104,34 @@ export class GenerationWatch {
    * Returns the restore that this agent has yet to apply, if any, for `patina status`. Concurrent callers share one
    * store request, and get its errors.
    */
-  async pending(): Promise<Pending> {
-    return (this.#pendingRequest ??= this.#askPending().finally(() => (this.#pendingRequest = undefined)));
+  async pending(): Promise<PendingRestore> {
+    if (this.#pendingRequest !== undefined) return this.#pendingRequest;
+    this.#pendingRequest = this.#askPending().finally(() => (this.#pendingRequest = undefined));
+    return this.#pendingRequest;
   }
 
-  async #askPending(): Promise<Pending> {
+  async #askPending(): Promise<PendingRestore> {
     const { objects, cluster, checkOwnership } = this.#options;
     const newerGeneration = await generationAfter(objects, cluster.name, cluster.generation);
     if (newerGeneration === undefined || (await checkOwnership()) === "foreign") return null;
-    const { by, reason } = newerGeneration.opened ?? UNKNOWN;
+    const { by, reason } = newerGeneration.opened ?? MISSING_RECORD;
     const at = newerGeneration.opened === undefined ? null : new Date(newerGeneration.opened.atMs).toISOString();
     return { generation: newerGeneration.generation, by, reason, at };
   }
 
   close(): void {
-    this.#isClosed = true;
     clearInterval(this.#timer);
-    clearTimeout(this.#retryTimer);
-  }
-
-  #retryAfter(pauseMs: number): void {
-    if (this.#whyUnread === undefined || this.#isClosed) return;
-    const onFailed = (thrown: unknown): void => {
-      const { code, message, hint = TEST_THE_STORE } = asAppError(thrown);
-      // `doctor` runs with the operator's permissions, so it may pass although the store denies this agent access.
-      this.#remedy = code === "object-store-access-denied" ? hint : TEST_THE_STORE;
-      // `store-foreign` means that the store was readable. That problem is reported separately.
-      this.#whyUnread = code === "store-foreign" ? undefined : message;
-      this.#retryAfter(Math.min(2 * pauseMs, UNREAD_PAUSE_MAX_MS));
-    };
-    this.#retryTimer = setTimeout(() => void this.check().catch(onFailed), pauseMs);
+    this.#firstRead.close();
   }
 
   async #onTick(): Promise<void> {
-    // Until the store has been read once, `#retryAfter` makes the checks.
-    if (this.#whyUnread !== undefined) return;
+    if (!this.#firstRead.isDone) return; // Its retries make the checks until then.
     const { objects, cluster } = this.#options;
     const tick = this.#ticks++;
     const others = this.#options.others();
     const ticksPerCheck = Math.max(1, Math.ceil(others / CHECKS_PER_TICK_MAX));
+    if (tick % ticksPerCheck !== 0) return; // With 90 other members, this agent checks at every third tick.
     const checkNumber = tick / ticksPerCheck;
-    if (!Number.isInteger(checkNumber)) return;
     try {
       const isListing = checkNumber % LISTING_EVERY === 0 || others === 0;
       const nextRecordKey = generationKey(cluster.name, cluster.generation + 1);

@@ -1,11 +1,15 @@
 /**
- * Chooses the checkpoints for a restore, leaving out those that `admission.ts` rejects, such as the checkpoints of a
- * revoked host. It wraps `ChainSearch`, which returns one chain of checkpoints for each branch of the cluster's
- * history. The rejected branches are remembered, so that the caller can save their rows.
+ * Chooses the checkpoints for a restore, and rejects those from a revoked host, from a replaced CA, or with timestamps
+ * in the future. `ChainSearch` proposes one chain (a full checkpoint and its deltas) for each branch of the backup. A
+ * revoked host that keeps running, for example, creates a branch of its own. A chain's last checkpoint is its tip.
  *
- * Revocations are rows inside the checkpoints, so some become known only during the restore. The caller therefore
- * restores what `next` returns, calls `learn` for each restored database, and then calls `confirm`. If that throws, it
- * passes the error to `reject`, and calls `next` again.
+ * Revocations are rows inside the checkpoints, so some become known only during the restore. The caller therefore:
+ *
+ * 1. restores the chains that `next` returns,
+ * 2. calls `learn` to read the revocations in each restored database,
+ * 3. calls `confirm`. If that or the restore throws, it passes the error to `reject`, and returns to step 1.
+ *
+ * Afterwards, `refused` and `admitsFrom` let the caller rescue other members' writes from the rejected branches.
  */
 import { AppError, type Hlc, must, originNode } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
@@ -18,7 +22,7 @@ export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   /** Checks whether other members are running. That can take seconds, so it is called only if the result matters. */
   readonly findMembers?: () => Promise<boolean>;
   /** Whether the caller can fall back on the generation's initial checkpoint. */
-  readonly hasOpening?: boolean;
+  readonly hasInitialCheckpoint?: boolean;
   readonly say: (message: string) => void;
 }
 
@@ -35,13 +39,13 @@ export class GuardedSearch {
    * The nodes that took any rejected checkpoint. All are tracked, because hosts that were excluded together have each
    * other's writes.
    */
-  readonly #takers = new Set<string>();
+  readonly #rejectedNodes = new Set<string>();
   #options: GuardOptions & Admission;
   /**
    * The ids of rejected checkpoints that are restored anyway, because there are no others, or because an earlier
    * release opened the generation with one.
    */
-  readonly #excepted = new Set<string>();
+  readonly #exemptIds = new Set<string>();
 
   constructor(search: ChainSearch, options: GuardOptions) {
     this.#search = search;
@@ -58,6 +62,10 @@ export class GuardedSearch {
     return this.#refused;
   }
 
+  get refusedIds(): string[] {
+    return this.#refused.map((chain) => tipOf(chain).id);
+  }
+
   /** The ids of the rows that revoke hosts. */
   get revocations(): ReadonlySet<string> {
     const { cluster, revoked } = this.#options;
@@ -68,34 +76,45 @@ export class GuardedSearch {
 
   /** Returns the chains to try next, or undefined if there are none left. */
   async next(): Promise<Branches | undefined> {
-    const { findMembers, hasOpening = false, say } = this.#options;
-    const allBranches = await this.#search.next();
-    if (findMembers !== undefined) {
-      // The rules are stricter while members are running. If every branch passes those, there is no need to ask.
-      const failsStrictRules =
-        allBranches?.map(tipOf).some(rejectionCheck({ ...this.#options, hasMembers: true })) === true;
-      if (failsStrictRules) this.#options = { ...this.#options, hasMembers: await findMembers() };
-    }
-    const rejectionReasonOf = rejectionCheck(this.#options);
-    // Besides testing a checkpoint, this remembers the node that took a rejected one.
-    const isRefused = (manifest: Manifest): boolean => {
-      if (rejectionReasonOf(manifest) === undefined) return false;
-      this.#takers.add(manifest.by.node);
-      return true;
-    };
-    const refused = (allBranches ?? []).filter((chain) => isRefused(tipOf(chain)));
+    const { findMembers } = this.#options;
+    const proposed = await this.#search.next();
+    if (findMembers !== undefined && this.#wouldRejectIfMembersRun(proposed ?? []))
+      this.#options = { ...this.#options, hasMembers: await findMembers() };
     this.#refused = [];
-    if (refused.length === 0) return allBranches;
-    const admitted = await this.#search.without(isRefused);
-    // If there is no other source of data, a rejected checkpoint is better than an empty cluster.
-    const isWaived = admitted === undefined && !this.hasMembers && !hasOpening;
-    const verdict = isWaived ? "is restored for lack of another checkpoint, although" : "is left out, because";
-    for (const tip of refused.map(tipOf)) say(`${tip.id} ${verdict} ${rejectionReasonOf(tip)}`);
-    // Remember the rejected tips that will be restored anyway, so that `confirm` accepts them.
-    for (const { id } of (admitted ?? refused).map(tipOf).filter(isRefused)) this.#excepted.add(id);
-    if (isWaived) return allBranches;
-    this.#refused = refused;
-    return admitted;
+    return proposed === undefined ? undefined : this.#withoutRejected(proposed);
+  }
+
+  /** The limit on timestamps is stricter while members run. If every chain meets it, there is no need to find them. */
+  #wouldRejectIfMembersRun(chains: readonly Chain[]): boolean {
+    const whyRejected = rejectionCheck({ ...this.#options, hasMembers: true });
+    return chains.some((chain) => whyRejected(tipOf(chain)) !== undefined);
+  }
+
+  async #withoutRejected(proposed: Branches): Promise<Branches | undefined> {
+    const { hasMembers, hasInitialCheckpoint = false, say } = this.#options;
+    const whyRejected = rejectionCheck(this.#options);
+    const recordIfRejected = (manifest: Manifest): boolean => {
+      const isRejected = whyRejected(manifest) !== undefined;
+      if (isRejected) this.#rejectedNodes.add(manifest.by.node);
+      return isRejected;
+    };
+    const rejected = proposed.filter((chain) => recordIfRejected(tipOf(chain)));
+    if (rejected.length === 0) return proposed;
+
+    const alternatives = await this.#search.without(recordIfRejected);
+    // Without this exemption, `confirm` would throw for a rejected checkpoint that is restored on purpose.
+    for (const tip of (alternatives ?? rejected).map(tipOf)) if (recordIfRejected(tip)) this.#exemptIds.add(tip.id);
+
+    const hasOtherSource = hasMembers || hasInitialCheckpoint;
+    if (alternatives === undefined && !hasOtherSource) {
+      // A rejected checkpoint is better than an empty cluster.
+      for (const tip of rejected.map(tipOf))
+        say(`${tip.id} is restored for lack of another checkpoint, although ${whyRejected(tip)}`);
+      return proposed;
+    }
+    for (const tip of rejected.map(tipOf)) say(`${tip.id} is left out, because ${whyRejected(tip)}`);
+    this.#refused = rejected;
+    return alternatives;
   }
 
   /**
@@ -110,8 +129,8 @@ export class GuardedSearch {
 
   /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
   confirm(branches: Branches): void {
-    const rejectionReasonOf = rejectionCheck(this.#options);
-    const isRefused = (tip: Manifest): boolean => !this.#excepted.has(tip.id) && rejectionReasonOf(tip) !== undefined;
+    const whyRejected = rejectionCheck(this.#options);
+    const isRefused = (tip: Manifest): boolean => !this.#exemptIds.has(tip.id) && whyRejected(tip) !== undefined;
     if (branches.map(tipOf).some(isRefused))
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
   }
@@ -121,7 +140,7 @@ export class GuardedSearch {
    * writer's latest timestamp in that branch.
    */
   admitsFrom({ takenAtMs }: Manifest): (origin: string, hlc: Hlc) => boolean {
-    const excluded = new Set([...this.#takers, ...revokedSince(this.#options.revoked).keys()]);
+    const excluded = new Set([...this.#rejectedNodes, ...revokedSince(this.#options.revoked).keys()]);
     return (origin, hlc) => !excluded.has(originNode(origin)) && !isAhead(hlc, latestStampMs(this.#options, takenAtMs));
   }
 

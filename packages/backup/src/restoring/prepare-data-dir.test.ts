@@ -17,7 +17,8 @@ import { ReplicatedDatabase, takeDelta, takeImage } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { floorOf } from "./adopt-chain.js";
 import { GenerationWatch } from "./generation-watch.js";
-import { prepareDataDir, type StartOptions } from "./prepare-data-dir.js";
+import { prepareDataDir } from "./restore-at-start.js";
+import type { StartOptions } from "./start-options.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const HOUR = 3_600_000;

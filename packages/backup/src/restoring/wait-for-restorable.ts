@@ -5,16 +5,12 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import {
-  isDamage,
-  newestGeneration,
-  noteWaiting,
-  type ObjectStore,
-  recordedGeneration,
-  WAITING_PERIOD_MS,
-} from "@patina/checkpoint";
+import { isDamage, type ObjectStore, recordedGeneration } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
-import { isAnyRunning, prepareDataDir, type StartOptions } from "./prepare-data-dir.js";
+import { prepareDataDir } from "./restore-at-start.js";
+import { isAnyRunning } from "./running-seeds.js";
+import type { StartOptions } from "./start-options.js";
+import { WaitingReport } from "./waiting-report.js";
 
 /** The pause between polls for a change, which doubles from `min` to `max`. A poll costs only a few requests. */
 const POLL_AFTER_MS = { min: 1000, max: 10_000 } as const;
@@ -32,7 +28,8 @@ export async function prepareOrWait(
   // Retries have no timeout, because the first attempt has shown that the local data cannot be used.
   const { objects, lookWithinMs: _, ...withoutTimeout } = start;
   if (objects === undefined) return prepareDataDir(start);
-  const watch = new ChangeWatch(start, objects);
+  const report = new WaitingReport(objects, start.cluster);
+  const watch = new ChangeWatch(start, objects, report);
   for (let tries = 0; ; tries++) {
     const beganMs = systemNow().monotonicMs;
     try {
@@ -42,57 +39,47 @@ export async function prepareOrWait(
       const { code, message: reason, hint = "" } = thrown;
       start.say("this node has no usable data, and waits rather than start with a loss", { code, reason, hint });
       start.onWaiting?.({ code, reason, hint });
-      watch.onFailed(reason, systemNow().monotonicMs - beganMs);
+      report.onRestoreFailed(reason, systemNow().monotonicMs - beganMs);
       const tryAfterMs = Math.min(POLL_AFTER_MS.min * 2 ** tries, TRY_AFTER_MS_MAX);
-      for (let waitedMs = 0; !(await watch.hasChanged()) && waitedMs < tryAfterMs;) {
-        const pauseMs = Math.min(tryAfterMs, POLL_AFTER_MS.max);
-        await pause(pauseMs);
-        waitedMs += pauseMs;
-      }
+      await watch.waitForChange(tryAfterMs, pause);
     }
   }
 }
 
-/** Polls for a change that makes another restore attempt worthwhile. */
+/** Polls for a change that makes another attempt worthwhile: an operator's restore, or a seed that starts or stops. */
 class ChangeWatch {
   readonly #start: StartOptions;
   readonly #objects: ObjectStore;
-  /** The generation and whether any seed was running at the last poll, as one text for comparison. */
-  #lastObservation: string | undefined;
-  /** The last period in which this agent tried to write its note to the store. */
-  #notedPeriod: number | undefined;
-  /** The last failed attempt. The next poll fills in `triedAtMs`, which is the attempt's start by the store's clock. */
-  #failure: { readonly reason: string; readonly tookMs: number; triedAtMs?: number } = { reason: "", tookMs: 0 };
+  readonly #report: WaitingReport;
+  #lastPoll: { readonly generation: number; readonly isSeedRunning: boolean } | undefined;
 
-  constructor(start: StartOptions, objects: ObjectStore) {
+  constructor(start: StartOptions, objects: ObjectStore, report: WaitingReport) {
     this.#start = start;
     this.#objects = objects;
+    this.#report = report;
   }
 
-  onFailed(reason: string, tookMs: number): void {
-    this.#failure = { reason, tookMs };
-  }
-
-  /**
-   * Whether the generation has changed, or a seed has started or stopped. Once a minute, it also writes the reason for
-   * waiting to the store.
-   */
-  async hasChanged(): Promise<boolean> {
-    const { cluster, seeds = [], say } = this.#start;
-    const before = this.#lastObservation;
-    try {
-      this.#lastObservation = `${await recordedGeneration(this.#objects, cluster)} ${await isAnyRunning(seeds)}`;
-      if (before !== undefined && before !== this.#lastObservation) return true;
-      const nowMs = Math.floor(await this.#objects.now());
-      const triedAtMs = (this.#failure.triedAtMs ??= Math.max(0, Math.floor(nowMs - this.#failure.tookMs)));
-      const period = Math.floor(nowMs / WAITING_PERIOD_MS);
-      if (period === this.#notedPeriod) return false;
-      this.#notedPeriod = period;
-      const generation = Math.max(1, await newestGeneration(this.#objects, cluster));
-      await noteWaiting(this.#objects, cluster, { generation, triedAtMs, reason: this.#failure.reason }, nowMs);
-    } catch (thrown) {
-      say("cannot note in the store that this node waits", { reason: messageOf(thrown) });
+  async waitForChange(timeoutMs: number, pause: (ms: number) => Promise<unknown>): Promise<void> {
+    const pauseMs = Math.min(timeoutMs, POLL_AFTER_MS.max);
+    for (let waitedMs = 0; ; waitedMs += pauseMs) {
+      try {
+        if (await this.#hasChanged()) return;
+        await this.#report.writeIfDue(); // Tells the members, through the store, why this agent is waiting.
+      } catch (thrown) {
+        this.#start.say("cannot note in the store that this node waits", { reason: messageOf(thrown) });
+      }
+      if (waitedMs >= timeoutMs) return;
+      await pause(pauseMs);
     }
-    return false;
+  }
+
+  async #hasChanged(): Promise<boolean> {
+    const { cluster, seeds = [] } = this.#start;
+    const before = this.#lastPoll;
+    const generation = await recordedGeneration(this.#objects, cluster); // Each operator's restore increases it.
+    const isSeedRunning = await isAnyRunning(seeds);
+    this.#lastPoll = { generation, isSeedRunning };
+    if (before === undefined) return false;
+    return generation !== before.generation || isSeedRunning !== before.isSeedRunning;
   }
 }

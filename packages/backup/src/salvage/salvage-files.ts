@@ -1,27 +1,18 @@
 /**
- * Finds and serves the salvage files on an agent's host, for `patina salvage`. A salvage file holds rows that were
- * saved when a restore discarded them. The agent reports each file until an operator has replayed or dismissed it.
+ * Serves the salvage files on an agent's host to `patina salvage`. A salvage file holds rows that were saved when a
+ * restore discarded them. The agent reports each file until an operator has replayed or dismissed it.
  *
- *   NODE_DIR/state.abandoned-N.ndjson                   rows of a database that an earlier release abandoned
- *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    rows that an operator's rollback reverted
- *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
- *   FILE.dismissed                                      the size and time of FILE when it was dismissed
+ * If an operator's rollback discarded the rows, the file's `rollback` is the number of the generation that the rollback
+ * began. It is null for any other file, such as the rows of a rejected checkpoint.
  */
 import { createHash } from "node:crypto";
-import { createReadStream, readdirSync, readFileSync, statSync } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { createReadStream } from "node:fs";
+import { resolve } from "node:path";
 import { Readable } from "node:stream";
 import type { SalvageFile, SalvagePort } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { writeDurably } from "@patina/system";
-
-interface Found extends Omit<SalvageFile, "id"> {
-  /** The file's size and modification time, which change if it is rewritten. */
-  readonly version: string;
-}
-
-const SALVAGE_FILE = /^(salvage|state\.).*\.ndjson$/;
-const REPLACED = ".replaced-by-generation-";
+import { type PendingFile, findPendingFiles } from "./pending-files.js";
 
 export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;
@@ -41,7 +32,7 @@ export class SalvageFiles implements SalvagePort {
    * meant to lose.
    */
   get fault(): string | undefined {
-    const paths = this.#pending().flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
+    const paths = findPendingFiles(this.#nodeDir).flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
     if (paths.length === 0) return undefined;
     return `rows that the cluster may be missing were saved in ${paths.join(", ")}: ${this.#remedy("")}`;
   }
@@ -51,9 +42,11 @@ export class SalvageFiles implements SalvagePort {
    * back.
    */
   get reminder(): string | undefined {
-    const generations = [...new Set(this.#pending().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
+    const rollbacks = findPendingFiles(this.#nodeDir).flatMap(({ rollback }) => rollback ?? []);
+    const generations = [...new Set(rollbacks)].sort((a, b) => a - b);
     if (generations.length === 0) return undefined;
-    return `rows were reverted when generation ${generations.join(" and ")} began: ${this.#remedy(generations.map((it) => ` --rollback ${it}`).join(""))}`;
+    const flags = generations.map((generation) => ` --rollback ${generation}`).join("");
+    return `rows were reverted when generation ${generations.join(" and ")} began: ${this.#remedy(flags)}`;
   }
 
   async list(): Promise<SalvageFile[]> {
@@ -79,7 +72,7 @@ export class SalvageFiles implements SalvagePort {
     return `see \`patina salvage list --region ${this.#cluster}${flag}\`, then \`replay\` or \`dismiss\` them`;
   }
 
-  async #find(id: string): Promise<Found> {
+  async #find(id: string): Promise<PendingFile> {
     const found = (await this.#identified()).find((file) => file.id === id);
     if (found !== undefined) return found;
     throw new AppError("salvage-unknown", `this agent has no salvage file ${id}`, {
@@ -87,56 +80,16 @@ export class SalvageFiles implements SalvagePort {
     });
   }
 
-  async #identified(): Promise<(Found & SalvageFile)[]> {
-    const files: (Found & SalvageFile)[] = [];
-    for (const file of this.#pending()) {
+  async #identified(): Promise<(PendingFile & SalvageFile)[]> {
+    const files: (PendingFile & SalvageFile)[] = [];
+    for (const file of findPendingFiles(this.#nodeDir)) {
       const { path, version } = file;
-      const known = this.#ids.get(path);
-      const id = known?.version === version ? known.id : await salvageId(path);
+      const cached = this.#ids.get(path);
+      const id = cached?.version === version ? cached.id : await salvageId(path);
       this.#ids.set(path, { version, id });
       files.push({ ...file, id });
     }
     return files;
-  }
-
-  /** Lists the files that have not been dismissed. It runs every second, so it does not read their content. */
-  #pending(): Found[] {
-    const parentDir = dirname(this.#nodeDir);
-    const prefix = basename(this.#nodeDir) + REPLACED;
-    const replacedDirs = (unlessUnreadable(() => readdirSync(parentDir)) ?? []).filter((name) =>
-      name.startsWith(prefix),
-    );
-    return [
-      ...pendingIn(this.#nodeDir, null),
-      ...replacedDirs.flatMap((name) =>
-        // The number after the prefix is the generation that replaced this directory.
-        pendingIn(join(parentDir, name), Number.parseInt(name.slice(prefix.length), 10) || null),
-      ),
-    ];
-  }
-}
-
-/**
- * Lists the pending files in one directory. Only `salvage.ndjson` belongs to the rollback to `generation`. Other files
- * were already there when the directory was moved aside, and still count as a problem.
- */
-function pendingIn(dir: string, generation: number | null): Found[] {
-  const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
-  return names.flatMap((name) => {
-    const path = join(dir, name);
-    const stats = unlessUnreadable(() => statSync(path));
-    if (stats === undefined || !stats.isFile() || stats.size === 0) return [];
-    const version = `${stats.size} ${stats.mtime.toISOString()}\n`;
-    if (unlessUnreadable(() => readFileSync(`${path}.dismissed`, "utf8")) === version) return [];
-    return [{ path, version, bytes: stats.size, rollback: name === "salvage.ndjson" ? generation : null }];
-  });
-}
-
-function unlessUnreadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined; // Operators delete old directories at any time, and the agent may not be allowed to list their parent.
   }
 }
 

@@ -3,27 +3,13 @@
  * of expired checkpoints. One member does each job per period, after claiming it in the object store. A member does not
  * test a base that it took itself, unless it is alone. If a test restore fails, `upkeep.ts` repairs the backup.
  */
-import {
-  claimPeriod,
-  type ObjectStore,
-  partsOfId,
-  prune,
-  type PruneReport,
-  type Proof,
-  type RetentionName,
-  turnOf,
-  type Work,
-} from "@patina/checkpoint";
+import { partsOfId, prune, type PruneReport, type Proof, type RetentionName } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import type { StoreClock } from "../store-clock.js";
 import { announcedIn } from "./announced.js";
+import { type Job, type JobClaimsOptions, JobClaims } from "./job-claims.js";
 
-export interface MaintenanceOptions {
-  readonly objects: ObjectStore;
-  readonly cluster: { readonly name: string; readonly generation: number };
-  readonly self: string;
-  /** The other live members. */
-  readonly others: () => readonly string[];
+export interface MaintenanceOptions extends JobClaimsOptions {
   /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
   /** The retention policy, or undefined to delete nothing. */
@@ -39,27 +25,14 @@ export interface MaintenanceOptions {
 const DAY_MS = 86_400_000;
 /** A new base is verified within an hour, and a failed drill is retried an hour later. */
 const DRILL_EVERY_MS = 3_600_000;
-/** A claim expires after this time, which is longer than a test restore or pruning takes. */
-const CLAIM_TTL_MS = 60 * 60_000;
-/** The pause before a claim is retried after its request has failed. */
-const HOLD_OFF_MS = 15 * 60_000;
-
-interface Turn {
-  readonly work: Work;
-  readonly period: number;
-  /** The object store's time. */
-  readonly nowMs: number;
-}
 
 export class CheckpointMaintenance {
   readonly #options: MaintenanceOptions;
-  /** For each job, the last period that is known to be claimed, so that the store is not asked again. */
-  readonly #settled = new Map<Work, number>();
-  /** When to retry a claim whose request failed. Giving up on the period would let a short outage cost a whole day. */
-  readonly #heldOffUntilMs = new Map<Work, number>();
+  readonly #claims: JobClaims;
 
   constructor(options: MaintenanceOptions) {
     this.#options = options;
+    this.#claims = new JobClaims(options);
   }
 
   /** Does the work that is due and this member's turn. Never throws. */
@@ -86,28 +59,29 @@ export class CheckpointMaintenance {
     }
   }
 
-  async #drill(base: string, turn: Turn): Promise<void> {
+  async #drill(base: string, job: Job): Promise<void> {
     const { drill, self, others, notes, cluster } = this.#options;
-    if (this.#settled.get("drill") === turn.period) return;
-    const isOwnBase = (await this.#takerOf(base, turn.period)) === self;
-    if ((isOwnBase && others().length > 0) || !(await this.#tryClaim(turn))) return;
+    if (this.#claims.isSettled(job)) return;
+    const isOwnBase = (await this.#takerOf(base, job)) === self;
+    if (isOwnBase && others().length > 0) return;
+    if (!(await this.#claims.tryClaim(job))) return;
     // Prefer the announced id, because resolving `latest` has to list all checkpoints.
-    await drill(announcedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
+    await drill(announcedIn(notes(), cluster.generation, job.nowMs).newest ?? "latest");
   }
 
   /** Reports an unreadable base once per period instead of at every tick. */
-  async #takerOf(base: string, period: number): Promise<string> {
+  async #takerOf(base: string, job: Job): Promise<string> {
     try {
       return await this.#options.takerOf(base);
     } catch (thrown) {
-      this.#settled.set("drill", period);
+      this.#claims.giveUp(job);
       throw thrown;
     }
   }
 
-  async #prune(policy: RetentionName, turn: Turn): Promise<void> {
+  async #prune(policy: RetentionName, job: Job): Promise<void> {
     const { objects, cluster, self, notes, onPruned } = this.#options;
-    if (!(await this.#tryClaim(turn))) return;
+    if (!(await this.#claims.tryClaim(job))) return;
     const announcedIds = notes().map(({ manifest }) => manifest);
     onPruned(
       await prune({
@@ -120,26 +94,6 @@ export class CheckpointMaintenance {
         force: false,
       }),
     );
-  }
-
-  async #tryClaim({ work, period, nowMs }: Turn): Promise<boolean> {
-    const { objects, cluster, self, others } = this.#options;
-    if (this.#settled.get(work) === period) return false;
-    // Only the first two members in the order try to claim the job. The second covers for the first.
-    if (turnOf(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
-    if (nowMs < (this.#heldOffUntilMs.get(work) ?? 0)) return false;
-    // Set before the request, so that the pause stays in force only if the request throws.
-    this.#heldOffUntilMs.set(work, nowMs + HOLD_OFF_MS);
-    const isMine = await claimPeriod(objects, cluster.name, {
-      work,
-      period,
-      generation: cluster.generation,
-      by: self,
-      ttlMs: CLAIM_TTL_MS,
-    });
-    this.#heldOffUntilMs.delete(work);
-    this.#settled.set(work, period);
-    return isMine;
   }
 }
 

@@ -1,6 +1,10 @@
 /**
- * Holds the object store and key that an agent currently uses, and performs the agent's steps of `patina fleet
- * move-store`. The steps are to check access to the new store, to pause writes to the old one, and to switch.
+ * Holds the object store and key that an agent currently uses, and lets `patina fleet move-store` change them without a
+ * restart. The command sends each agent three steps:
+ *
+ * 1. `check`: write a test object to the new store.
+ * 2. `pause`: notice the marker with which the command has closed the old store, and finish the writes in progress.
+ * 3. `switch`: once the command has copied the checkpoints, record the new store in a local file, and open it.
  *
  * The new URL is only ever taken from an operator's request. The agent also insists that its old store is marked as
  * moved, because it would otherwise miss a restore that is started there.
@@ -33,7 +37,9 @@ const FAIL_FAST = { s3Limits: S3_LIMITS.short };
 
 export class AgentStore implements CheckpointStorePort {
   readonly objects: CheckpointStore;
+  /** Periodically checks that the store can still be opened, and renews the records of its key (`keepKey`). */
   readonly watch: StoreWatch;
+  /** Periodically checks that the store still refuses to overwrite objects. */
   readonly createOnly: CreateOnlyWatch;
   /** A move updates this object in place, so read its fields for each use. */
   readonly location: { store: string; keyFile: string | undefined };
@@ -62,7 +68,7 @@ export class AgentStore implements CheckpointStorePort {
     );
     const location = await storeLocationOf(config);
     // The callback runs only during a write, by which time `agentStore` exists.
-    const first = await openAt(location, () => agentStore.watch.checkSoon());
+    const first = await openAt(location, () => agentStore.watch.checkSoon(), { readsKeyLater: true });
     const agentStore: AgentStore = new AgentStore(config, location, first, log);
     return agentStore;
   }
@@ -169,7 +175,7 @@ export class AgentStore implements CheckpointStorePort {
   async #reopen(): Promise<void> {
     const wanted = await storeLocationOf(this.#config);
     if (wanted.store === this.location.store && wanted.keyFile === this.location.keyFile) return;
-    this.#switching.switchTo(await openAt(wanted, () => this.watch.checkSoon(), false));
+    this.#switching.switchTo(await openAt(wanted, () => this.watch.checkSoon(), { readsKeyLater: false }));
     Object.assign(this.location, wanted);
   }
 
@@ -194,10 +200,11 @@ function readRequest(store: string, key: string | undefined): KeyRing | undefine
   }
 }
 
+/** With `readsKeyLater`, an unreadable key file fails only the store's requests, so that the agent can still start. */
 async function openAt(
   location: StoreLocation,
   onKeyChanged: () => void,
-  readsKeyLater = true,
+  { readsKeyLater }: { readonly readsKeyLater: boolean },
 ): Promise<CheckpointStore> {
   return openStore(location, { patience: "short", readsKeyLater, onKeyChanged, isForAgent: true });
 }

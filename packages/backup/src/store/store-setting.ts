@@ -56,29 +56,37 @@ export interface StoreConfig {
 export async function storeLocationOf(config: StoreConfig): Promise<StoreLocation> {
   const { store, key_file: keyFile } = config.checkpoint;
   const note = await readNote(config);
-  const isConfigUpToDate = note !== undefined && isSameStore(note.store, store);
-  if (note === undefined || !(isConfigUpToDate || note.replaces.some((former) => isSameStore(former, store))))
-    return { store, keyFile };
+  if (note === undefined) return { store, keyFile };
+  const isConfigUpToDate = isSameStore(note.store, store);
+  const noteApplies = isConfigUpToDate || note.replaces.some((former) => isSameStore(former, store));
+  if (!noteApplies) return { store, keyFile };
   // Prefer the configured URL if it names the new store, because the operator may have changed a parameter since the
   // move.
   const currentUrl = isConfigUpToDate ? store : note.store;
   if (note.key === null) return { store: currentUrl, keyFile: isConfigUpToDate ? keyFile : undefined };
-  // Use the note's own copy of the key file only if the operator has delivered none, because a key rotation does not
-  // update that copy.
-  const keyring = config.gossip?.keyring;
-  for (const path of [keyFile, keyring && join(dirname(keyring), note.key)]) {
-    const ring = path === undefined ? undefined : await readKeyRing(path).catch(() => undefined);
-    if (ring !== undefined && keyFileNameOf(ring) === note.key) return { store: currentUrl, keyFile: path };
+  return { store: currentUrl, keyFile: await findKeyFile(config, note.key) };
+}
+
+/**
+ * Prefers a file that the operator has delivered, because a key rotation does not update the note's own copy. A key
+ * file's name is derived from its content, so `keyName` identifies the right file under any path.
+ */
+async function findKeyFile(config: StoreConfig, keyName: string): Promise<string> {
+  const gossipKeyring = config.gossip?.keyring;
+  const deliveredPath = gossipKeyring && join(dirname(gossipKeyring), keyName);
+  for (const path of [config.checkpoint.key_file, deliveredPath]) {
+    if (path === undefined) continue;
+    const ring = await readKeyRing(path).catch(() => undefined);
+    if (ring !== undefined && keyFileNameOf(ring) === keyName) return path;
   }
-  return { store: currentUrl, keyFile: beside(config, note.key) };
+  return beside(config, keyName);
 }
 
 /** Records a move. The note is written after the key file, so an interruption has no effect. */
 export async function noteMove(config: StoreConfig, store: string, ring: KeyRing | undefined): Promise<void> {
   const previousNote = await readNote(config);
-  const replaces = [
-    ...new Set([config.checkpoint.store, previousNote?.store ?? [], previousNote?.replaces ?? []].flat()),
-  ];
+  const earlierStores = previousNote === undefined ? [] : [previousNote.store, ...previousNote.replaces];
+  const replaces = [...new Set([config.checkpoint.store, ...earlierStores])];
   const key = ring === undefined ? null : keyFileNameOf(ring);
   if (ring !== undefined) writeSecret(beside(config, keyFileNameOf(ring)), textOfKeyRing(ring));
   const note: Note = { store, key, replaces: replaces.slice(0, REPLACED_MAX) };
@@ -91,7 +99,8 @@ export async function dropSettledNote(config: StoreConfig): Promise<void> {
   const { keyFile } = await storeLocationOf(config);
   if (note === undefined || !isSameStore(note.store, config.checkpoint.store)) return;
   if (keyFile !== config.checkpoint.key_file) return;
-  for (const name of [note.key ?? [], "store.json"].flat()) removeDurably(beside(config, name));
+  if (note.key !== null) removeDurably(beside(config, note.key));
+  removeDurably(beside(config, "store.json"));
 }
 
 /** Returns the file name under which to save a key file that a signer has sent. Throws `config-invalid`. */

@@ -15,14 +15,15 @@ const PAUSE_MAX_MS = 6 * 3_600_000;
 const RECHECK_PAUSE_MS = 5000;
 /** The pause after any other error, such as an outage, which is reported elsewhere. */
 const FAILED_PAUSE_MS = 60_000;
+const NOT_SHORTENED = Infinity;
 
 export class StoreWatch {
   readonly #objects: Pick<CheckpointStore, "keepKey">;
   readonly #log: Logger;
   #stop: Stop | undefined;
   #checkedAtMs = -Infinity;
-  /** Shortens the pause before the next check only. Infinity leaves the regular pause in force. */
-  #shortPauseMs = Infinity;
+  /** Shortens the pause before the next check only. */
+  #shortPauseMs = NOT_SHORTENED;
   #fault: string | undefined;
   #checks = 0;
 
@@ -52,7 +53,7 @@ export class StoreWatch {
   /** Checks the store now. Never throws. */
   async check(): Promise<void> {
     this.#checkedAtMs = systemNow().wallMs;
-    this.#shortPauseMs = Infinity;
+    this.#shortPauseMs = NOT_SHORTENED;
     const checkNumber = ++this.#checks;
     try {
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};

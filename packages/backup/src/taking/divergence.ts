@@ -23,16 +23,22 @@ export class Divergence {
   }
 
   onEvent(event: AgentEvent): void {
-    const isGone = event.kind === "member" && !isUpFor("presence", event.member.state);
-    if (event.kind === "divergence") this.#peers.add(event.peer);
-    // A divergence ends when the peer agrees again or goes away. `delete` returns true only for a peer that had
-    // diverged.
-    const isOver =
-      (event.kind === "agreed" && this.#peers.delete(event.peer)) ||
-      (isGone && this.#peers.delete(event.member.nodeId));
+    if (event.kind === "divergence") this.#onDiverged(event.peer);
+    if (event.kind === "agreed") this.#onAgreedOrGone(event.peer);
+    if (event.kind === "member" && !isUpFor("presence", event.member.state)) this.#onAgreedOrGone(event.member.nodeId);
     // These merges change rows without a new transaction, so no delta would contain the change.
-    const isMerged = event.kind === "restituted" || (event.kind === "merge" && event.reason === "differing");
-    if (event.kind === "divergence" || isOver || isMerged) this.#lastDivergenceMs = this.#nowMs();
+    const isRepairMerge = event.kind === "merge" && event.reason === "differing";
+    if (isRepairMerge || event.kind === "restituted") this.#lastDivergenceMs = this.#nowMs();
+  }
+
+  #onDiverged(peer: NodeId): void {
+    this.#peers.add(peer);
+    this.#lastDivergenceMs = this.#nowMs();
+  }
+
+  #onAgreedOrGone(peer: NodeId): void {
+    const hadDiverged = this.#peers.delete(peer);
+    if (hadDiverged) this.#lastDivergenceMs = this.#nowMs();
   }
 
   /** Throws `divergence` while a live peer has different rows. */

@@ -11,59 +11,48 @@ import {
   claimPeriod,
   DEFAULT_SCHEDULE,
   type Due,
-  dueAt,
-  type Level,
-  LEVELS,
   type Manifest,
   type ObjectStore,
-  partsOfId,
   type ScheduleConfig,
   turnOf,
 } from "@patina/checkpoint";
-import type { ReplicatedDatabase } from "@patina/database";
-import type { StoreClock } from "../store-clock.js";
+import { type DueLevelsOptions, DueLevels } from "./due-levels.js";
 import type { CheckpointWriter } from "./taking.js";
 
-export interface DueCheckpointsOptions {
+export interface DueCheckpointsOptions extends DueLevelsOptions {
   readonly objects: ObjectStore;
-  readonly database: Pick<ReplicatedDatabase, "cluster"> & {
-    readonly checkpoints: Pick<ReplicatedDatabase["checkpoints"], "list">;
-  };
   readonly taking: Pick<CheckpointWriter, "base" | "delta" | "isTakingBase">;
   readonly self: string;
   /** The other live members. */
   readonly others: () => readonly string[];
-  readonly clock: StoreClock;
   readonly onTaken: (manifest: Manifest) => Promise<void>;
   readonly config?: ScheduleConfig;
 }
 
 /** A member skips a period if more than this many members are ahead of it. */
 const TURNS_MAX = 3;
-/** A claim expires after this time, since its owner may have died. A base that takes longer may be taken twice, which does no harm. */
+/**
+ * A claim expires after this time, since its owner may have died. A base that takes longer may be taken twice, which
+ * does no harm.
+ */
 const CLAIM_TTL_MS = 2 * 60_000;
 /** A claim expires sooner while deltas have no usable base, because no new data is backed up until there is one. */
 const NEEDED_CLAIM_TTL_MS = 30_000;
 
+const NEVER_TRIED = -1;
+
 export class DueCheckpoints {
   readonly #options: DueCheckpointsOptions;
   readonly #config: ScheduleConfig;
+  readonly #levels: DueLevels;
   readonly #closing = new AbortController();
   /** The `d0` period of the last attempt of each kind. A member tries only once per period, whatever the outcome. */
-  readonly #tried = { delta: -1, base: -1 };
-  /**
-   * The time of a base on which no delta could be built. As long as that base is the newest, another is needed
-   * urgently.
-   */
-  #unusableBaseMs: number | undefined;
-  /**
-   * Tracks an overdue base. `afterMs` is the time of the newest base, and `sinceMs` is when its successor became due.
-   */
-  #awaitedBase: { readonly afterMs: number; readonly sinceMs: number } | undefined;
+  readonly #tried = { delta: NEVER_TRIED, base: NEVER_TRIED };
 
   constructor(options: DueCheckpointsOptions) {
     this.#options = options;
     this.#config = options.config ?? DEFAULT_SCHEDULE;
+    this.#levels = new DueLevels(options, this.#config);
   }
 
   close(): void {
@@ -72,82 +61,39 @@ export class DueCheckpoints {
 
   /** Takes a delta if one is due. Store errors are thrown. */
   async takeDelta(): Promise<void> {
-    const due = await this.#dueDelta();
-    if (due === undefined || !(await this.#isFirstTry("delta")) || !(await this.#waitForTurn(due))) return;
+    const due = await this.#levels.dueDelta();
+    if (due === undefined) return;
+    if (!(await this.#isFirstTry("delta"))) return;
+    if (!(await this.#waitForTurn(due))) return;
     // A member that was ahead in the order may have taken the checkpoint during the wait.
-    if (!isSame(due, await this.#dueDelta()) || this.#closing.signal.aborted) return;
+    if (!isSame(due, await this.#levels.dueDelta()) || this.#closing.signal.aborted) return;
     // A `d0` is cheaper than a claim, so it needs none. If another member has claimed a longer delta, take a `d0`
     // instead, so that the backup continues even if that member dies.
     const isMine = due.level === "d0" || (await this.#claim(due, CLAIM_TTL_MS));
-    const baseMs = this.#newestBaseMs();
+    const baseMs = this.#levels.newestBaseMs();
     // The result is a manifest, or a text that says why no delta was taken. "base" means that a new base is needed.
     const manifestOrReason = await this.#options.taking.delta(isMine ? due.level : "d0");
-    this.#unusableBaseMs = manifestOrReason === "base" ? baseMs : undefined;
+    this.#levels.onDeltaAttempted({ baseMs, needsNewBase: manifestOrReason === "base" });
     if (typeof manifestOrReason !== "string") await this.#options.onTaken(manifestOrReason);
   }
 
   /** Takes a base if one is due. Throws store errors, and `not-ready` while this replica is incomplete. */
   async takeBase(): Promise<void> {
     const { taking, onTaken } = this.#options;
-    const due = await this.#dueBase();
+    const due = await this.#levels.dueBase();
     // If this member is already taking a base at an operator's request, that base will do.
-    if (due === undefined || taking.isTakingBase || !(await this.#isFirstTry("base"))) return;
-    const isUrgent = this.#isBaseUrgent;
+    if (due === undefined || taking.isTakingBase) return;
+    if (!(await this.#isFirstTry("base"))) return;
+    // A base is urgent if no delta can be built on the newest one. Members then do not wait for their turns.
+    const isUrgent = this.#levels.isBaseUrgent;
     if (!isUrgent && !(await this.#waitForTurn(due))) return;
-    if (!isSame(due, await this.#dueBase()) || this.#closing.signal.aborted) return;
+    if (!isSame(due, await this.#levels.dueBase()) || this.#closing.signal.aborted) return;
     if (await this.#claim(due, isUrgent ? NEEDED_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
-  }
-
-  /** Whether no delta could be built on the newest base. Members then take a base without waiting for their turns. */
-  get #isBaseUrgent(): boolean {
-    return this.#unusableBaseMs === this.#newestBaseMs();
-  }
-
-  #newestBaseMs(): number {
-    return this.#newest().get("base") ?? 0;
-  }
-
-  async #dueDelta(): Promise<Due | undefined> {
-    const due = await this.#due();
-    if (due?.level !== "base") return due;
-    const nowMs = await this.#options.clock.nowMs();
-    if (this.#awaitedBase?.afterMs !== this.#newestBaseMs())
-      this.#awaitedBase = { afterMs: this.#newestBaseMs(), sinceMs: nowMs };
-    // While a base is due, only `d0` deltas are taken. If bases keep failing, the longer deltas resume, or the chain
-    // would become too long to restore.
-    const isOverdue = nowMs - this.#awaitedBase.sinceMs > this.#config.periodMs.d2;
-    return this.#due(isOverdue ? ["d2", "d1", "d0"] : ["d0"]);
-  }
-
-  async #dueBase(): Promise<Due | undefined> {
-    const due = await this.#due();
-    if (due?.level === "base") return due;
-    // An urgent base is claimed for a five-minute period, separately from the day's regular base.
-    return this.#isBaseUrgent ? { level: "base", period: await this.#periodOf("d1") } : undefined;
-  }
-
-  async #due(levels?: readonly Level[]): Promise<Due | undefined> {
-    return dueAt(await this.#options.clock.nowMs(), this.#newest(), this.#config, levels);
-  }
-
-  /** Returns when the newest announced checkpoint of each level was taken in this generation. */
-  #newest(): Map<Level, number> {
-    const { generation } = this.#options.database.cluster;
-    const newest = new Map<Level, number>();
-    for (const { level, manifest, atMs } of this.#options.database.checkpoints.list()) {
-      const known = LEVELS.find((each) => each === level);
-      if (known !== undefined && partsOfId(manifest)?.generation === generation) newest.set(known, atMs);
-    }
-    return newest;
-  }
-
-  async #periodOf(level: Level): Promise<number> {
-    return Math.floor((await this.#options.clock.nowMs()) / this.#config.periodMs[level]);
   }
 
   /** Records an attempt, and returns whether it is the first of its kind in the current `d0` period. */
   async #isFirstTry(kind: "delta" | "base"): Promise<boolean> {
-    const period = await this.#periodOf("d0");
+    const period = await this.#levels.periodOf("d0");
     if (this.#tried[kind] === period) return false;
     this.#tried[kind] = period;
     return true;

@@ -25,11 +25,13 @@ import {
 import { type CheckpointNote, queryImage, ReplicatedDatabase } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
 import { drill } from "../drill/drill.js";
-import { prepareDataDir, type StartOptions } from "../restoring/prepare-data-dir.js";
+import { prepareDataDir } from "../restoring/restore-at-start.js";
+import type { StartOptions } from "../restoring/start-options.js";
 import { LostWritesWatch } from "../lost-writes/lost-writes-watch.js";
 import { checkForOldDisk } from "../lost-writes/old-disk-check.js";
 import { CheckpointMaintenance } from "../schedule/maintenance.js";
-import { Upkeep, type UpkeepOptions } from "../schedule/upkeep.js";
+import { Upkeep } from "../schedule/upkeep.js";
+import type { UpkeepOptions } from "../schedule/upkeep-options.js";
 import { StoreClock } from "../store-clock.js";
 import { takeBase } from "../taking/base.js";
 import type * as Built from "../taking/delta-thread.js";

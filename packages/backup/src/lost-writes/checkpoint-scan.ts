@@ -1,0 +1,102 @@
+/**
+ * Scans the object store for checkpoints with writes that this agent lacks. It needs only each checkpoint's manifest,
+ * which lists its transactions and has the digest (a hash) of its rows. For each scan, `LostWritesWatch` calls:
+ *
+ * 1. `readNewManifests`, to read what has appeared since the previous scan,
+ * 2. `withMissingWrites`, to select the checkpoints that matter,
+ * 3. `markScanned`, once everything has succeeded. After a failure, the next scan thus covers the same checkpoints.
+ */
+import { authoritiesOf, includes, type Manifest, readNewestManifests } from "@patina/checkpoint";
+import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
+import { rejectionCheck, revokedHostsIn } from "../restoring/admission.js";
+import { newestAnnouncedMs } from "../schedule/announced.js";
+import { holdsWrites } from "./held-writes.js";
+import type { LostWritesWatchOptions } from "./watch-options.js";
+
+/**
+ * Each check overlaps the previous one by this much, because a base's manifest appears long after the time in its id.
+ */
+const OVERLAP_MS = 30 * 60_000;
+
+/** The size limit of `#skippedIds`. Beyond it the oldest ids are forgotten, and their manifests may be read again. */
+const KNOWN_MAX = 2000;
+
+export class CheckpointScan {
+  readonly #options: LostWritesWatchOptions;
+  /** The ids of checkpoints that need not be read, because they were read before or a member has announced them. */
+  readonly #skippedIds = new Set<string>();
+  /** The database's digest and its checkpoint announcements when the agent started. */
+  readonly #atStart: { readonly digest: string; readonly notes: ReturnType<ReplicatedDatabase["checkpoints"]["list"]> };
+  #times: { readonly firstMs: number; readonly lastMs: number } | undefined;
+
+  constructor(options: LostWritesWatchOptions) {
+    const { database } = options;
+    this.#options = options;
+    this.#atStart = { digest: database.digest(), notes: database.checkpoints.list() };
+  }
+
+  get hasScanned(): boolean {
+    return this.#times !== undefined;
+  }
+
+  /** The times of the first and the latest successful scan, by the store's clock. Both are 0 until there is one. */
+  get times(): { readonly firstMs: number; readonly lastMs: number } {
+    return this.#times ?? { firstMs: 0, lastMs: 0 };
+  }
+
+  async readNewManifests(nowMs: number): Promise<readonly Manifest[]> {
+    const { objects, database } = this.#options;
+    const { cluster } = database;
+    // Search from shortly before the previous scan, but not before the newest checkpoint that was known at startup.
+    const newestAtStartMs = newestAnnouncedMs(this.#atStart.notes, cluster.generation, nowMs);
+    const previousScanMs = Math.min(this.times.lastMs, nowMs);
+    const sinceMs = Math.max(newestAtStartMs, previousScanMs - OVERLAP_MS);
+    return readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#skippedIds });
+  }
+
+  /**
+   * Returns the checkpoints with writes that this agent lacks. It omits those that a restore would reject, and those
+   * whose extra transactions changed no row, such as checkpoint announcements.
+   */
+  async withMissingWrites(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
+    const { objects, database } = this.#options;
+    const withMissingWrites = manifests.filter((manifest) => !holdsWrites(database, manifest));
+    if (withMissingWrites.length === 0) return [];
+    const whyRejected = rejectionCheck({
+      clock: { nowMs, behindMs: 0 },
+      hasMembers: false,
+      revoked: revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name),
+      ended: (await authoritiesOf(objects, database.cluster.name)).ended,
+    });
+    const ownDigests = [database.digest()];
+    // The first scan also accepts the digest from startup, because the agent may have changed rows since then.
+    if (!this.hasScanned) ownDigests.push(this.#atStart.digest);
+    const admitted = withMissingWrites.filter((manifest) => whyRejected(manifest) === undefined);
+    const withSameRows = admitted.filter(({ digest }) => ownDigests.includes(digest));
+    // A checkpoint with the same rows as this agent adds nothing, and neither does any checkpoint that it includes.
+    return admitted.filter((manifest) => !withSameRows.some((later) => includes(later, manifest)));
+  }
+
+  markScanned(manifests: readonly Manifest[], nowMs: number): void {
+    this.#skip(manifests.map(({ id }) => id));
+    this.#times = { firstMs: this.#times?.firstMs ?? nowMs, lastMs: nowMs };
+  }
+
+  /** After the first scan, saves requests by skipping the checkpoints that members have announced to this agent. */
+  skipAnnounced(): void {
+    if (this.hasScanned) this.#skip(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
+  }
+
+  /** Makes the next scan count as the first. */
+  reset(): void {
+    this.#times = undefined;
+  }
+
+  #skip(ids: readonly string[]): void {
+    for (const id of ids) this.#skippedIds.add(id);
+    for (const id of this.#skippedIds) {
+      if (this.#skippedIds.size <= KNOWN_MAX) return;
+      this.#skippedIds.delete(id);
+    }
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Finds out which generation a starting agent must join. A cluster begins in generation 1, and each restore by an
+ * operator opens a later one by writing a record to the object store. For example, an agent with data of generation 2
+ * that finds the record of generation 3 must replace its data. In the results, `opened` is that record.
+ */
+import {
+  recordedOrSpareGeneration,
+  latestGeneration,
+  generationAfter,
+  isDamage,
+  foreignStore,
+  checkOwnership,
+  listCheckpoints,
+  type ObjectStore,
+  type CurrentGeneration,
+} from "@patina/checkpoint";
+import type { StartOptions } from "./start-options.js";
+
+export const FIRST_GENERATION = 1;
+
+/**
+ * Returns the generation to restore, or undefined if the node keeps its data. It only reads, so it can be abandoned
+ * after a timeout.
+ */
+export async function generationToBegin(
+  { cluster, claimant }: StartOptions,
+  objects: ObjectStore,
+  localGeneration: number | undefined,
+): Promise<CurrentGeneration | undefined> {
+  const newerGeneration = await findNewerGeneration(objects, cluster, localGeneration ?? FIRST_GENERATION);
+  if (localGeneration !== undefined && newerGeneration === undefined) return undefined;
+  if (claimant && (await checkOwnership(objects, cluster, claimant)) === "foreign") {
+    if (localGeneration === undefined) throw foreignStore(objects, cluster);
+    return undefined; // Another fleet's restore does not concern this node.
+  }
+  return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
+}
+
+/** Like `generationAfter`, but also finds a generation whose record survives only as a backup copy. */
+async function findNewerGeneration(
+  objects: ObjectStore,
+  cluster: string,
+  localGeneration: number,
+): Promise<CurrentGeneration | undefined> {
+  const [found, recordedNumber] = await Promise.all([
+    generationAfter(objects, cluster, localGeneration),
+    recordedOrSpareGeneration(objects, cluster),
+  ]);
+  // The newest record or copy adds nothing if it is outdated, or if `found` already has that record (`opened`).
+  const isOutdated = recordedNumber <= localGeneration || recordedNumber < (found?.generation ?? 0);
+  if (isOutdated || recordedNumber === found?.opened?.generation) return found;
+  const opened = await latestGeneration(objects, cluster).catch(unlessDamage);
+  return opened === undefined ? found : { generation: opened.generation, opened };
+}
+
+export function unlessDamage(thrown: unknown): undefined {
+  if (!isDamage(thrown)) throw thrown;
+  return undefined;
+}
+
+/**
+ * Handles a store that was emptied, and so looks like a new region's until the members refill it. Returns the seeds'
+ * generation if the store has no checkpoint and the seeds are past the first generation.
+ */
+export async function seedGenerationIfStoreEmpty(start: StartOptions, objects: ObjectStore): Promise<number | undefined> {
+  const { cluster, generationAtSeeds, say } = start;
+  if (generationAtSeeds === undefined || (await listCheckpoints(objects, cluster, undefined, 1)).length > 0)
+    return undefined;
+  const generation = (await generationAtSeeds()) ?? FIRST_GENERATION;
+  if (generation === FIRST_GENERATION) return undefined;
+  say("the store has no checkpoint: this node starts empty, in the generation of its seeds", { generation });
+  return generation;
+}

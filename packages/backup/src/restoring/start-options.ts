@@ -1,0 +1,50 @@
+/**
+ * The settings and callbacks that a starting agent passes to `prepareDataDir`, which restores its data directory from
+ * the backup if necessary. A generation is the numbered period between two restores of a cluster by an operator.
+ */
+import type { Claimant, ObjectStore, OnProgress } from "@patina/checkpoint";
+import type { Wait } from "@patina/data-dir";
+import type { Say } from "./old-database.js";
+import type { Restored } from "./restore-event.js";
+
+export interface StartOptions {
+  readonly objects: ObjectStore | undefined;
+  readonly cluster: string;
+  readonly nodeDir: string;
+  /**
+   * The path of a copy of the database. It is needed if the node's disk is not writable, because SQLite cannot open the
+   * original then.
+   */
+  readonly databasePath?: string | undefined;
+  /** Whether a node without data starts from a checkpoint. */
+  readonly bootstrap: boolean;
+  /** This agent's fleet identity. Omit it only if the store is already known to belong to this fleet. */
+  readonly claimant?: Claimant;
+  /**
+   * The addresses of other members. If the newest checkpoint is damaged, a node without data copies from one that is
+   * running.
+   */
+  readonly seeds?: readonly string[];
+  /**
+   * Asks the running seeds for their generation, and gives undefined if none responds. An empty node needs this if the
+   * store cannot tell it.
+   */
+  readonly generationAtSeeds?: () => Promise<number | undefined>;
+  /**
+   * If set, a node that has data starts with it after this timeout, or after any error of the store or its key. The
+   * caller must then keep checking the store.
+   */
+  readonly lookWithinMs?: number;
+  /** The agent's clock. Timestamps are checked against it if the store's clock is behind. */
+  readonly wallMs?: () => number;
+  /** Called if the node starts without having read the store. */
+  readonly onUnread?: (reason: string) => void;
+  readonly onRestored?: (restored: Restored) => void;
+  /** Called if the newest state cannot be restored, so that the node copies from a member. */
+  readonly onDamaged?: (reason: string) => void;
+  /** Called if the node cannot start yet, and will retry. */
+  readonly onWaiting?: (wait: Wait) => void;
+  /** Receives each step with its reason, for the log. */
+  readonly say: Say;
+  readonly onProgress?: OnProgress;
+}

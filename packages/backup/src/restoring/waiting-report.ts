@@ -1,0 +1,37 @@
+/**
+ * Writes to the object store why a starting agent cannot restore its cluster's newest checkpoint. The agent has no open
+ * port yet, so this is how members learn of the damage. The report is renewed once a minute while the agent waits.
+ */
+import { newestGeneration, noteWaiting, type ObjectStore, WAITING_PERIOD_MS } from "@patina/checkpoint";
+
+export class WaitingReport {
+  readonly #objects: ObjectStore;
+  readonly #cluster: string;
+  /** The last minute in which this agent tried to write its report. */
+  #reportedPeriod: number | undefined;
+  /**
+   * The last failed restore. `triedAtMs` is its start by the store's clock, and is set when that clock is next read.
+   */
+  #failure: { readonly reason: string; readonly tookMs: number; triedAtMs?: number } = { reason: "", tookMs: 0 };
+
+  constructor(objects: ObjectStore, cluster: string) {
+    this.#objects = objects;
+    this.#cluster = cluster;
+  }
+
+  onRestoreFailed(reason: string, tookMs: number): void {
+    this.#failure = { reason, tookMs };
+  }
+
+  /** Throws store errors. */
+  async writeIfDue(): Promise<void> {
+    const nowMs = Math.floor(await this.#objects.now());
+    this.#failure.triedAtMs ??= Math.max(0, Math.floor(nowMs - this.#failure.tookMs));
+    const { triedAtMs, reason } = this.#failure;
+    const period = Math.floor(nowMs / WAITING_PERIOD_MS);
+    if (period === this.#reportedPeriod) return;
+    this.#reportedPeriod = period;
+    const generation = Math.max(1, await newestGeneration(this.#objects, this.#cluster));
+    await noteWaiting(this.#objects, this.#cluster, { generation, triedAtMs, reason }, nowMs);
+  }
+}

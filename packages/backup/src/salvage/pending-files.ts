@@ -1,0 +1,57 @@
+/**
+ * Finds the salvage files on an agent's host, which hold rows that a restore discarded. A file is pending until an
+ * operator has replayed or dismissed it. A rollback starts a new generation N, and moves the old data directory aside.
+ *
+ *   NODE_DIR/state.abandoned-N.ndjson                   rows of a database that an earlier release abandoned
+ *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    rows that an operator's rollback reverted
+ *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
+ *   FILE.dismissed                                      the size and time of FILE when it was dismissed
+ */
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import type { SalvageFile } from "@patina/api";
+
+export interface PendingFile extends Omit<SalvageFile, "id"> {
+  /** The file's size and modification time, which change if it is rewritten. */
+  readonly version: string;
+}
+
+const SALVAGE_FILE = /^(salvage|state\.).*\.ndjson$/;
+const REPLACED = ".replaced-by-generation-";
+
+/** This runs every second, so it does not read the files' content. */
+export function findPendingFiles(nodeDir: string): PendingFile[] {
+  const parentDir = dirname(nodeDir);
+  const prefix = basename(nodeDir) + REPLACED;
+  const siblings = unlessUnreadable(() => readdirSync(parentDir)) ?? [];
+  const files = pendingIn(nodeDir, null);
+  for (const name of siblings.filter((sibling) => sibling.startsWith(prefix))) {
+    const generation = Number.parseInt(name.slice(prefix.length), 10) || null;
+    files.push(...pendingIn(join(parentDir, name), generation));
+  }
+  return files;
+}
+
+/**
+ * Lists the pending files in one directory. Only `salvage.ndjson` belongs to the rollback to `generation`. Other files
+ * were already there when the directory was moved aside, and still count as a problem.
+ */
+function pendingIn(dir: string, generation: number | null): PendingFile[] {
+  const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
+  return names.flatMap((name) => {
+    const path = join(dir, name);
+    const stats = unlessUnreadable(() => statSync(path));
+    if (stats === undefined || !stats.isFile() || stats.size === 0) return [];
+    const version = `${stats.size} ${stats.mtime.toISOString()}\n`;
+    if (unlessUnreadable(() => readFileSync(`${path}.dismissed`, "utf8")) === version) return [];
+    return [{ path, version, bytes: stats.size, rollback: name === "salvage.ndjson" ? generation : null }];
+  });
+}
+
+function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined; // Operators delete old directories at any time, and the agent may not be allowed to list their parent.
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Repairs a damaged backup by taking a new base, the full checkpoint on which later deltas build. `Upkeep` calls it at
+ * each check. Suppose that an object of base A has been deleted:
+ *
+ * 1. `onDamageFound` records the damage, and that A was the newest base.
+ * 2. `replaceDamagedBase` takes base B, unless another member has claimed that job.
+ * 3. `testRestoreIfNeeded` sees that the newest base is no longer A, and runs a test restore ("drill"). A success
+ *    clears the damage. If B is damaged too, the steps repeat for B.
+ *
+ * `AnnouncedCheckpoints` has the ids of the cluster's newest checkpoint and base, and its last successful test restore.
+ */
+import { asAppError } from "@patina/base";
+import { isDamage, readProofs } from "@patina/checkpoint";
+import type { AnnouncedCheckpoints } from "./announced.js";
+import { Backoff } from "./backoff.js";
+import type { DrillTracker } from "./drill-tracker.js";
+import { claimRepair } from "./repair-claim.js";
+import type { UpkeepOptions } from "./upkeep-options.js";
+
+/** The backoff for bases and test restores is long, because they transfer the whole database. */
+const WORK_AGAIN_MS = { min: 10_000, max: 3_600_000 } as const;
+
+/**
+ * Deltas start to build on a new base within this time. Damage that is found earlier may still belong to the previous
+ * base.
+ */
+const FOLLOWED_WITHIN_MS = 60_000;
+
+interface Damage {
+  readonly reason: string;
+  /** The newest base when the damage was found. */
+  readonly base: string | undefined;
+  /** Whether this member holds the claim to take the replacement base. */
+  hasClaim?: boolean;
+  /** When this member first saw a newer base. */
+  replacedAtMs?: number;
+}
+
+export class BackupRepair {
+  readonly #options: UpkeepOptions;
+  readonly #drills: DrillTracker;
+  readonly #backoff = new Backoff(WORK_AGAIN_MS);
+  #damage: Damage | undefined;
+
+  constructor(options: UpkeepOptions, drills: DrillTracker) {
+    this.#options = options;
+    this.#drills = drills;
+  }
+
+  /** Describes the damage, until a replacement base has passed a test restore. */
+  get whyDamaged(): string | undefined {
+    return this.#damage?.reason;
+  }
+
+  onDamageFound(reason: string, newestBase: string | undefined, nowMs: number): void {
+    const earlier = this.#damage;
+    if (earlier !== undefined) {
+      if (earlier.base === newestBase) return;
+      earlier.replacedAtMs ??= nowMs;
+      const mayBelongToOldBase = nowMs - earlier.replacedAtMs < FOLLOWED_WITHIN_MS;
+      if (mayBelongToOldBase) return;
+    }
+    this.#damage = { reason, base: newestBase };
+  }
+
+  /** Returns whether this member has taken a new base. */
+  async replaceDamagedBase(announced: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
+    const { takeBase, onFailed } = this.#options;
+    const damage = this.#damageIn(announced.base);
+    if (damage === undefined || !this.#backoff.isOver(nowMs)) return false;
+    if (damage.hasClaim !== true) damage.hasClaim = await claimRepair(this.#options, announced);
+    if (!damage.hasClaim) return false;
+    try {
+      await takeBase();
+      return true;
+    } catch (thrown) {
+      this.#backoff.holdOff(nowMs);
+      onFailed("take", thrown);
+      return false;
+    }
+  }
+
+  async testRestoreIfNeeded(announced: AnnouncedCheckpoints, nowMs: number): Promise<void> {
+    const { base } = announced;
+    if (this.#damageIn(base) !== undefined) return; // There is no replacement to test yet.
+    if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
+      this.#damage.replacedAtMs = nowMs;
+      // Test the new base at once. An operator may have taken it while our own attempts were backing off.
+      this.#backoff.reset();
+    }
+    const { objects, cluster } = this.#options;
+    // A proof is the store's record of a successful test restore, perhaps another member's.
+    const isAnnouncedAsVerified = base !== undefined && announced.verified?.manifest === base;
+    const hasProofInStore = isAnnouncedAsVerified && (await readProofs(objects, cluster.name, base)).size > 0;
+    if (hasProofInStore) this.#damage = undefined;
+
+    const hasLastTestFailed = this.#drills.whyFailed !== undefined;
+    const isReplacementUntested = this.#damage !== undefined;
+    const isProofLost = isAnnouncedAsVerified && !hasProofInStore;
+    const isNeeded = hasLastTestFailed || isReplacementUntested || isProofLost;
+    if (isNeeded && this.#backoff.isOver(nowMs)) await this.#testRestore(announced, nowMs);
+  }
+
+  resetBackoff(): void {
+    this.#backoff.reset();
+  }
+
+  async #testRestore({ newest = "", base }: AnnouncedCheckpoints, nowMs: number): Promise<void> {
+    try {
+      await this.#drills.run(newest);
+      this.#damage = undefined;
+    } catch (thrown) {
+      this.#options.onFailed("drill", thrown);
+      if (isDamage(thrown)) this.onDamageFound(thrown.message, base, nowMs);
+      // A full disk is detected before anything is downloaded, so retrying is cheap and needs no backoff.
+      if (asAppError(thrown).code === "disk-full") return;
+      // Do not back off if the current base has just proved to be damaged, so that it is replaced immediately.
+      if (this.#damageIn(base) === undefined) this.#backoff.holdOff(nowMs);
+    }
+  }
+
+  #damageIn(base: string | undefined): Damage | undefined {
+    return this.#damage?.base === base ? this.#damage : undefined;
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * What an agent supplies to `CheckpointService`, which runs its backup. A base is a full checkpoint, and `driver` is
+ * the running agent itself.
+ */
+import type { AppError } from "@patina/base";
+import type { Claimant, ObjectStore, RetentionName } from "@patina/checkpoint";
+import type { ReplicatedDatabase } from "@patina/database";
+import type { Logger } from "@patina/telemetry";
+import type { RunningAgent } from "./running-agent.js";
+
+/** What the agent found out about the object store during startup. */
+export interface StoreAtStart {
+  /** The damage that made the agent copy its data from a member, if there was any. */
+  readonly damageAtStart: string | undefined;
+  /** Why the store could not be read; undefined if it was. */
+  readonly whyUnread: string | undefined;
+}
+
+export interface CheckpointServiceOptions extends StoreAtStart {
+  readonly objects: ObjectStore;
+  /** Opens the same store again, as a new host would. */
+  readonly openAfresh: () => Promise<ObjectStore>;
+  /** Returns this agent's current fleet identity, with which it shows that it may write to the store. */
+  readonly claimant: () => Claimant;
+  /** The store's URL and key file. Bases and test restores run in child processes, which open the store themselves. */
+  readonly location: { readonly store: string; readonly keyFile: string | undefined };
+  /** The retention policy, or undefined to keep all checkpoints. */
+  readonly retention: RetentionName | undefined;
+  /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
+  readonly schedule: string | undefined;
+  readonly database: ReplicatedDatabase;
+  readonly driver: RunningAgent;
+  readonly databasePath: string;
+  readonly nodeDir: string;
+  readonly nodeId: string;
+  readonly version: string;
+  readonly log: Logger;
+  readonly onFatal: (error: AppError) => void;
+}

@@ -1,0 +1,92 @@
+/**
+ * Chooses a delta's parent, the earlier checkpoint to which it adds its changes. Checkpoints have four levels: `base`
+ * (a full copy), `d2` (hourly), `d1` (every five minutes) and `d0` (every ten seconds). The parent is the newest
+ * checkpoint of the same or a longer level. A `d1`, for example, skips all `d0` deltas, so a restore needs fewer files.
+ *
+ * Members announce their checkpoints in a replicated table, so the choice normally needs no listing of the store.
+ */
+import {
+  tryReadManifest,
+  isFutureDated,
+  type Level,
+  LEVELS,
+  listCheckpoints,
+  type Manifest,
+  manifestKey,
+  partsOfId,
+} from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
+import type { CheckpointWriterOptions } from "./writer-options.js";
+
+/**
+ * If no checkpoint has been announced, the store is searched this far back for a parent. After a longer gap, a base is
+ * due anyway.
+ */
+const PARENT_WITHIN_MS = 86_400_000;
+
+export class DeltaParents {
+  readonly #options: CheckpointWriterOptions;
+  /** Caches the last parent's manifest for the next delta. */
+  #parent: Manifest | undefined;
+
+  constructor(options: CheckpointWriterOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the newest checkpoint of this generation with this level or a longer one. Undefined means that a base is
+   * needed: there is no such checkpoint, it is unreadable, or replicas have diverged since the last base.
+   */
+  async find(level: Level, nowMs: number): Promise<Manifest | undefined> {
+    const { objects, database, divergence, onVanished } = this.#options;
+    const announced = this.#announcedParents(level, nowMs);
+    const baseTakenAtMs = announced.findLast((note) => note.level === "base")?.atMs ?? 0;
+    if (!divergence.isSound(baseTakenAtMs)) return undefined;
+    const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));
+    if (id === undefined) return undefined;
+    if (this.#parent?.id === id) return this.#parent;
+    this.#parent = await tryReadManifest(objects, database.cluster.name, id);
+    if (this.#parent === undefined) onVanished(id);
+    return this.#parent;
+  }
+
+  newestBaseId(nowMs: number): string | undefined {
+    return this.#announcedParents("base", nowMs).at(-1)?.manifest;
+  }
+
+  /**
+   * Checks that the parent still exists. If an operator has emptied the bucket, a delta would be useless, and a base is
+   * needed.
+   */
+  async existsInStore({ id }: Manifest): Promise<boolean> {
+    const { objects, database, onVanished } = this.#options;
+    if ((await objects.head(manifestKey(database.cluster.name, id))) !== undefined) return true;
+    this.#parent = undefined;
+    onVanished(id);
+    return false;
+  }
+
+  /** Returns the announced checkpoints on which a delta of this level may build, oldest first. */
+  #announcedParents(level: Level, nowMs: number): CheckpointNote[] {
+    return this.#options.database.checkpoints
+      .list()
+      .filter((note) => note.level !== "verified" && this.#canBeParent(note.manifest, level, nowMs))
+      .sort((a, b) => a.atMs - b.atMs);
+  }
+
+  async #searchStore(level: Level, nowMs: number): Promise<string | undefined> {
+    const { objects, database } = this.#options;
+    const { name, generation } = database.cluster;
+    const recent = await listCheckpoints(objects, name, { generation, takenAtMs: nowMs - PARENT_WITHIN_MS });
+    return recent.findLast(({ id }) => this.#canBeParent(id, level, nowMs))?.id;
+  }
+
+  /** Whether a delta of this level may follow the checkpoint. Nothing can follow a checkpoint dated in the future. */
+  #canBeParent(id: string, level: Level, nowMs: number): boolean {
+    const parts = partsOfId(id);
+    if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
+    // `LEVELS` runs from the longest interval (the base) to the shortest.
+    const isLongEnough = LEVELS.indexOf(parts.level) <= LEVELS.indexOf(level);
+    return parts.generation === this.#options.database.cluster.generation && isLongEnough;
+  }
+}

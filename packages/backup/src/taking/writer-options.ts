@@ -1,0 +1,30 @@
+/**
+ * What an agent supplies to `CheckpointWriter`, which takes its bases (full checkpoints) and deltas (incremental
+ * checkpoints).
+ */
+import type { ObjectStore } from "@patina/checkpoint";
+import type { ReplicatedDatabase } from "@patina/database";
+import type { BaseRequest } from "./base.js";
+import type { DeltaThread } from "./delta-thread.js";
+import type { Divergence } from "./divergence.js";
+
+export interface CheckpointWriterOptions {
+  readonly objects: ObjectStore;
+  readonly database: ReplicatedDatabase;
+  readonly deltas: DeltaThread;
+  /** Takes a base in a child process, and returns its id. */
+  readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker">) => Promise<string>;
+  readonly nodeDir: string;
+  readonly nodeId: string;
+  /** Returns the CA that issued this node's current certificate. */
+  readonly authority?: () => string | undefined;
+  readonly version: string;
+  /** How often a delta is taken while nothing changes. */
+  readonly heartbeatMs: number;
+  /** Tells whether replicas differ, or have differed since a base was taken. */
+  readonly divergence: Pick<Divergence, "refuse" | "isSound">;
+  /** Awaited before each checkpoint. */
+  readonly beforeTaking?: () => Promise<void>;
+  /** Called if an announced checkpoint's manifest is missing from the object store or damaged. */
+  readonly onVanished: (id: string) => void;
+}

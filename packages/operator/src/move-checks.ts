@@ -1,0 +1,67 @@
+/**
+ * The checks that `patina move` makes before it changes anything. `states` has each region's row for the machine, which
+ * is null in regions without one. A registrar is the `patina register` process, which writes the rows of containers,
+ * services and pods under ids such as `iad-1/docker/…` and `k8s/…`.
+ */
+import { AppError } from "@patina/base";
+import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
+import { isDenied } from "./find-agent.js";
+import { APP_COLUMN, type MoveState, isDefiniteRejection, sendStep, type Region } from "./move-regions.js";
+import type { MoveMachine } from "./move-request.js";
+
+/**
+ * Matches the id of a row that `patina register` manages, and captures the worker's name. A registrar recognises its
+ * rows by that name, in both the id and the row.
+ */
+export const REGISTRAR_ROW_ID = /^([^/]+)\/(?:docker|file|consul)\//;
+
+/**
+ * Rejects moving a row that a registrar manages, because no registrar would ever update or delete it afterwards. The
+ * row may still follow its own worker into another region.
+ */
+export function refuseRegistered(states: readonly MoveState[], { id, to }: MoveMachine): void {
+  const registrarWorker = REGISTRAR_ROW_ID.exec(id)?.[1];
+  const withRow = states.filter(({ row }) => row !== null);
+  if (id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER)) {
+    throw new AppError(
+      "bad-request",
+      `${id} is a pod that \`patina register --kubernetes\` manages, so it cannot move`,
+      {
+        hint: "Move the pod in Kubernetes. Its row follows.",
+      },
+    );
+  }
+  if (registrarWorker === undefined || registrarWorker === to || withRow.length === 0) return;
+  if (withRow.some(({ worker }) => worker !== registrarWorker)) return; // An earlier release has moved it.
+  throw new AppError(
+    "bad-request",
+    `${id} is managed by \`patina register\` on ${registrarWorker}, so it cannot move`,
+    {
+      hint: `Start the service on ${to}, where it gets a row of its own, and then stop it on ${registrarWorker}.`,
+    },
+  );
+}
+
+/** Rejects `--set` for the id, app and worker columns, which identify the machine and its owner. */
+export function refuseFixedColumns(states: readonly MoveState[], { set }: MoveMachine): void {
+  for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of states) {
+    const fixed = ["id", app, worker].map((name) => name.toLowerCase());
+    const column = Object.keys(set).find((name) => fixed.includes(name.toLowerCase()));
+    if (column === undefined) continue;
+    throw new AppError("bad-request", `--set cannot change ${column}`, {
+      hint: "Nothing was changed. A machine keeps its id and its app when it moves, and --to names its worker.",
+    });
+  }
+}
+
+/**
+ * Checks for write permission in the destination before the move begins, because even cancelling the move writes a note
+ * there. The probe is an invalid step, which the agent rejects only after it has checked the permission.
+ */
+export async function assertMayWrite(target: Region): Promise<void> {
+  try {
+    await sendStep(target, { kind: "take", id: "" });
+  } catch (thrown) {
+    if (!(thrown instanceof AppError) || isDenied(thrown) || !isDefiniteRejection(thrown)) throw thrown;
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Tells the operator why `patina move` failed, and what to do next. A move between regions takes several steps, so a
+ * failure can leave it "open": begun, but neither finished nor cancelled. To "settle" a move is to finish or cancel it.
+ *
+ * For example, if the destination rejects the new row, the move is cancelled here. If that request only times out, the
+ * row may exist, so the operator is told to repeat the command.
+ */
+import { AppError } from "@patina/base";
+import type { MovePlan, MoveStep } from "@patina/moves";
+import { type MoveState, isDefiniteRejection } from "./move-regions.js";
+import type { MoveMachine } from "./move-request.js";
+import { moveCommandFor } from "./open-move-problems.js";
+import { settleMoves } from "./open-moves.js";
+
+/** How far a move had come when it failed. */
+export interface Progress {
+  /** Whether the move is known to have begun, and so must be continued or settled. */
+  isOpen: boolean;
+  /** The step that has been sent, but not confirmed. */
+  sent?: MoveStep | undefined;
+}
+
+/**
+ * Adds the state of the move to an error's hint. If the destination rejected the row, first tries to cancel the move.
+ */
+export async function cancelOrExplain(error: AppError, move: MoveMachine, { isOpen, sent }: Progress): Promise<AppError> {
+  const { code, message, hint, details, cause } = error;
+  const mayBeApplied = sent !== undefined && !isDefiniteRejection(error);
+  // An error without `asked_region` was raised here rather than by an agent, and already has a suitable hint.
+  if (details["asked_region"] === undefined) return error;
+  if (!isOpen && !mayBeApplied) return error; // The move has not begun.
+  const withHint = (text: string): AppError =>
+    new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
+  // `copied` marks a step that restores a lost row of an earlier move, which cannot be cancelled.
+  const wasNewRowRejected = sent?.kind === "arrive" && !mayBeApplied;
+  if (wasNewRowRejected && sent.note.copied === undefined) {
+    const { open, unread } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
+    if (open.length + unread.length === 0)
+      return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
+  }
+  const state = `The move of ${move.id} ${isOpen ? "is" : "may be"} open`;
+  return withHint(`${state}: repeat the command to continue it, or end it with \`${moveCommandFor(move)} --settle\`.`);
+}
+
+/** The error for a move that the planner has found to be impossible. */
+export function impossibleMoveError(
+  plan: Exclude<MovePlan, { kind: "step" | "done" }>,
+  { id }: MoveMachine,
+  hasAllRegions: boolean,
+  states: readonly MoveState[],
+): AppError {
+  switch (plan.kind) {
+    case "absent": {
+      // A move note without any row shows that the machine did exist.
+      const wasDeleted = states.some(({ note }) => note !== null);
+      const deletionHint = wasDeleted
+        ? { hint: "The machine was deleted after its last move. The destination worker can create it again." }
+        : {};
+      const details = hasAllRegions ? deletionHint : { hint: "Try again when all regions answer." };
+      return new AppError("row-absent", `no region that answered has a machine ${id}`, details);
+    }
+    case "underway":
+      return new AppError("version-mismatch", `${id} is moving from ${plan.from} to ${plan.to}`, {
+        hint: "Finish that move first, with --to a worker there, or cancel it with --to a worker of its old region.",
+      });
+    case "ambiguous":
+      return new AppError("version-mismatch", `${plan.regions.join(" and ")} each have a machine ${id}`, {
+        hint: "If their apps differ, add --app. Otherwise delete or rename the one that does not run.",
+      });
+    case "occupied":
+      return new AppError("version-mismatch", `in ${plan.region}, the id ${id} belongs to another machine`, {
+        hint: "Rename one of the two. A region keeps the id of a machine that has moved away for up to a week.",
+      });
+  }
+}

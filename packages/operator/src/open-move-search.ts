@@ -1,0 +1,64 @@
+/**
+ * Finds the machines whose moves between regions may be unfinished ("open"), so that `settleMoves` need not check every
+ * machine. A region keeps a move note for each machine that recently moved in or out. `readNotes` fetches these notes,
+ * and `unfinishedMoves` then compares them with the rows in bulk, one table at a time.
+ */
+import { AppError, messageOf, must } from "@patina/base";
+import type { MachineKey } from "./move-regions.js";
+import { hasTable, type NoteRead, notesIn, unfinishedIn } from "./move-screening.js";
+import { type SettleRun, recordUnreadRegion } from "./settle-run.js";
+
+/**
+ * Returns the move notes of each region that responds, and adds the other regions to `unread`. With `only`, no notes
+ * are needed, so each region's list is empty.
+ */
+export async function readNotes({ fleet, only, table, connections, unread }: SettleRun): Promise<Map<string, readonly NoteRead[]>> {
+  const reading = Object.keys(fleet.regions).map(async (name) => {
+    try {
+      return await connections.inRegions([name], async (regions) => {
+        const region = must(regions[0], "a region");
+        const hasRequestedTable = table === undefined || (await hasTable(region, table));
+        return [{ name, hasRequestedTable, notes: only === undefined ? await notesIn(region) : [] }];
+      });
+    } catch (thrown) {
+      if (!(thrown instanceof AppError)) throw thrown;
+      unread.set(name, messageOf(thrown));
+      return [];
+    }
+  });
+  const regionResults = (await Promise.all(reading)).flat();
+  if (table !== undefined && unread.size === 0 && !regionResults.some(({ hasRequestedTable }) => hasRequestedTable))
+    throw new AppError("table-unknown", `no region has a table ${table}`, {
+      hint: "Correct --table, or leave it out to settle the moves of all tables.",
+    });
+  return new Map(
+    regionResults.map(({ name, notes }) => [name, notes.filter((it) => it.table === (table ?? it.table))]),
+  );
+}
+
+/**
+ * Returns the machines whose moves may be open, which then have to be checked individually. A region that stops
+ * responding is removed from `notes`.
+ */
+export async function unfinishedMoves(run: SettleRun, notes: Map<string, readonly NoteRead[]>): Promise<MachineKey[]> {
+  const keys: MachineKey[] = [];
+  const allNotes = [...notes.values()].flat();
+  for (const table of new Set(allNotes.map((it) => it.table))) {
+    const ids = [...new Set(allNotes.filter((it) => it.table === table).map(({ id }) => id))];
+    const hasAllRegions = notes.size === Object.keys(run.fleet.regions).length;
+    try {
+      const unfinishedIds = await run.connections.inRegions([...notes.keys()], async (regions) =>
+        unfinishedIn(regions, notes, { table, ids }, hasAllRegions),
+      );
+      keys.push(...unfinishedIds.map((id) => ({ table, id })));
+    } catch (thrown) {
+      if (recordUnreadRegion(run, thrown)) {
+        for (const name of run.unread.keys()) notes.delete(name);
+        return unfinishedMoves(run, notes);
+      }
+      // A region has rejected the bulk read, so every machine of this table must be checked individually.
+      for (const id of ids) keys.push({ table, id });
+    }
+  }
+  return keys;
+}

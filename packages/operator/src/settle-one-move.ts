@@ -1,0 +1,83 @@
+/**
+ * Finishes or cancels ("settles") one machine's interrupted move between regions. Each round reads the machine's row
+ * and move note (the record of the move's progress) in every region, plans one step, and performs it at the agent of
+ * the worker that owns the row.
+ *
+ * For example, a move from iad to fra stopped after fra had created its row. One step deletes the row in iad, another
+ * marks the note in fra as finished, and the last round finds nothing to do.
+ */
+import { must } from "@patina/base";
+import { WORKER_COLUMN } from "@patina/endpoints";
+import { type MoveStep, planSettling } from "@patina/moves";
+import {
+  atOwner,
+  atWorker,
+  type MoveState,
+  type MachineKey,
+  performStep,
+  toMachineAt,
+  readMoveState,
+  type Region,
+  STEPS_MAX,
+} from "./move-regions.js";
+import { type MoveProblem, SETTLE, problemOfPlan, lostRowProblem, describeMissingStep } from "./open-move-problems.js";
+import type { RegionConnections } from "./region-connections.js";
+import type { SettleRun } from "./settle-run.js";
+
+/**
+ * Settles one machine's move, and appends the performed steps to `taken`. Returns the problem if the move stays open.
+ */
+export async function settleOne(
+  key: MachineKey,
+  initialRegions: readonly Region[],
+  { fleet, mayWrite, abandons, connections }: SettleRun,
+  taken: MoveStep[],
+): Promise<MoveProblem | undefined> {
+  const hasAllRegions = initialRegions.length === Object.keys(fleet.regions).length;
+  let regions = initialRegions;
+  for (let round = 0; round < STEPS_MAX; round++) {
+    const states = await Promise.all(regions.map(async (region) => readMoveState(region, key)));
+    const plan = planSettling(states.map(toMachineAt), hasAllRegions);
+    const isSettled = plan === undefined;
+    if (isSettled) return undefined;
+    if (plan.kind !== "step") return problemOfPlan(plan, key);
+    const owner = await agentForStep(plan.step, key, regions, states, connections);
+    // The step would restore a lost row to a worker that is down. Only `--abandon` may give up such a row.
+    const isWorkerDown = owner === undefined;
+    if (isWorkerDown && abandons !== true) return lostRowProblem(plan.step, key);
+    if (!mayWrite) return { problem: describeMissingStep(plan.step), remedy: SETTLE };
+    const at = regions.findIndex(({ name }) => name === plan.step.region);
+    if (!isWorkerDown && owner.client.url !== regions[at]?.client.url) {
+      // Read again at the owner, because a step must be based on the state at the agent that performs it.
+      regions = regions.with(at, owner);
+      continue;
+    }
+    // Without an owner, the lost row is abandoned: `stay` writes the step's note, but does not restore the row.
+    const step: MoveStep = isWorkerDown ? { ...plan.step, kind: "stay" } : plan.step;
+    if (await performStep(step, key, regions, states)) taken.push(step);
+  }
+  return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
+}
+
+/**
+ * Returns the region with a client for the agent that must perform the step. Returns undefined if the step would
+ * restore a row to a worker that is down.
+ */
+async function agentForStep(
+  step: MoveStep,
+  key: MachineKey,
+  regions: readonly Region[],
+  states: readonly MoveState[],
+  { failed }: RegionConnections,
+): Promise<Region | undefined> {
+  const at = regions.findIndex(({ name }) => name === step.region);
+  const region = must(regions[at], "the region of a step");
+  // Prefer the row's owner, unless its agent has already failed in this run.
+  if (step.kind !== "arrive") {
+    const owner = await atOwner(region, key);
+    return failed.has(owner.client.url) ? region : owner;
+  }
+  // `arrive` restores a row, which only its own worker's agent may write. Any agent may write a row without a worker.
+  const worker = step.row[states[at]?.worker_column ?? WORKER_COLUMN];
+  return typeof worker === "string" && worker !== "" ? atWorker(region, worker) : region;
+}

@@ -1,0 +1,37 @@
+/**
+ * The options and shared state of one call of `settleMoves`, which finishes or cancels interrupted moves of machines
+ * between regions. A region that fails does not abort the call, and is recorded here as "unread".
+ */
+import { AppError } from "@patina/base";
+import type { Fleet } from "./fleet-file.js";
+import { isDefiniteRejection, type MachineKey } from "./move-regions.js";
+import type { RegionConnections } from "./region-connections.js";
+
+export interface SettleMoves {
+  readonly fleet: Fleet;
+  readonly mayWrite: boolean;
+  /** The machines to check. By default, these are all machines for which some region has a move note. */
+  readonly only?: readonly MachineKey[] | undefined;
+  /** The table to check. By default, all tables are checked. */
+  readonly table?: string | undefined;
+  /** Whether to treat a machine as deleted if its row is lost and its worker is down. */
+  readonly abandons?: boolean | undefined;
+}
+
+export interface SettleRun extends SettleMoves {
+  readonly connections: RegionConnections;
+  /** The error message for each region that could not be read. */
+  readonly unread: Map<string, string>;
+}
+
+/**
+ * If the error means that a region failed, records the region as unread and returns true. A request that the region
+ * rejected does not count.
+ */
+export function recordUnreadRegion({ unread }: SettleRun, thrown: unknown): boolean {
+  if (!(thrown instanceof AppError)) throw thrown;
+  const { asked_region: region } = thrown.details;
+  if (typeof region !== "string" || isDefiniteRejection(thrown)) return false;
+  unread.set(region, thrown.message);
+  return true;
+}

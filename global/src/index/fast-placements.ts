@@ -43,8 +43,7 @@ export function readPlacementsFast(
   for (let at = 0; at < fields.length; at += FIELDS_PER_ROW) {
     const [epoch = "", hlc = "", originIndex = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
     if (!DIGITS.test(epoch) || !DIGITS.test(hlc)) return undefined;
-    if (!origins.has(originIndex))
-      origins.set(originIndex, database.read(ORIGIN, [originIndex])[0]?.[0] ?? null);
+    if (!origins.has(originIndex)) origins.set(originIndex, database.read(ORIGIN, [originIndex])[0]?.[0] ?? null);
     rows.push({
       app: fields[at] ?? null,
       region: regionNames.intern(fields[at + 1] ?? null),

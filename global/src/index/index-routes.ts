@@ -8,7 +8,16 @@ import { bodyOf, serve } from "@patina/api";
 import { AppError, asAppError, type RowWrite, usableApi } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Daemon, revokedDigest } from "@patina/daemon";
-import { Admission, heartbeatWrite, lastHeartbeat, placementWrites, type Publication, type Refusal, REGION_NAME, type Rib } from "@patina/placement";
+import {
+  Admission,
+  heartbeatWrite,
+  lastHeartbeat,
+  placementWrites,
+  type Publication,
+  type Refusal,
+  REGION_NAME,
+  type Rib,
+} from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";

@@ -67,8 +67,8 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     const { method = "GET" } = init;
     const body = init.body as Uint8Array | undefined;
     // An unreadable credential is a local error, so it must not make the client fail over to another agent.
-    const { pool, targetUrl, authorization, socketPath } = await chooseTargetAndCredential(url, method, body).catch((thrown: unknown) =>
-      Promise.reject(ownError(thrown)),
+    const { pool, targetUrl, authorization, socketPath } = await chooseTargetAndCredential(url, method, body).catch(
+      (thrown: unknown) => Promise.reject(ownError(thrown)),
     );
     // The operation's label lets the agent record all writes of one command as a single event.
     const operation = method === "GET" ? undefined : currentOperation();

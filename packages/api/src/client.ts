@@ -225,7 +225,11 @@ export class PatinaClient {
     }
   }
 
-  async #callRoute(route: Route, options: UrlParameters & RequestOptions = {}, ifRouteMissing: "throw" | "return-undefined" = "throw"): Promise<unknown> {
+  async #callRoute(
+    route: Route,
+    options: UrlParameters & RequestOptions = {},
+    ifRouteMissing: "throw" | "return-undefined" = "throw",
+  ): Promise<unknown> {
     const { method, isRepeatable, answers = {}, knownBy } = route;
     const path = urlOf(route, options);
     // A route can declare error statuses that carry a normal result, such as 503 from `/readyz`. Only such a result has

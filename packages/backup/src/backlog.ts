@@ -41,7 +41,8 @@ export class Backlog {
     if (id !== this.#checkpointId) {
       // A new checkpoint is assumed to match the current data. But the first one that this process sees may predate
       // its start, so its real digest has to be read.
-      if (this.#checkpointId === NO_CHECKPOINT) this.#findBacklogFromBeforeStart(id, atMs).catch(this.#options.onUnread);
+      if (this.#checkpointId === NO_CHECKPOINT)
+        this.#findBacklogFromBeforeStart(id, atMs).catch(this.#options.onUnread);
       this.#checkpointId = id;
       this.#checkpointDigest = digest;
     }

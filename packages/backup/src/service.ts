@@ -249,8 +249,8 @@ export class CheckpointService {
 
   async #announceTaken(manifest: Manifest): Promise<void> {
     const { driver, database, log } = this.#options;
-      await announce(driver, database, manifest);
-      log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
+    await announce(driver, database, manifest);
+    log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
   }
 
   async #drill(id: string): Promise<Proof> {

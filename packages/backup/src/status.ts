@@ -78,7 +78,8 @@ export class CheckpointStatus {
 
   onFailed(work: "take" | "drill" | "prune" | "check", error?: unknown): void {
     this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
-    if (work === "take") this.#failedCheckpoint = { newestThen: this.#backlog.checkpointId, reason: failureReason(error) };
+    if (work === "take")
+      this.#failedCheckpoint = { newestThen: this.#backlog.checkpointId, reason: failureReason(error) };
   }
 
   /** Awaits a base (full checkpoint) that is being taken, and records a failure. The result or error is passed on. */

@@ -13,10 +13,7 @@ import type { DaemonParts } from "./daemon-parts.js";
 type SqlSetup = Pick<DaemonParts, "config" | "dataDir" | "closing">;
 
 /** Creates a pool of query processes. They run the default reader unless `program` is given. */
-export function openReaders(
-  { config, dataDir, closing }: SqlSetup,
-  program?: URL,
-): ReaderPool {
+export function openReaders({ config, dataDir, closing }: SqlSetup, program?: URL): ReaderPool {
   const readers = new ReaderPool(dataDir.databasePath, sqlLimits(config.query).readers, program);
   closing.add(() => readers.close());
   return readers;

@@ -34,7 +34,11 @@ export function openImage(path: string, node = PLACEHOLDER_NODE_ID, files?: stri
 }
 
 /** Opens the image as the replica of `node`, runs `work`, and syncs its writes to disk. */
-export function withDatabase<T>(path: string, work: (database: ReplicatedDatabase) => T, node = PLACEHOLDER_NODE_ID): T {
+export function withDatabase<T>(
+  path: string,
+  work: (database: ReplicatedDatabase) => T,
+  node = PLACEHOLDER_NODE_ID,
+): T {
   const database = openImage(path, node);
   try {
     const result = work(database);

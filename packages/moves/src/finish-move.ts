@@ -36,7 +36,8 @@ export function finishMove(survey: Survey, head: NotedAt): Settling | undefined 
   const others = survey.places.filter((place) => place !== head);
   const oldRowPlace = others.find((place) => isRowOf(place, head));
   if (oldRowPlace !== undefined && wasDeletedDuringMove(head)) return keepOldRow(survey, head, oldRowPlace);
-  if (survey.notes.some((other) => contradicts(other, head))) return keepMachineAt(survey, head, head, head.note.region);
+  if (survey.notes.some((other) => contradicts(other, head)))
+    return keepMachineAt(survey, head, head, head.note.region);
   if (oldRowPlace !== undefined) return depart(head, oldRowPlace, "depart");
   const unaware = others.find((place) => lacksGoneNote(survey, place, head));
   if (unaware !== undefined) return depart(head, unaware, "stay");
@@ -113,8 +114,8 @@ function visibleOrigin(head: NotedAt): string | undefined {
 /** A note of its own makes the new machine visible. If the moved machine still exists, an operator must choose. */
 function revealNewMachine(survey: Survey, head: NotedAt, hidden: MachineAt): Settling {
   if (hasNotedRow(head)) return { kind: "ambiguous", regions: [hidden.region, head.region] };
-    const note = firstNote(hidden, survey.nextNumber, "here", hidden.region);
-    return step({ ...stepAt(hidden, hidden.app), kind: "stay", note });
+  const note = firstNote(hidden, survey.nextNumber, "here", hidden.region);
+  return step({ ...stepAt(hidden, hidden.app), kind: "stay", note });
 }
 
 function closeMove(survey: Survey, head: NotedAt): Settling | undefined {

@@ -68,7 +68,8 @@ function settleUnfinished(
   if (settling === undefined || settling.kind === "unread") return undefined;
   // Only an old row is left. A request to move the machine implies that it is running, so that row can count again.
   if (settling.kind === "orphaned") return step(settling.revival);
-  if (settling.kind === "step" && wouldDeleteRequestedRow(settling.step, to, machine)) return keepMachineAt(survey, to, to, to.note.region);
+  if (settling.kind === "step" && wouldDeleteRequestedRow(settling.step, to, machine))
+    return keepMachineAt(survey, to, to, to.note.region);
   return settling;
 }
 
@@ -76,7 +77,11 @@ function settleUnfinished(
  * Whether the step would delete an unfinished move's old row in the requested destination. The move is then cancelled
  * instead, so that this row counts again.
  */
-function wouldDeleteRequestedRow({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
+function wouldDeleteRequestedRow(
+  { kind, region, note }: MoveStep,
+  to: MachineAt,
+  machine: MachineAt | undefined,
+): to is NotedAt {
   const deletesRequestedRow = kind === "depart" && region === to.region;
   if (!deletesRequestedRow || !isNoted(to)) return false;
   const hasArrivedElsewhere = machine?.region === note.region;

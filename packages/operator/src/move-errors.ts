@@ -23,7 +23,11 @@ export interface Progress {
 /**
  * Adds the state of the move to an error's hint. If the destination rejected the row, first tries to cancel the move.
  */
-export async function cancelOrExplain(error: AppError, move: MoveMachine, { isOpen, sent }: Progress): Promise<AppError> {
+export async function cancelOrExplain(
+  error: AppError,
+  move: MoveMachine,
+  { isOpen, sent }: Progress,
+): Promise<AppError> {
   const { code, message, hint, details, cause } = error;
   const mayBeApplied = sent !== undefined && !isDefiniteRejection(error);
   // An error without `asked_region` was raised here rather than by an agent, and already has a suitable hint.

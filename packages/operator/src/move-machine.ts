@@ -121,7 +121,11 @@ async function takeSteps(
  * Once the row is in the destination region, gives it the requested worker and column values if it lacks them. Returns
  * the final row.
  */
-async function assignWorkerAndColumns(states: readonly MoveState[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
+async function assignWorkerAndColumns(
+  states: readonly MoveState[],
+  target: Region,
+  move: MoveMachine,
+): Promise<MovedMachine["row"]> {
   const { id, table, to, set } = move;
   const targetState = must(
     states.find((it) => it.region === target.name),

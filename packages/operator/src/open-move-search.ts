@@ -12,7 +12,13 @@ import { type SettleRun, recordUnreadRegion } from "./settle-run.js";
  * Returns the move notes of each region that responds, and adds the other regions to `unread`. With `only`, no notes
  * are needed, so each region's list is empty.
  */
-export async function readNotes({ fleet, only, table, connections, unread }: SettleRun): Promise<Map<string, readonly NoteRead[]>> {
+export async function readNotes({
+  fleet,
+  only,
+  table,
+  connections,
+  unread,
+}: SettleRun): Promise<Map<string, readonly NoteRead[]>> {
   const reading = Object.keys(fleet.regions).map(async (name) => {
     try {
       return await connections.inRegions([name], async (regions) => {

@@ -14,7 +14,13 @@ import { type Endpoint, hasUnconfirmed, WEIGHTS } from "@patina/endpoints";
 import { candidatesOf, isListable } from "./candidates.js";
 import { isUnchanged, mergeRegions, type Placement, type RegionAnswer } from "./merge.js";
 import type { Plan } from "./plan.js";
-import { type KnownApp, type ListedRegion, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
+import {
+  type KnownApp,
+  type ListedRegion,
+  type Question,
+  requestedRegionNames,
+  type Viewpoint,
+} from "./caller-question.js";
 import { listRegions } from "./caller-regions.js";
 import { findOmissions, findUnreportedRegion } from "./list-gaps.js";
 import { pickNearest } from "./nearest-machines.js";

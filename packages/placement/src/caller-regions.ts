@@ -66,7 +66,11 @@ function rankRegions(
  * The regions that rank before the one at `position` although they are farther from the caller. For a caller in a
  * lost `fra`, these are the live regions, over which `fra`'s traffic may have to be spread.
  */
-function fartherRegionsBefore(position: number, ranked: readonly PlacedRegion[], distances: readonly number[]): string[] {
+function fartherRegionsBefore(
+  position: number,
+  ranked: readonly PlacedRegion[],
+  distances: readonly number[],
+): string[] {
   const distance = distances[position] ?? 0;
   const fartherByRoundTrip = ranked[position]?.nearerThan ?? [];
   const farther = ranked.slice(0, position).filter((other, otherPosition) => {
@@ -81,7 +85,11 @@ function fartherRegionsBefore(position: number, ranked: readonly PlacedRegion[],
  * Filters by tags. A machine whose data is too old is kept but not used, because it still counts towards its region's
  * capacity.
  */
-function selectMachines(region: string, all: readonly Candidate[], { tags = [], tooOld }: Question): readonly Candidate[] {
+function selectMachines(
+  region: string,
+  all: readonly Candidate[],
+  { tags = [], tooOld }: Question,
+): readonly Candidate[] {
   const hasTags = ({ endpoint }: Candidate): boolean =>
     tags.every((wanted) => endpoint.tags?.some((tag) => tag.toLowerCase() === wanted) === true);
   const tagged = tags.length === 0 ? all : all.filter(hasTags);
@@ -91,7 +99,11 @@ function selectMachines(region: string, all: readonly Candidate[], { tags = [], 
   return tagged.map((it) => (isOld(it) ? { ...it, isUsed: false, isTooOld: true } : it));
 }
 
-function withShares(all: readonly RankedRegion[], question: Question, { spills = false }: EndpointRules): ListedRegion[] {
+function withShares(
+  all: readonly RankedRegion[],
+  question: Question,
+  { spills = false }: EndpointRules,
+): ListedRegion[] {
   const firstWithTraffic = () => sharesOf(all, spills).find(({ seats }) => seats > 0)?.region;
   const names = question.regions === "first" ? [firstWithTraffic() ?? all[0]?.region] : question.regions;
   const regions = names === undefined ? all : all.filter(({ region }) => names.includes(region));

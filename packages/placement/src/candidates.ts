@@ -3,7 +3,14 @@
  * `callerList` selects by a client's location and tags. For a large app, the result is cached until the app changes.
  */
 import { hash32 } from "@patina/base";
-import { type Endpoint, endpointOf, type EndpointRules, hasTags, type ListedMachine, listMachines } from "@patina/endpoints";
+import {
+  type Endpoint,
+  endpointOf,
+  type EndpointRules,
+  hasTags,
+  type ListedMachine,
+  listMachines,
+} from "@patina/endpoints";
 import type { PlacedRegion } from "./merge.js";
 
 export interface Candidate extends ListedMachine {
@@ -48,7 +55,9 @@ function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], s
     shuffleKey: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),
   }));
   const byRegion = new Map<string, Candidate[]>();
-  for (const { machine } of shuffled.sort((a, b) => a.shuffleKey - b.shuffleKey || (a.machine.id < b.machine.id ? -1 : 1))) {
+  for (const { machine } of shuffled.sort(
+    (a, b) => a.shuffleKey - b.shuffleKey || (a.machine.id < b.machine.id ? -1 : 1),
+  )) {
     const regionCandidates = byRegion.get(machine.region) ?? [];
     byRegion.set(machine.region, regionCandidates);
     regionCandidates.push({ endpoint: endpointOf(machine, machine.row), ...machine });

@@ -29,7 +29,9 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
     : plan.fallback.filter((it) => answersByRegion.get(it.region)?.outcome === "here");
   const contributions = [
     ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answersByRegion.get(ask.region), elapsedMs)),
-    ...fallback.map((ask) => contributionFromAnswer(plan, ask, answersByRegion.get(ask.region) ?? notAsked(ask), elapsedMs)),
+    ...fallback.map((ask) =>
+      contributionFromAnswer(plan, ask, answersByRegion.get(ask.region) ?? notAsked(ask), elapsedMs),
+    ),
     ...plan.unasked.map(({ ask, note }) => contributionFromIndex(plan, ask, note, elapsedMs)),
   ];
   const placed = contributions.flatMap((part) => part.placed ?? []);

@@ -30,7 +30,10 @@ export function pickNearest(regions: readonly ListedRegion[], nearest: NonNullab
  * A caller that asks for the nearest machines uses all of them, so a short list is not filled up from a lost region.
  * Regions are picked in proportion to their capacity slots, and each agent starts at a different slot.
  */
-function pickAcrossRegions(regions: readonly ListedRegion[], { seed, count }: NonNullable<Question["nearest"]>): Endpoint[] {
+function pickAcrossRegions(
+  regions: readonly ListedRegion[],
+  { seed, count }: NonNullable<Question["nearest"]>,
+): Endpoint[] {
   const used = regions.flatMap((it) => it.used.slice(0, count));
   const withSlots = regions.filter(({ seats }) => seats > 0);
   if (withSlots.length < 2) return used.slice(0, count);

@@ -136,7 +136,11 @@ function limitAsks(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" 
  * Lists the regions that the lookup cannot cover. Without `wanted`, these are the expected regions that have never
  * published. With it, they are the wanted regions that are unknown, and the unwanted regions that have the app.
  */
-function uncoveredRegions(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string> | undefined): Missing[] {
+function uncoveredRegions(
+  view: RouterView,
+  routes: readonly Route[],
+  wanted: ReadonlySet<string> | undefined,
+): Missing[] {
   const routed = new Set(routes.map(({ region }) => region));
   const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
   if (wanted === undefined)

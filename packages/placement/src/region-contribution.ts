@@ -21,7 +21,12 @@ const BEHIND = "its agents are still catching up";
 /** One region's contribution to a placement. It can be both listed and missing, or neither. */
 type Contribution = { readonly placed?: PlacedRegion; readonly missing?: Missing };
 
-export function contributionFromAnswer(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedMs: number): Contribution {
+export function contributionFromAnswer(
+  plan: Plan,
+  ask: Ask,
+  answer: RegionAnswer | undefined,
+  elapsedMs: number,
+): Contribution {
   if (answer === undefined) return contributionFromIndex(plan, ask, "no answer", elapsedMs);
   if (answer.outcome === "unreachable") {
     return contributionFromCache(plan, ask, answer) ?? contributionFromIndex(plan, ask, answer.reason, elapsedMs);

@@ -44,7 +44,8 @@ export function planChanges(wanted: ReadonlyMap<string, Row>, rows: StoredRows, 
     else corrections.push(change);
   }
   const deletions: Change[] = [];
-  for (const id of rows.keys()) if (!wanted.has(id)) deletions.push({ id, logText: "removed", sql: DELETE, values: [] });
+  for (const id of rows.keys())
+    if (!wanted.has(id)) deletions.push({ id, logText: "removed", sql: DELETE, values: [] });
   return { staleRowChanges: [...stops, ...deletions, ...corrections], otherChanges };
 }
 

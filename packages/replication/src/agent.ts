@@ -420,7 +420,11 @@ export class Agent {
   }
 
   /** Handles a peer's report that a later process has this node's id. */
-  #onLaterProcessReported(stream: StreamId, { isThere, ...later }: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
+  #onLaterProcessReported(
+    stream: StreamId,
+    { isThere, ...later }: Extract<Frame, { kind: "outlived" }>,
+    now: Now,
+  ): Effect[] {
     const events = this.#supersededState.onOutlived(later, isThere, now);
     return [
       ...this.#streams.onRefused(stream, "outlived"),

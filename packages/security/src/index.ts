@@ -69,17 +69,7 @@ export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
 export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./requests/credential-ids.js";
 export { extensionOf, type Grant, grantedBy, takeoverOf, signGrant } from "./requests/grant.js";
-export {
-  type AuthoritiesOf,
-  type CertificateOwner,
-  verifyCertificate,
-} from "./requests/certificate-owner.js";
-export {
-  isIdentity,
-  type Addressee,
-  portOfUrl,
-  signIdentity,
-  verifyIdentity,
-} from "./requests/identity.js";
+export { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./requests/certificate-owner.js";
+export { isIdentity, type Addressee, portOfUrl, signIdentity, verifyIdentity } from "./requests/identity.js";
 export { leafOf, type SignedRequest, signRequest, verifyRequest } from "./requests/signed-request.js";
 export { SigningClock } from "./requests/signing-clock.js";

@@ -12,32 +12,29 @@ type Report = Extract<BorderEffect, { kind: "role" | "unreadable" | "held" | "re
 export function logReport(daemon: Daemon, effect: Report): void {
   const { log } = daemon;
   switch (effect.kind) {
-      case "role":
-        log.info(effect, effect.publishing ? "this agent publishes for its region" : "another agent publishes");
-        return;
-      case "unreadable":
-        log.error({ app: effect.app }, `${PLACEMENT_VIEW} failed for this app; its published placement is unchanged`);
-        return;
-      case "held":
-        if (effect.apps === 0) log.info(effect, "no withdrawals are held back any more");
-        else
-          log.error(
-            effect,
-            `too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run \`patina apps withdraw --region ${daemon.database.cluster.name}\``,
-          );
-        return;
-      case "repair":
-        log.warn({ missing: effect.missing, ghosts: effect.ghosts }, "the index was repaired");
-        return;
-      case "refused":
+    case "role":
+      log.info(effect, effect.publishing ? "this agent publishes for its region" : "another agent publishes");
+      return;
+    case "unreadable":
+      log.error({ app: effect.app }, `${PLACEMENT_VIEW} failed for this app; its published placement is unchanged`);
+      return;
+    case "held":
+      if (effect.apps === 0) log.info(effect, "no withdrawals are held back any more");
+      else
         log.error(
-          { app: effect.app },
-          "this app is not in the index, because the region has reached its limit of apps",
+          effect,
+          `too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run \`patina apps withdraw --region ${daemon.database.cluster.name}\``,
         );
-        return;
-      default:
-        return unreachable(effect);
-    }
+      return;
+    case "repair":
+      log.warn({ missing: effect.missing, ghosts: effect.ghosts }, "the index was repaired");
+      return;
+    case "refused":
+      log.error({ app: effect.app }, "this app is not in the index, because the region has reached its limit of apps");
+      return;
+    default:
+      return unreachable(effect);
+  }
 }
 
 const NAMED_MAX = 5;

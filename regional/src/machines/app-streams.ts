@@ -99,10 +99,7 @@ function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, ru
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 
-function catalogEntry(
-  app: string,
-  { class: cls, machines, hosts, moves, out, left_out: leftOut }: RegionPart,
-): object {
+function catalogEntry(app: string, { class: cls, machines, hosts, moves, out, left_out: leftOut }: RegionPart): object {
   if (cls === null) return { app };
   return {
     app,

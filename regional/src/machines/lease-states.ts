@@ -49,7 +49,9 @@ export class LeaseStates {
     const failing = summaries.flatMap((it) => [...it.failing]);
     if (withExpiredLeases.length === 0 && failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
-    const registrars = withExpiredLeases.flatMap((it) => silentPrefixes(it.expiredPrefixes, it.validPrefixes, [...ids]));
+    const registrars = withExpiredLeases.flatMap((it) =>
+      silentPrefixes(it.expiredPrefixes, it.validPrefixes, [...ids]),
+    );
     const checks = failing.filter(([id]) => ids.has(id));
     return {
       ...(registrars.length > 0 && { registrars }),

@@ -202,7 +202,8 @@ export class MachineAvailability {
   }
 
   #onChangedRows(rows: readonly ChangedRow[]): void {
-    if (rows.some(({ table }) => table === ORDERS.table || table === WORKERS_TABLE_NAME)) this.#cachedExcluded = undefined;
+    if (rows.some(({ table }) => table === ORDERS.table || table === WORKERS_TABLE_NAME))
+      this.#cachedExcluded = undefined;
     const leaseTable = this.#database.registrars.table;
     const ordersAndLeases = rows.filter(({ table }) => table === ORDERS.table || table === leaseTable);
     const theirWorkers = ordersAndLeases.map(({ key: [worker] }) => String(worker));

@@ -106,7 +106,8 @@ export class RegionParts {
     this.#oversized.record(app, leftOut, isShortened);
     const hostAddresses = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
 
-    const optionalFields: { -readonly [Field in "nodes" | "moves" | "left_out" | "shortened"]?: RegionPart[Field] } = {};
+    const optionalFields: { -readonly [Field in "nodes" | "moves" | "left_out" | "shortened"]?: RegionPart[Field] } =
+      {};
     if (hostAddresses !== undefined) optionalFields.nodes = hostAddresses;
     if (Object.keys(moves).length > 0) optionalFields.moves = moves;
     if (leftOut > 0) optionalFields.left_out = leftOut;

@@ -24,9 +24,7 @@ export function assertMovable({ apps }: AgentDatabase, table: string): void {
 /** Rejects a step that changes the row's id, because that would create a second machine. */
 export function assertSameId(step: Step): void {
   if (step.kind !== "arrive" && step.kind !== "take") return;
-  const { id } = toValues(
-    step.kind === "arrive" ? step.row : { id: step.id, ...step.set },
-  );
+  const { id } = toValues(step.kind === "arrive" ? step.row : { id: step.id, ...step.set });
   if (String(id) === step.id) return;
   throw new AppError("bad-request", `a move cannot change the id of ${step.id}`, {
     hint: "Leave id out of --set. For another id, create a new row and delete this one.",
@@ -38,8 +36,8 @@ export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, mac
   // `read` describes the row on which the step was planned, and is null if there was none.
   const { id, read } = step;
   if (read === undefined) return assertSafeLegacyStep(database, step, machine);
-    if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
-    throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
+  if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
+  throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
 }
 
 /**

@@ -22,24 +22,24 @@ export async function askRouters(
   app: string,
   query: URLSearchParams,
 ): Promise<Placement | { readonly reason: string }> {
-    // `everywhere` is dropped, because a router always searches all regions. Reversing makes the first of any repeated
-    // parameters win.
-    const parameters = { near: region, ...Object.fromEntries([...query].reverse()), everywhere: undefined };
-    const reasons: string[] = [];
-    const ask = async (api: string, signal: AbortSignal): Promise<Placement> => {
-      const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS });
-      return router.call(API.getPlacement, { path: { app }, query: parameters, signal });
-    };
-    // Decides whether an error is specific to one router, so that the next router is worth trying.
-    const isOfOneAgent = (thrown: unknown): boolean => {
-      reasons.push(asAppError(thrown).message);
-      return asAppError(thrown).code !== "bad-request"; // Another router would refuse an invalid request, too.
-    };
-    try {
-      return await requestAny(source.link, ask, { isOfOneAgent });
-    } catch (thrown) {
-      if (asAppError(thrown).code === "bad-request") throw thrown;
-      onFailure();
-      return { reason: reasons.join("; ") || source.whyNoRouter };
-    }
+  // `everywhere` is dropped, because a router always searches all regions. Reversing makes the first of any repeated
+  // parameters win.
+  const parameters = { near: region, ...Object.fromEntries([...query].reverse()), everywhere: undefined };
+  const reasons: string[] = [];
+  const ask = async (api: string, signal: AbortSignal): Promise<Placement> => {
+    const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS });
+    return router.call(API.getPlacement, { path: { app }, query: parameters, signal });
+  };
+  // Decides whether an error is specific to one router, so that the next router is worth trying.
+  const isOfOneAgent = (thrown: unknown): boolean => {
+    reasons.push(asAppError(thrown).message);
+    return asAppError(thrown).code !== "bad-request"; // Another router would refuse an invalid request, too.
+  };
+  try {
+    return await requestAny(source.link, ask, { isOfOneAgent });
+  } catch (thrown) {
+    if (asAppError(thrown).code === "bad-request") throw thrown;
+    onFailure();
+    return { reason: reasons.join("; ") || source.whyNoRouter };
+  }
 }

@@ -130,14 +130,14 @@ export class FollowedFile {
   }
 
   #onSaveDue(): void {
-      if (this.#restartingLog !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
-      const isSaved = this.#deleteFileOnError(() => {
-        this.#save(monotonicMs() + SAVING_MS_MAX);
-        this.#restartLongLog();
-      });
+    if (this.#restartingLog !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
+    const isSaved = this.#deleteFileOnError(() => {
+      this.#save(monotonicMs() + SAVING_MS_MAX);
+      this.#restartLongLog();
+    });
     if (this.#unsaved.size === 0 && this.#tables.apps.size === 0) return;
-      // Continue at once if the time slice left apps unsaved. Otherwise, come back to save the contact time, or to
-      // retry.
+    // Continue at once if the time slice left apps unsaved. Otherwise, come back to save the contact time, or to
+    // retry.
     const ranOutOfTime = isSaved && this.#unsaved.size > 0;
     this.#saveWithin(ranOutOfTime ? 0 : CONTACT_EVERY_MS);
   }

@@ -102,16 +102,16 @@ export class FollowedTables {
 
 /** Prepares a file of the previous process for reading, and deletes the apps last current before `oldestMs`. */
 export function expireApps(db: Database, oldestMs: number): void {
-    // The apps that were current in the previous process have been stale since its last contact with a router.
-    for (const table of ["apps", "patches"])
-      db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
-    db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
-    const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
+  // The apps that were current in the previous process have been stale since its last contact with a router.
+  for (const table of ["apps", "patches"])
+    db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
+  db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
+  const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
   db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);
 }
 
 export function readRegions(db: Database): KnownPlace[] {
-    const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
+  const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
   return JSON.parse(regions ?? "[]") as KnownPlace[];
 }
 

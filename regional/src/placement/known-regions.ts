@@ -83,9 +83,9 @@ export class KnownRegions {
         .map((it): PlacedRegion => {
           // A region with an age only grows older. One that was live is now last known, with the view's age.
           if (it.ageMs > 0) return aged(it, nowMs - snapshot.madeMs);
-        return { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
-      })
-      .filter(({ ageMs }) => ageMs <= maxAgeMs);
+          return { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
+        })
+        .filter(({ ageMs }) => ageMs <= maxAgeMs);
     }
     const here = isRequested(ownRegion) ? this.inOwnRegion(app) : undefined;
     return here !== undefined && isRecentEnough(here, options) ? [here, ...remote] : remote;
@@ -100,7 +100,8 @@ export class KnownRegions {
     options: ResolveOptions,
     { prefersOwnRows }: { readonly prefersOwnRows: boolean },
   ): readonly PlacedRegion[] {
-    const hasMachines = (region: string): boolean => regions.some((it) => it.region === region && it.source !== "index");
+    const hasMachines = (region: string): boolean =>
+      regions.some((it) => it.region === region && it.source !== "index");
     const unreached = missing.map(({ region }) => region).filter((region) => !hasMachines(region));
     const wanted = prefersOwnRows ? [this.#options.region, ...unreached] : unreached;
     if (wanted.length === 0) return regions;

@@ -155,7 +155,12 @@ export class PlacementFinder {
     if (snapshot === undefined) return undefined;
     const regions = this.#knownRegions.cached(snapshot, options);
     if (regions === undefined) return undefined;
-    return this.#buildResponse(snapshot.placement.app, regions, { complete: true, missing: [] }, { near: options.near });
+    return this.#buildResponse(
+      snapshot.placement.app,
+      regions,
+      { complete: true, missing: [] },
+      { near: options.near },
+    );
   }
 
   /** Builds the incomplete response that is given when no router responds. */

@@ -151,7 +151,8 @@ export class RegionFinder implements RouterReports {
    * while the routers are down.
    */
   #recheckUnknownPeers(): void {
-    if (this.#otherAgents.mustJoin) this.#assess({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
+    if (this.#otherAgents.mustJoin)
+      this.#assess({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
   #assess(region: RegionAtRouter | undefined): void {

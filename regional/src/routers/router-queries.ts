@@ -18,19 +18,19 @@ const fleetDocument = z.object({ global: z.array(z.string()) });
 export async function askRoutersForMembers(apis: readonly string[]): Promise<RouterAnswers> {
   const answers = new Map<string, string[]>();
   const asking = apis.map(async (api) => {
-      // Check that this is still a router. Its address may have been reassigned to a worker, whose members are not
-      // routers.
+    // Check that this is still a router. Its address may have been reassigned to a worker, whose members are not
+    // routers.
     if ((await tryRequest(api, API.getIndex, z.object({}))) === undefined) return;
     const answer = await tryRequest(api, API.listMembers, membersDocument);
-      if (answer === undefined) return;
-      const running = [answer.self, ...answer.members].filter(({ state }) => isUpFor("presence", state));
-      answers.set(
-        api,
-        running.map(({ meta }) => meta.api),
-      );
-    });
-    await Promise.all(asking);
-    return answers;
+    if (answer === undefined) return;
+    const running = [answer.self, ...answer.members].filter(({ state }) => isUpFor("presence", state));
+    answers.set(
+      api,
+      running.map(({ meta }) => meta.api),
+    );
+  });
+  await Promise.all(asking);
+  return answers;
 }
 
 /** Asks another worker for the routers' URLs (`global`). Returns undefined if it does not respond. */
@@ -39,6 +39,6 @@ export function askPeerForRouters(peerApi: string): Promise<{ global: string[] }
 }
 
 async function tryRequest<T>(api: string, route: Route, schema: z.ZodType<T>): Promise<T | undefined> {
-    const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(route);
-    return schema.safeParse(await answer.catch(() => undefined)).data;
+  const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(route);
+  return schema.safeParse(await answer.catch(() => undefined)).data;
 }

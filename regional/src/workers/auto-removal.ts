@@ -58,7 +58,8 @@ export class AutoRemoval {
     const limitSeconds = this.#daemon.database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
     if (limitSeconds === undefined || this.#isWriting || !isCoordinator()) return;
     const nowMs = this.#daemon.now().monotonicMs;
-    for (const [id, atMs] of this.#lastFailureMsByHost) if (nowMs - atMs > RETRY_AFTER_MS) this.#lastFailureMsByHost.delete(id);
+    for (const [id, atMs] of this.#lastFailureMsByHost)
+      if (nowMs - atMs > RETRY_AFTER_MS) this.#lastFailureMsByHost.delete(id);
     const due = this.#absenceTracker
       .due(this.#absentHosts(), limitSeconds * 1000, nowMs, () => this.#routerReports.isUndivided())
       .filter(([{ id }]) => !this.#lastFailureMsByHost.has(id));

@@ -57,7 +57,8 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const deadlineMs = monotonicMs() + wait.withinMs;
   const errorsByAgent = new Map<string, string>();
   const routerChecks = checksOfRouters(wait);
-  const haveAllRoutersFailed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => errorsByAgent.has(api));
+  const haveAllRoutersFailed = (): boolean =>
+    routerChecks.length > 0 && wait.routers.every((api) => errorsByAgent.has(api));
   let pending = [...checksOfMembers(wait), ...routerChecks];
   // An agent whose check fails is reported, but no longer awaited. After the deadline, checks stay pending without
   // being run.

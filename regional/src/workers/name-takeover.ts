@@ -40,36 +40,38 @@ export function takeoverWrites(name: SharedName, nowMs: number): RowWrite[] {
   return writes;
 }
 
-  /**
-   * Whether no older host stands in the way of a takeover. An older host that is restarting does not, because a row
-   * that is handed to this name in the meantime is meant for this host.
-   */
+/**
+ * Whether no older host stands in the way of a takeover. An older host that is restarting does not, because a row
+ * that is handed to this name in the meantime is meant for this host.
+ */
 function mayTakeOver({ daemon: { database, nodeId }, workers, worker, runningDuplicates }: SharedName): boolean {
   const { olderNodes } = workers;
   // An `awaited` host is expected back.
   const mayRun = (node: string): boolean => runningDuplicates.includes(node) || workers.stateOf(node) === "awaited";
-    if (olderNodes.some(mayRun)) return false;
-    // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
-    // each other, would otherwise pass the name back and forth.
-    const isGone = (node: string): boolean =>
-      database.members.departure(node) !== undefined || !database.members.roster().includes(node);
+  if (olderNodes.some(mayRun)) return false;
+  // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
+  // each other, would otherwise pass the name back and forth.
+  const isGone = (node: string): boolean =>
+    database.members.departure(node) !== undefined || !database.members.roster().includes(node);
   const earlierTakeovers = database.orders.of(worker)[`tenure/${nodeId}`]?.detail ?? [];
   return earlierTakeovers.length === 0 || olderNodes.every(isGone);
 }
 
-  /**
-   * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
-   * not apply to this host, and nobody needs to wait for the other agent to restart.
-   */
+/**
+ * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
+ * not apply to this host, and nobody needs to wait for the other agent to restart.
+ */
 function writesToEndShutdown(name: SharedName, otherNodes: readonly string[], namedMs: number): RowWrite[] {
   const { daemon, worker, runningDuplicates } = name;
   const { orders, members } = daemon.database;
   const { shutdown } = orders.of(worker);
   if (shutdown === undefined || runningDuplicates.length > 0) return [];
-    // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
-    // host's.
+  // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
+  // host's.
   const namesItsNode = shutdown.detail !== "";
-  const shutDownNodes = otherNodes.filter((node) => (namesItsNode ? node === shutdown.detail : shutdown.atMs < namedMs));
+  const shutDownNodes = otherNodes.filter((node) =>
+    namesItsNode ? node === shutdown.detail : shutdown.atMs < namedMs,
+  );
   if (shutDownNodes.length === 0) return [];
   const evictions = shutDownNodes.flatMap((node) => members.eviction(node) ?? []);
   return [orders.lifting(worker, "shutdown", daemon.now().wallMs), ...evictions];

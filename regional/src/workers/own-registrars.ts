@@ -74,12 +74,12 @@ export class OwnRegistrars {
 
   #renewKubernetesLease(source: string, report: RegistrarReport): RowWrite[] {
     const { registrars } = this.#daemon.database;
-      const stored = registrars.of(NO_WORKER);
-      if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
-        throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
-          hint: "Remove one with `patina register --kubernetes NAME --leave`.",
-        });
-      return this.#kubernetesLeases.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
+    const stored = registrars.of(NO_WORKER);
+    if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
+      throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
+        hint: "Remove one with `patina register --kubernetes NAME --leave`.",
+      });
+    return this.#kubernetesLeases.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
   }
 
   /**

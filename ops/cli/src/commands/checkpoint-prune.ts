@@ -59,7 +59,9 @@ async function pruneCluster(
 ): Promise<PruneReport> {
   // With `change`, opening the store also checks that its checkpoints belong to this fleet. `claimant` is the evidence.
   const claimant = operatorClaimant(fleet, cluster);
-  const change = isRealRun ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const) : undefined;
+  const change = isRealRun
+    ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const)
+    : undefined;
   const objects = await openFleetStore(fleet, cluster, { change });
 
   // Notes are the members' own records of their checkpoints, which reveal any that the store has lost.

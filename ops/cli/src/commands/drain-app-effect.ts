@@ -22,7 +22,11 @@ export interface AppEffect {
 /** The app names and tags that can appear in a Consul DNS name. */
 const VALID_IN_CONSUL_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
 
-export function effectOnApp(app: string, endpoints: readonly Endpoint[], ...drained: readonly DrainTarget[]): AppEffect {
+export function effectOnApp(
+  app: string,
+  endpoints: readonly Endpoint[],
+  ...drained: readonly DrainTarget[]
+): AppEffect {
   const isDrained = (endpoint: Endpoint): boolean => drained.some((target) => covers(target, endpoint));
   const leaving = endpoints.filter(isDrained);
   // Only healthy endpoints count. The list can also have machines of an unreachable worker or region, which may be

@@ -85,7 +85,14 @@ function regionsText(regions: Explained["regions"], isRouter: boolean): string {
 }
 
 /** The router's view of its connection to the region: heartbeats, circuit breaker and round-trip time. */
-function connectionCells({ region, generation, grade, ageMs, circuit, rttMs }: Explained["regions"][number]): unknown[] {
+function connectionCells({
+  region,
+  generation,
+  grade,
+  ageMs,
+  circuit,
+  rttMs,
+}: Explained["regions"][number]): unknown[] {
   const rtt = rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
   return [region, generation, grade, `${(ageMs / 1000).toFixed(1)} s`, circuit, rtt];
 }

@@ -71,7 +71,9 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
 async function lookUpWorker(fleet: Fleet, name: string, flags: Flags): Promise<Omit<Host, "listed">> {
   const { client, region: cluster, agent: agentState, out: adminState } = await findWorker(fleet, name, flags);
   const { workers, details = [] } = await client.call(API.listWorkers, { query: { details: true } });
-  const nodes = workers.filter(({ worker }) => worker === name).map(({ node, api }) => ({ node, api: api ?? undefined }));
+  const nodes = workers
+    .filter(({ worker }) => worker === name)
+    .map(({ node, api }) => ({ node, api: api ?? undefined }));
   const machines = details.find(({ worker }) => worker === name)?.machines ?? 0;
   const isRunning = agentState === "running" && (await isAlive(client, nodes));
   return { name, cluster, nodes, client, isRunning, machines, wasRemoved: adminState === "removed" };

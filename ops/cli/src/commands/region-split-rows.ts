@@ -41,7 +41,11 @@ export async function moveMachinesOf(
   });
 }
 
-export async function machineIdsOn(client: PatinaClient, worker: string, { table, column }: SplitFlags): Promise<string[]> {
+export async function machineIdsOn(
+  client: PatinaClient,
+  worker: string,
+  { table, column }: SplitFlags,
+): Promise<string[]> {
   const { rows } = await client.query([`SELECT id FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`, [worker]]);
   return rows.map(([value]) => String(value));
 }

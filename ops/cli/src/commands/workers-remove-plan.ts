@@ -39,7 +39,10 @@ export function assertStopped(hosts: readonly Host[], flags: RemoveFlags): void 
  * Lists the steps for one host. `listed` is its entry in the fleet directory. It has no `client` if only that directory
  * knows it, and no `machines` if it is not a worker.
  */
-export function removalSteps({ name, cluster, nodes, client, machines, isRunning, listed }: Host, flags: RemoveFlags): string[] {
+export function removalSteps(
+  { name, cluster, nodes, client, machines, isRunning, listed }: Host,
+  flags: RemoveFlags,
+): string[] {
   if (flags.former === true) return [`evict the former hosts of ${name} from ${cluster}, and delete their rows`];
   const steps: string[] = [];
   if (flags.revoke === true) {

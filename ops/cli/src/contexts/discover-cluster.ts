@@ -40,7 +40,11 @@ export interface Cluster {
 /**
  * Returns a cluster as the first responding agent sees it. If none responds, its last known agents are listed as down.
  */
-export async function findCluster(name: string, apis: readonly string[], remembered: Fleet | undefined): Promise<Cluster> {
+export async function findCluster(
+  name: string,
+  apis: readonly string[],
+  remembered: Fleet | undefined,
+): Promise<Cluster> {
   const lastKnown = rememberedAgentsIn(remembered, name);
   const remainingRequests = new AbortController();
   const candidates = new Set([...apis, ...lastKnown.map(({ api }) => api)]);
@@ -54,7 +58,14 @@ export async function findCluster(name: string, apis: readonly string[], remembe
   } catch {
     // If the command needs this cluster, it will hit the same errors and report them.
     const down = lastKnown.length > 0 ? lastKnown : apis.map((api) => ({ name: new URL(api).host, api }));
-    return { name, up: [], down, store: remembered?.checkpoints_by_cluster?.[name], routers: [], respondingApi: undefined };
+    return {
+      name,
+      up: [],
+      down,
+      store: remembered?.checkpoints_by_cluster?.[name],
+      routers: [],
+      respondingApi: undefined,
+    };
   } finally {
     remainingRequests.abort();
   }

@@ -71,7 +71,8 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
       c.set(IS_READER_KEY, mayRead);
     }
     await next();
-    if (right === "operate") guard.audit(request, lease.caller, c.res.status, c.get(AUDIT_DETAIL_KEY) as string | undefined);
+    if (right === "operate")
+      guard.audit(request, lease.caller, c.res.status, c.get(AUDIT_DETAIL_KEY) as string | undefined);
     return undefined;
   };
 }

@@ -24,8 +24,7 @@ export function foreignProblem(
   const hostName = nameIn(host);
   const isOfBrowser = origin !== undefined || userAgent.startsWith("Mozilla/");
   const mustCheckHost = hostName !== undefined && (isStrict || isOfBrowser);
-  if (mustCheckHost && !isOurs(hostName))
-    return `${hostName} is not a known host name of this agent`;
+  if (mustCheckHost && !isOurs(hostName)) return `${hostName} is not a known host name of this agent`;
   if (origin === undefined) return undefined;
   const originHost = /^https?:\/\/(.+)$/.exec(origin)?.[1];
   return originHost !== undefined && originHost === host ? undefined : `a page of ${origin} may not use this agent`;

@@ -101,7 +101,8 @@ export class BulkLoad {
     const { table, row, limits } = this.#options;
     this.#slice.push({ line, write: { table, values, ...row } });
     this.#sliceBytes += bytes.length;
-    if (this.#slice.length >= limits.sliceRowsMax || this.#sliceBytes >= limits.sliceBytesMax) await this.#commitSlice();
+    if (this.#slice.length >= limits.sliceRowsMax || this.#sliceBytes >= limits.sliceBytesMax)
+      await this.#commitSlice();
   }
 
   /**

@@ -22,7 +22,14 @@ import { addHandoffRoutes } from "./handoff-routes.js";
 import { addIntegrityRoutes } from "./integrity-routes.js";
 import { addMemberRoutes } from "./member-routes.js";
 import { addObjectRoutes, isObjectStream } from "./object-routes.js";
-import type { AgentPort, CheckpointsPort, GenerationsPort, IntegrityPort, LiveQueriesPort, OwnersPort } from "../ports.js";
+import type {
+  AgentPort,
+  CheckpointsPort,
+  GenerationsPort,
+  IntegrityPort,
+  LiveQueriesPort,
+  OwnersPort,
+} from "../ports.js";
 import { problemResponse } from "../problem.js";
 import { addRewriteRoutes, type RewritePort, type SalvagePort } from "./rewrite-routes.js";
 import { addSchemaRoutes } from "./schema-routes.js";

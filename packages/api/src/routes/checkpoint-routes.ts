@@ -8,7 +8,11 @@ import type { Hono } from "hono";
 import { serve } from "../serve.js";
 import type { CheckpointsPort, GenerationsPort } from "../ports.js";
 
-export function addCheckpointRoutes(app: Hono, checkpoints: CheckpointsPort, generations: GenerationsPort | undefined): void {
+export function addCheckpointRoutes(
+  app: Hono,
+  checkpoints: CheckpointsPort,
+  generations: GenerationsPort | undefined,
+): void {
   serve(app, API.listCheckpoints, async () => ({ checkpoints: await checkpoints.list() }));
   serve(app, API.createCheckpoint, async () => checkpoints.create());
   serve(app, API.getCheckpoint, async (c) => checkpoints.show(c.req.param("id")));

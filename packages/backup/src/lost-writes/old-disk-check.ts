@@ -33,7 +33,8 @@ export async function checkForOldDisk(database: Database, objects: ObjectStore, 
   const lastOwnVersion = database.held.get(database.origin)?.head ?? 0;
   // A database that has never written anything is not checked.
   if (lastOwnVersion === 0) return;
-  const asking = whyUnread === undefined ? askStore(database, objects, lastOwnVersion) : Promise.resolve<Verdict>(UNCONFIRMED);
+  const asking =
+    whyUnread === undefined ? askStore(database, objects, lastOwnVersion) : Promise.resolve<Verdict>(UNCONFIRMED);
   const verdict = await answerWithin<Verdict>(asking, ANSWER_WITHIN_MS, objects).catch((): Verdict => UNCONFIRMED);
   if (verdict !== "current") database.lineage.storeDoubt = verdict;
 }

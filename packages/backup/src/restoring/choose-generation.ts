@@ -62,7 +62,10 @@ export function unlessDamage(thrown: unknown): undefined {
  * Handles a store that was emptied, and so looks like a new region's until the members refill it. Returns the seeds'
  * generation if the store has no checkpoint and the seeds are past the first generation.
  */
-export async function seedGenerationIfStoreEmpty(start: StartOptions, objects: ObjectStore): Promise<number | undefined> {
+export async function seedGenerationIfStoreEmpty(
+  start: StartOptions,
+  objects: ObjectStore,
+): Promise<number | undefined> {
   const { cluster, generationAtSeeds, say } = start;
   if (generationAtSeeds === undefined || (await listCheckpoints(objects, cluster, undefined, 1)).length > 0)
     return undefined;

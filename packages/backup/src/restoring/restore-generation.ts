@@ -129,7 +129,10 @@ async function tolerateDamageIfSeedRuns({ start, mayCopyFromSeeds }: Restore, th
  * Puts the generation's initial checkpoint first if it is one of the branches. Only starting from it sets up the rule
  * that rejects the previous generation's later writes.
  */
-function initialCheckpointFirst(branches: Branches, opened: GenerationRecord | undefined): Pick<BeginFrom, "branches" | "opened"> {
+function initialCheckpointFirst(
+  branches: Branches,
+  opened: GenerationRecord | undefined,
+): Pick<BeginFrom, "branches" | "opened"> {
   const initial = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
   if (opened === undefined || initial === undefined) return { branches };
   return { branches: [initial, ...branches.filter((chain) => chain !== initial)], opened };

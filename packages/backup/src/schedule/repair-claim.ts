@@ -27,7 +27,7 @@ export async function claimRepair(
     const hasProducedBase = baseTakenAtMs >= claimedAtMs;
     return hasProducedBase && !isBaseVerified ? UNVERIFIED_CLAIM_TTL_MS : CLAIM_TTL_MS;
   };
-    // The claim's period is the time of the last successful test restore, so each success permits one more replacement.
-    const claim = { work: "repair", period: verified?.atMs ?? 0, generation: cluster.generation, by, ttlMs } as const;
+  // The claim's period is the time of the last successful test restore, so each success permits one more replacement.
+  const claim = { work: "repair", period: verified?.atMs ?? 0, generation: cluster.generation, by, ttlMs } as const;
   return claimPeriod(objects, cluster.name, claim);
 }

@@ -107,7 +107,12 @@ export class CheckpointWriter {
    * `parent` has skipped the newest base in this way, takes a delta on that base, and otherwise returns undefined. The
    * delta is a `d2`, so that later deltas of every level build on it.
    */
-  async #deltaOnSkippedBase(parent: Manifest, level: Level, path: string, nowMs: number): Promise<Manifest | undefined> {
+  async #deltaOnSkippedBase(
+    parent: Manifest,
+    level: Level,
+    path: string,
+    nowMs: number,
+  ): Promise<Manifest | undefined> {
     const { objects, deltas } = this.#options;
     const id = this.#parents.newestBaseId(nowMs);
     if (id === undefined || !(await this.#skipped.isSkipped(id, parent, level))) return undefined;

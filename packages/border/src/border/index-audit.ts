@@ -87,7 +87,12 @@ export class IndexAudit {
    * Prepares index rows for `Summary`, which makes the repairs. The `unreadable` apps have never been read
    * successfully, so they are left alone.
    */
-  compare(rows: readonly IndexedRow[], unreadable: readonly string[], now: Now, { parts, isLast } = SINGLE_ROUND): IndexRow[] {
+  compare(
+    rows: readonly IndexedRow[],
+    unreadable: readonly string[],
+    now: Now,
+    { parts, isLast } = SINGLE_ROUND,
+  ): IndexRow[] {
     const { summary, config } = this.#parts;
     const isWanted = amongParts(parts);
     const isInRound = (app: string): boolean => isWanted(partOf(app));

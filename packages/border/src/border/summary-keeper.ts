@@ -29,7 +29,14 @@ export class SummaryKeeper {
   /** The counters of summaries that have been discarded, so that the totals never decrease. */
   readonly #discardedCounts = { transitions: 0, repaired: 0 };
 
-  constructor(view: RegionView, generation: number, config: BorderConfig, outbox: Outbox, rounds: AuditRounds, effects: EffectQueue) {
+  constructor(
+    view: RegionView,
+    generation: number,
+    config: BorderConfig,
+    outbox: Outbox,
+    rounds: AuditRounds,
+    effects: EffectQueue,
+  ) {
     this.#view = view;
     this.#generation = generation;
     this.#config = config;
@@ -74,7 +81,8 @@ export class SummaryKeeper {
   reviewDefinition(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
-    if (pending.review(summary.apps(), summary.overflow.apps())) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
+    if (pending.review(summary.apps(), summary.overflow.apps()))
+      this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
   }
 
   /** Examines one batch of pending apps. `highWater` is the latest timestamp of an app's rows. */

@@ -39,7 +39,11 @@ const generationSchema = z.object({
 export type GenerationRecord = z.infer<typeof generationSchema>;
 
 /** Reads and validates a generation's record. Throws a damage error if it is missing or invalid, and has no copy. */
-export async function readGeneration(objects: ObjectStore, cluster: string, generation: number): Promise<GenerationRecord> {
+export async function readGeneration(
+  objects: ObjectStore,
+  cluster: string,
+  generation: number,
+): Promise<GenerationRecord> {
   const key = generationKey(cluster, generation);
   const expected = `the record of generation ${generation} of ${cluster}`;
   const text = await textOfRecord(objects, cluster, key);

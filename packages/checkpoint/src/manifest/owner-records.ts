@@ -42,7 +42,11 @@ export async function readOwnerTexts(objects: ObjectStore, cluster: string): Pro
  * Parses the owner records from their stored texts and their copies. A damaged record without a copy is ignored.
  * Members can then still prove ownership by their writes in the checkpoints.
  */
-export function parseOwners(cluster: string, stored: ReadonlyMap<string, string | undefined>, copies: readonly Copy[]): Owners {
+export function parseOwners(
+  cluster: string,
+  stored: ReadonlyMap<string, string | undefined>,
+  copies: readonly Copy[],
+): Owners {
   const copied = copiedKeysUnder(ownerPrefix(cluster), copies);
   const keys = [...new Set([...stored.keys(), ...copied])].sort();
   const records = keys

@@ -9,7 +9,15 @@
  * For example, when a host's revocation is replicated to this agent, the guard starts rejecting its certificate, and
  * the replication driver closes its connections. `Access` also signs this agent's own requests to other agents.
  */
-import { type AccessPort, type Caller, Guard, type KeptTokens, type StoredToken, type TokenRules, useIdentity } from "@patina/api";
+import {
+  type AccessPort,
+  type Caller,
+  Guard,
+  type KeptTokens,
+  type StoredToken,
+  type TokenRules,
+  useIdentity,
+} from "@patina/api";
 import { AppError, isUpFor, messageOf, type NodeId, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
 import { authoritiesIn, type Credentials, hostId } from "@patina/security";
@@ -191,7 +199,8 @@ export class Access implements AccessPort {
   }
 
   #updateExpiryWarningsRegularly(): void {
-    const onError = (err: unknown): void => this.#parts.log.debug({ err }, "cannot record which credentials are in use");
+    const onError = (err: unknown): void =>
+      this.#parts.log.debug({ err }, "cannot record which credentials are in use");
     const update = async (): Promise<void> => this.endings.update().catch(onError);
     this.#stops.push(everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, update));
   }

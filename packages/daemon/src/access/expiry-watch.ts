@@ -7,9 +7,23 @@
  * 3. Every agent computes its warnings from these records, so they are the same everywhere and survive restarts.
  * 4. Some time after the expiry, an `update` deletes the record.
  */
-import { type ExpiringCredential, expiryWarningsText, isNearExpiry, type TokenRules, type UsedCredential, WARN_BEFORE_MS } from "@patina/api";
+import {
+  type ExpiringCredential,
+  expiryWarningsText,
+  isNearExpiry,
+  type TokenRules,
+  type UsedCredential,
+  WARN_BEFORE_MS,
+} from "@patina/api";
 import { Rng, type RowWrite, safeWallMsOf } from "@patina/base";
-import { ACCESS_RECORDS, readRecords, recordDeletion, recordRow, recordsById, type ReplicatedDatabase } from "@patina/database";
+import {
+  ACCESS_RECORDS,
+  readRecords,
+  recordDeletion,
+  recordRow,
+  recordsById,
+  type ReplicatedDatabase,
+} from "@patina/database";
 import { newSeed, systemNow } from "@patina/system";
 import type { JoinTokens } from "./join-tokens.js";
 import type { Tokens } from "./tokens.js";

@@ -77,11 +77,7 @@ export class JoinTokens implements JoinTokensPort {
     const details = this.#records().get(id);
     if (details === undefined) return undefined;
     const validCaIds = this.#validCaIds();
-    const extension = extensionFor(
-      { ...this.#describe(id, details, validCaIds), needsSignature: true },
-      wanted,
-      rules,
-    );
+    const extension = extensionFor({ ...this.#describe(id, details, validCaIds), needsSignature: true }, wanted, rules);
     await commit(extensionRows(database, id, extension));
     return this.#describe(id, details, validCaIds);
   }

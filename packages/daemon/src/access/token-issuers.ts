@@ -3,7 +3,14 @@
  * issuer revokes the token, unless the token is _transferred_. For example, Ann created a proxy's token, and has left.
  * Bob revokes her certificate but asks to keep the token, so his credential replaces hers among its issuers.
  */
-import { checkToken, type KeptTokens, needsGrant, type StoredToken, type TokenOrigin, type TokenRules } from "@patina/api";
+import {
+  checkToken,
+  type KeptTokens,
+  needsGrant,
+  type StoredToken,
+  type TokenOrigin,
+  type TokenRules,
+} from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
 import { SIGNING_HINT } from "./extending.js";
 import { originRow } from "./token-rows.js";

@@ -61,21 +61,23 @@ const gossipKeys = z.strictObject({
     .describe("Allows plaintext on addresses other than loopback. Use it only if something else protects the network."),
 });
 
-export const gossipSection = gossipKeys.superRefine(({ address: listening, advertise, tls, keyring, insecure }, context) => {
-  const addIssue = (key: string, message: string): void => {
-    context.addIssue({ code: "custom", path: [key], message });
-  };
-  const advertisesListenAddress = advertise === undefined && !WILDCARD.test(listening);
-  if (advertisesListenAddress && !isAddress(listening))
-    addIssue("advertise", `must be set: others cannot reach ${listening}`);
-  if (advertise === undefined && WILDCARD.test(listening)) addIssue("advertise", TO_ADVERTISE);
-  if (tls !== undefined && keyring === undefined)
-    addIssue("keyring", "must be set with gossip.tls, or else streams are secured and datagrams are not");
-  if (tls === undefined && keyring !== undefined)
-    addIssue("tls", "must be set with gossip.keyring, or else datagrams are secured and streams are not");
-  if (insecure && (tls ?? keyring) !== undefined)
-    addIssue("insecure", "cannot be combined with gossip.tls or gossip.keyring");
-});
+export const gossipSection = gossipKeys.superRefine(
+  ({ address: listening, advertise, tls, keyring, insecure }, context) => {
+    const addIssue = (key: string, message: string): void => {
+      context.addIssue({ code: "custom", path: [key], message });
+    };
+    const advertisesListenAddress = advertise === undefined && !WILDCARD.test(listening);
+    if (advertisesListenAddress && !isAddress(listening))
+      addIssue("advertise", `must be set: others cannot reach ${listening}`);
+    if (advertise === undefined && WILDCARD.test(listening)) addIssue("advertise", TO_ADVERTISE);
+    if (tls !== undefined && keyring === undefined)
+      addIssue("keyring", "must be set with gossip.tls, or else streams are secured and datagrams are not");
+    if (tls === undefined && keyring !== undefined)
+      addIssue("tls", "must be set with gossip.keyring, or else datagrams are secured and streams are not");
+    if (insecure && (tls ?? keyring) !== undefined)
+      addIssue("insecure", "cannot be combined with gossip.tls or gossip.keyring");
+  },
+);
 
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/;
 

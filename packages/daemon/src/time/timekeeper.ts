@@ -79,8 +79,7 @@ export class Timekeeper {
     const latestPastMs = Math.max(lastTimestampMs, certifiedMs);
     const hasEvidenceOfTime = latestPastMs > 0;
     if (!hasEvidenceOfTime) return;
-    if (isJoining || hasOtherMembers(database))
-      this.#clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
+    if (isJoining || hasOtherMembers(database)) this.#clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
   }
 
   /** Starts the periodic rounds. Call it once the agent's driver is running. */

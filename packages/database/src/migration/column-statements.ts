@@ -11,7 +11,11 @@ export interface ColumnStatements {
   readonly write: PreparedStatement;
 }
 
-export function prepareColumnStatements(db: Database, table: Table, { column, defaultValue }: ValueColumn): ColumnStatements {
+export function prepareColumnStatements(
+  db: Database,
+  table: Table,
+  { column, defaultValue }: ValueColumn,
+): ColumnStatements {
   const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
   const rows = quoteName(table.rowsTable);
   return {

@@ -26,7 +26,9 @@ import { namesIn } from "../tables/next-schema-version.js";
 /** Adds the records of dropped and added names to each schema version in a local write. */
 export function withRecords(db: Database, current: Schema, write: Write): Write {
   if (write.kind !== "rows" || !write.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return write;
-  const rows = write.rows.flatMap((row) => (row.table === SCHEMAS_TABLE_NAME ? versionWithRecords(db, current, row) : [row]));
+  const rows = write.rows.flatMap((row) =>
+    row.table === SCHEMAS_TABLE_NAME ? versionWithRecords(db, current, row) : [row],
+  );
   return { ...write, rows };
 }
 

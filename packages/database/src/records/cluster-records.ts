@@ -57,7 +57,12 @@ const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm
  * digest.
  */
 export const MEMBER_RECORDS = {
-  event: { ...inMembersTable("event/<key>"), details: eventCodec, lifetime: "the latest 2,000", restore: "in-same-store" },
+  event: {
+    ...inMembersTable("event/<key>"),
+    details: eventCodec,
+    lifetime: "the latest 2,000",
+    restore: "in-same-store",
+  },
   eventEnd: {
     ...inMembersTable("event/<key>/<outcome>"),
     details: eventCodec,
@@ -106,7 +111,12 @@ export const ORDER_RECORDS = {
     lifetime: "until its host has obeyed; counts for an hour",
   },
   /** This record is always written as inactive, so agents do not keep it in memory. */
-  drop: { ...inOrdersTable("dropped/<write...>"), details: dropCodec, lifetime: "for ever", restore: "as-checkpointed" },
+  drop: {
+    ...inOrdersTable("dropped/<write...>"),
+    details: dropCodec,
+    lifetime: "for ever",
+    restore: "as-checkpointed",
+  },
 } as const satisfies Record<string, RecordKind>;
 
 /** The kinds of records that each have a table of their own. */

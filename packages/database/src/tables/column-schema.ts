@@ -64,7 +64,10 @@ export function readColumn(context: TableContext, info: ColumnInfo, definition: 
   }
   const isUntyped = type === "" || type === "ANY";
   if (isKey && isUntyped) {
-    throw schemaError(`${table}.${name} is in the primary key without a type`, "Give it one: 1 and 1.0 would be one key.");
+    throw schemaError(
+      `${table}.${name} is in the primary key without a type`,
+      "Give it one: 1 and 1.0 would be one key.",
+    );
   }
   const usesDefault = !isKey && !isGenerated;
   const requiresValue = notnull === 1 && defaultSql === null;

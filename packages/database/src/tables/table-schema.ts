@@ -47,7 +47,10 @@ export function readTable(
   const table = quoteName(name);
   const infos = scratch.pragma(`table_xinfo(${table})`) as ColumnInfo[];
   if ((scratch.pragma(`foreign_key_list(${table})`) as unknown[]).length > 0) {
-    throw schemaError(`table ${name} has a foreign key`, "A parent row may arrive after its child; drop the constraint.");
+    throw schemaError(
+      `table ${name} has a foreign key`,
+      "A parent row may arrive after its child; drop the constraint.",
+    );
   }
   const indexes = scratch.pragma(`index_list(${table})`) as IndexInfo[];
   refuseConstraints(statement, indexes);
@@ -101,5 +104,8 @@ function refuseCollation(scratch: Database, table: string, pkIndex: string | und
   const parts = scratch.pragma(`index_xinfo(${quoteName(pkIndex)})`) as { key: number; name: string; coll: string }[];
   const bad = parts.find(({ key, coll }) => key === 1 && coll !== "BINARY");
   if (bad === undefined) return;
-  throw schemaError(`${table}.${bad.name} is in the primary key with collation ${bad.coll}`, "Leave the collation out.");
+  throw schemaError(
+    `${table}.${bad.name} is in the primary key with collation ${bad.coll}`,
+    "Leave the collation out.",
+  );
 }

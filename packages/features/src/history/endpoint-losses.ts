@@ -4,7 +4,14 @@
  * gets an entry. A second stop updates the entry, and a machine that becomes an endpoint removes it.
  */
 import { appNameProblem } from "@patina/base";
-import { type ChangedMachines, countEffect, DEPLOY_PAUSE_MS, effectOnEndpoint, isEndpoint, NONE_CHANGED } from "@patina/endpoints";
+import {
+  type ChangedMachines,
+  countEffect,
+  DEPLOY_PAUSE_MS,
+  effectOnEndpoint,
+  isEndpoint,
+  NONE_CHANGED,
+} from "@patina/endpoints";
 import type { AppChange } from "./journal.js";
 
 export interface Loss {

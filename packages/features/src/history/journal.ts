@@ -177,7 +177,14 @@ export class HistoryJournal {
       "SELECT seq, at, tbl, id, before, after FROM changes WHERE app = ? AND at >= ? AND (at, seq) < (?, ?) ORDER BY at DESC, seq DESC LIMIT ?";
     type Row = [seq: number, at: number, table: string, id: string, from: string | null, to: string | null];
     const rows = this.#sql(sql).raw().all(app, sinceMs, end.at, end.seq, limit) as Row[];
-    return rows.map(([seq, at, table, id, from, to]) => ({ seq, at, table, id, from: parseState(from), to: parseState(to) }));
+    return rows.map(([seq, at, table, id, from, to]) => ({
+      seq,
+      at,
+      table,
+      id,
+      from: parseState(from),
+      to: parseState(to),
+    }));
   }
 
   /** The sequence numbers of the oldest and the newest change. */

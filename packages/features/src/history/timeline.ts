@@ -52,7 +52,10 @@ export async function fleetTimeline(
         .ask(cluster, request, ({ gaps }) => gaps.length === 0)
         .catch((thrown: unknown) => ({ missing: [{ cluster, reason: reasonOf(thrown) }] })),
     );
-  return mergeTimelines([...(await Promise.all(regionTimelines)), operationsAndOutages(daemon, "region", range)], range.limit);
+  return mergeTimelines(
+    [...(await Promise.all(regionTimelines)), operationsAndOutages(daemon, "region", range)],
+    range.limit,
+  );
 }
 
 function operationsAndOutages(

@@ -104,9 +104,17 @@ export class RowFilter {
 }
 
 /** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
-function hasSameChecksum(validation: Validated<Route | RegionState>, retainedState: Route | RegionState | undefined): boolean {
+function hasSameChecksum(
+  validation: Validated<Route | RegionState>,
+  retainedState: Route | RegionState | undefined,
+): boolean {
   // Only a route has a `class`, which distinguishes it from a region's state.
-  if ("bad" in validation || !("class" in validation.good) || retainedState === undefined || !("class" in retainedState))
+  if (
+    "bad" in validation ||
+    !("class" in validation.good) ||
+    retainedState === undefined ||
+    !("class" in retainedState)
+  )
     return false;
   return validation.good.class === retainedState.class && validation.good.generation === retainedState.generation;
 }

@@ -101,9 +101,13 @@ export async function checkAgent(
 }
 
 /** Finds the directory with other clusters' CA certificates ("authorities"), and the key that messages name. */
-function authoritiesSetting({ api }: MemberConfig, loadSections: LoadSections, isGlobal: boolean): { dir: string | undefined; key: string } {
+function authoritiesSetting(
+  { api }: MemberConfig,
+  loadSections: LoadSections,
+  isGlobal: boolean,
+): { dir: string | undefined; key: string } {
   // A router may name the directory in `borders.authorities` instead.
-    const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
+  const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
   if (isGlobal) return { dir: api.authorities ?? borders, key: "borders.authorities" };
   return { dir: api.authorities, key: "api.authorities" };
 }
@@ -137,10 +141,10 @@ async function checkStoreAsAgent(
   const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
   const claimant = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
 
-    const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
-    // An agent with no database and no running seed can get its data only from the store.
-    const needsStore = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
-    const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, needsStore);
+  const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
+  // An agent with no database and no running seed can get its data only from the store.
+  const needsStore = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
+  const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, needsStore);
 
   const findings = await attempt("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };

@@ -13,7 +13,14 @@ import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
 import { openStore, type Patience, storeLocationOf } from "@patina/backup";
 import { AppError } from "@patina/base";
-import { type Claimant, foreignStore, ignoredProxy, manifestKey, type ObjectStore, checkOwnership } from "@patina/checkpoint";
+import {
+  type Claimant,
+  foreignStore,
+  ignoredProxy,
+  manifestKey,
+  type ObjectStore,
+  checkOwnership,
+} from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { parseAddress } from "@patina/system";
@@ -83,15 +90,18 @@ function notesAboutStore(url: string, objects: Awaited<ReturnType<typeof openSto
   // The environment may name a proxy that is not used for this store.
   const proxyWarning = ignoredProxy(url);
   if (proxyWarning !== undefined) notes.push(note("checkpoint store", proxyWarning));
-    // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
-    // it must not keep a host from joining.
+  // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
+  // it must not keep a host from joining.
   const fault = objects.createOnly?.fault;
   if (fault !== undefined) notes.push({ ...note("checkpoint store", fault.message), hint: fault.hint });
   return notes;
 }
 
 /** Checks that this is the peers' store, by looking in it for the newest checkpoint that a peer knows. */
-async function checkPeersUseStore(objects: ObjectStore, { cluster, gossip, api }: MemberConfig): Promise<readonly Finding[]> {
+async function checkPeersUseStore(
+  objects: ObjectStore,
+  { cluster, gossip, api }: MemberConfig,
+): Promise<readonly Finding[]> {
   const scheme = api.advertise?.startsWith("https:") === true ? "https" : "http";
   for (const seed of otherSeeds(gossip)) {
     // Guess the seed's API port: a cluster's agents normally all use the same one.

@@ -26,7 +26,12 @@ type TomlTable = Record<string, unknown>;
  * `keyName` is the file name of the checkpoint store's key, if it has one. `enrolledKeysDir` is set only for a host
  * that enrolled with a token, whose agent renews its own keys in that directory.
  */
-export function agentConfig(plan: FleetPlan, host: FleetHost, keyName: string | undefined, enrolledKeysDir?: string): object {
+export function agentConfig(
+  plan: FleetPlan,
+  host: FleetHost,
+  keyName: string | undefined,
+  enrolledKeysDir?: string,
+): object {
   const { cluster } = host;
   const { etc, data } = DIR_PLACEHOLDERS;
   const isRouter = cluster === GLOBAL_CLUSTER;
@@ -55,7 +60,7 @@ export function agentConfig(plan: FleetPlan, host: FleetHost, keyName: string | 
   if (host.signer === true) config["signer"] = { authority: `${tls}/signers.pem`, fleet: `${tls}/fleet.json` };
   if (enrolledKeysDir !== undefined) config["renewal"] = { dir: enrolledKeysDir };
   if (plan.checkpoints !== undefined) {
-  const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
+    const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
     config["checkpoint"] = { store: plan.checkpoints, ...key, retention: plan.retention ?? "standard" };
   }
   return config;
@@ -79,9 +84,9 @@ function gossipSection({ machines }: FleetPlan, host: FleetHost, tls: string): T
   return {
     address: wildcardAddress(host, port),
     advertise: formatAddress(host.address, port),
-      seeds: seeds.map((seed) => formatAddress(seed.address, portsOf(seed).gossip)),
-      keyring: `${tls}/keyring.json`,
-      tls: { ca: `${tls}/ca.crt`, cert: `${tls}/member.crt`, key: `${tls}/member.key` },
+    seeds: seeds.map((seed) => formatAddress(seed.address, portsOf(seed).gossip)),
+    keyring: `${tls}/keyring.json`,
+    tls: { ca: `${tls}/ca.crt`, cert: `${tls}/member.crt`, key: `${tls}/member.key` },
   };
 }
 
@@ -89,9 +94,9 @@ function apiSection(plan: FleetPlan, host: FleetHost, authorities: string): Toml
   const isRouter = host.cluster === GLOBAL_CLUSTER;
   const api: TomlTable = {
     address: wildcardAddress(host, portsOf(host).api),
-      // Advertise the port that this configuration listens on, even if the plan records another URL for the host.
-      advertise: apiOf({ ...host, api: undefined }),
-      access: "enforce",
+    // Advertise the port that this configuration listens on, even if the plan records another URL for the host.
+    advertise: apiOf({ ...host, api: undefined }),
+    access: "enforce",
   };
   if (plan.signed_operators === true) api["signed_operators"] = true;
   if (!isRouter) api["authorities"] = authorities;

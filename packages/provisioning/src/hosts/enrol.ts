@@ -12,11 +12,26 @@ import { AppError, asAppError, type ErrorCode, Rng } from "@patina/base";
 import { enrolledPaths } from "@patina/daemon";
 import { createMemberKey, readJoinToken, readSecret, readSecurity, validityProblem } from "@patina/security";
 import { newSeed, systemNow, undoGroupWrite } from "@patina/system";
-import { type Enrolment, nodeIdFromKey, assertNoOtherNode, chooseWorkerName, chooseAddress, type Applicant, isLocalAddress } from "./applicant.js";
+import {
+  type Enrolment,
+  nodeIdFromKey,
+  assertNoOtherNode,
+  chooseWorkerName,
+  chooseAddress,
+  type Applicant,
+  isLocalAddress,
+} from "./applicant.js";
 import { installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
 import { type Installed, installJoinBundle } from "./install.js";
 import { enrolledBundleFor, type JoinBundle } from "./join-bundle.js";
-import { type Accepted, isNameOrAddressTaken, isTransient, askSigners, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
+import {
+  type Accepted,
+  isNameOrAddressTaken,
+  isTransient,
+  askSigners,
+  SIGNER_SPECIFIC_CODES,
+  TRANSIENT_CODES,
+} from "./signer-requests.js";
 
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 30_000;
@@ -99,8 +114,11 @@ async function applyWithRetries(
  * same command may run at every boot, long after its token has expired. The agent then renews its certificate itself,
  * even an expired one.
  */
-async function whyFailureIsHarmless({ code, message, details }: AppError, hasValidCertificate: boolean): Promise<string | undefined> {
-    // The signer sets `runs_at` if this node is already running at another address.
+async function whyFailureIsHarmless(
+  { code, message, details }: AppError,
+  hasValidCertificate: boolean,
+): Promise<string | undefined> {
+  // The signer sets `runs_at` if this node is already running at another address.
   if (await isLocalAddress(details?.["runs_at"]))
     return "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.";
   // Any such host tolerates a signer's outage. With a valid certificate, it also tolerates a misconfigured signer.

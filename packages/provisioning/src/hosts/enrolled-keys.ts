@@ -61,14 +61,14 @@ export function installKeys(
 function replaceOneByOne(stagingDir: string, dir: string): void {
   const from = enrolledPaths(stagingDir);
   const to = enrolledPaths(dir);
-    moveOver(from.key, to.key);
-    // Trust both CAs while the certificate is swapped. The loop below then installs the final `ca.crt`.
+  moveOver(from.key, to.key);
+  // Trust both CAs while the certificate is swapped. The loop below then installs the final `ca.crt`.
   moveOver(join(stagingDir, BOTH_AUTHORITIES), to.ca);
-    moveOver(from.cert, to.cert);
-    // The keyring is last, as in the agent's own renewal.
-    for (const name of readdirSync(stagingDir))
-      if (join(stagingDir, name) !== from.keyring) moveOver(join(stagingDir, name), join(dir, name));
-    moveOver(from.keyring, to.keyring);
+  moveOver(from.cert, to.cert);
+  // The keyring is last, as in the agent's own renewal.
+  for (const name of readdirSync(stagingDir))
+    if (join(stagingDir, name) !== from.keyring) moveOver(join(stagingDir, name), join(dir, name));
+  moveOver(from.keyring, to.keyring);
 }
 
 /**

@@ -6,7 +6,14 @@
  */
 import { isUtf8 } from "node:buffer";
 import { type Finding, note } from "../finding.js";
-import { entriesIn, decodeValue, withoutComment, type EnvironmentEntry, CONTINUED_COMMENT, splitValue } from "./environment-syntax.js";
+import {
+  entriesIn,
+  decodeValue,
+  withoutComment,
+  type EnvironmentEntry,
+  CONTINUED_COMMENT,
+  splitValue,
+} from "./environment-syntax.js";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -74,7 +81,8 @@ function warningAbout({ name, text }: EnvironmentEntry): readonly [text: string,
   if (text === undefined) return [`there is no "=", ${ignored}`, "Write NAME=value, or begin a comment with #."];
   if (/^export\s/.test(name)) return [`"export" is in front of the name, ${ignored}`, "Delete that word."];
   if (!NAME.test(name)) return [`the name is not valid, ${ignored}`, "Use only letters, digits and _ before the =."];
-  if (splitValue(text).isOpen) return [`the quote in ${name} is not closed, so it takes all further lines`, "Close it."];
+  if (splitValue(text).isOpen)
+    return [`the quote in ${name} is not closed, so it takes all further lines`, "Close it."];
   if (withoutComment(text) !== text)
     return [`systemd takes the comment as a part of ${name}`, "Put it on a line of its own, or the value in quotes."];
   if (/\$[{(A-Za-z_]/.test(splitValue(text).rest))

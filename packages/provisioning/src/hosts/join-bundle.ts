@@ -79,12 +79,14 @@ export async function joinBundleFor(
     { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
     { path: `tls/${cluster}/member.key`, text: readFileSync(key, "utf8"), secret: true },
   ];
-  if (storeKey !== undefined) files.push({ path: `tls/${cluster}/${storeKey.name}`, text: storeKey.text, secret: true });
+  if (storeKey !== undefined)
+    files.push({ path: `tls/${cluster}/${storeKey.name}`, text: storeKey.text, secret: true });
   // A signer hands out keys to hosts that enrol. Its files must precede the gossip keyring, because a rotation takes a
   // new keyring as proof that an enrolled host has the new files.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: storeKey?.text }, host)));
   files.push({ path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true });
-  for (const other of otherTierClusters) files.push({ path: caPathOf(other), text: fleet.trusted(other), secret: false });
+  for (const other of otherTierClusters)
+    files.push({ path: caPathOf(other), text: fleet.trusted(other), secret: false });
 
   const removed = isGlobal ? plan.retired.map(caPathOf) : [];
   return {
@@ -128,7 +130,9 @@ export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, keyName: str
   const { cluster, name } = host;
   // Signers are sorted first so that they become the seeds, since they existed when this host enrolled.
   const machines = plan.machines.toSorted((a, b) => Number(b.signer === true) - Number(a.signer === true));
-  const config = stringify(agentConfig({ ...plan, machines }, host, keyName, `${DIR_PLACEHOLDERS.data}/${cluster}/tls`));
+  const config = stringify(
+    agentConfig({ ...plan, machines }, host, keyName, `${DIR_PLACEHOLDERS.data}/${cluster}/tls`),
+  );
   return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
 }
 

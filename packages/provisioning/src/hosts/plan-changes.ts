@@ -20,8 +20,8 @@ export function withRegionsAndSettings(
   regions: readonly string[],
   { checkpoints, retention, locations, standalone, dns, register }: PlanSettings,
 ): FleetPlan {
-    const allRegions = [...new Set([...before.regions, ...regions])];
-    // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
+  const allRegions = [...new Set([...before.regions, ...regions])];
+  // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
   const { retired_machines: retiredHosts = [], ...otherFields } = before;
   const isInActiveRegion = (host: FleetHost): boolean => allRegions.includes(host.cluster);
   const hasFreePorts = (host: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, host));
@@ -30,28 +30,28 @@ export function withRegionsAndSettings(
   const plan = {
     ...otherFields,
     machines: [...before.machines, ...returningHosts],
-      ...(stillRetired.length === 0 ? {} : { retired_machines: stillRetired }),
-      regions: allRegions,
-      retired: before.retired.filter((region) => !allRegions.includes(region)),
-      locations: { ...before.locations, ...locations },
-      checkpoints: checkpoints ?? before.checkpoints,
-      retention: retention ?? before.retention,
-      standalone: standalone ?? before.standalone,
-      dns: dns === false ? undefined : (dns ?? before.dns),
-      register: register === false ? undefined : (register ?? before.register),
-    };
-    checkStandalone(plan, before.standalone === true);
-    return plan;
-  }
+    ...(stillRetired.length === 0 ? {} : { retired_machines: stillRetired }),
+    regions: allRegions,
+    retired: before.retired.filter((region) => !allRegions.includes(region)),
+    locations: { ...before.locations, ...locations },
+    checkpoints: checkpoints ?? before.checkpoints,
+    retention: retention ?? before.retention,
+    standalone: standalone ?? before.standalone,
+    dns: dns === false ? undefined : (dns ?? before.dns),
+    register: register === false ? undefined : (register ?? before.register),
+  };
+  checkStandalone(plan, before.standalone === true);
+  return plan;
+}
 
 export function withRegionRetired(before: FleetPlan, region: string): FleetPlan {
   return {
-      ...before,
-      regions: before.regions.filter((each) => each !== region),
-      retired: [...before.retired, region],
-      standalone: undefined,
-      existing_regions: before.existing_regions?.filter((each) => each !== region),
-      machines: before.machines.filter(({ cluster }) => cluster !== region),
-      retired_machines: [...(before.retired_machines ?? []), ...before.machines.filter((it) => it.cluster === region)],
-    };
+    ...before,
+    regions: before.regions.filter((each) => each !== region),
+    retired: [...before.retired, region],
+    standalone: undefined,
+    existing_regions: before.existing_regions?.filter((each) => each !== region),
+    machines: before.machines.filter(({ cluster }) => cluster !== region),
+    retired_machines: [...(before.retired_machines ?? []), ...before.machines.filter((it) => it.cluster === region)],
+  };
 }

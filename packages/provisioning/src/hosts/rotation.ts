@@ -16,7 +16,17 @@ import { PatinaClient, useIdentity } from "@patina/api/client";
 import { asAppError, isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
-import { formatKeyring, installKey, issueCertificate, type Keyring, newestEpoch, parseKeyring, removeOldKeys, signIdentity, useNewestKey } from "@patina/security";
+import {
+  formatKeyring,
+  installKey,
+  issueCertificate,
+  type Keyring,
+  newestEpoch,
+  parseKeyring,
+  removeOldKeys,
+  signIdentity,
+  useNewestKey,
+} from "@patina/security";
 import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
 import { createAuthorityDir, forgetReplaced } from "../tls/authority-dir.js";
@@ -94,9 +104,9 @@ async function whyBehind(host: FleetHost, rotatedCluster: string, expectedMetric
     const metrics = await new PatinaClient(apiOf(host), { timeoutMs: TIMEOUT_MS }).text("/metrics");
     if (isOtherTier || metrics.includes(expectedMetric)) return undefined;
     return `${host.name}: has the old files`;
-    } catch (thrown) {
-      // A host of the other tier always denies this request. It responds with `right-missing` only if it trusts the
-      // certificate, so that error counts as success.
+  } catch (thrown) {
+    // A host of the other tier always denies this request. It responds with `right-missing` only if it trusts the
+    // certificate, so that error counts as success.
     if (isOtherTier && asAppError(thrown).code === "right-missing") return undefined;
     return `${host.name}: ${messageOf(thrown)}`;
   }

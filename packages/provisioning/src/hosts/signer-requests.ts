@@ -33,18 +33,18 @@ export type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly
 type RoundResult = { readonly accepted: Accepted } | { readonly errors: readonly AppError[] };
 
 export async function askSigners(urls: readonly string[], token: string, applicant: Applicant): Promise<RoundResult> {
-    const errors: AppError[] = [];
-    for (const url of urls) {
-      try {
+  const errors: AppError[] = [];
+  for (const url of urls) {
+    try {
       return { accepted: await ask(url, token, applicant) };
-      } catch (thrown) {
-        const error = asAppError(thrown);
-        if (!SIGNER_SPECIFIC_CODES.has(error.code) && !isNameOrAddressTaken(error)) throw error;
-        errors.push(error);
-        // Do not try another signer, which could accept only if it had lost contact with that member.
-        if (isNameOrAddressTaken(error)) break;
-      }
+    } catch (thrown) {
+      const error = asAppError(thrown);
+      if (!SIGNER_SPECIFIC_CODES.has(error.code) && !isNameOrAddressTaken(error)) throw error;
+      errors.push(error);
+      // Do not try another signer, which could accept only if it had lost contact with that member.
+      if (isNameOrAddressTaken(error)) break;
     }
+  }
   return { errors };
 }
 

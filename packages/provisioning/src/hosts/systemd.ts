@@ -85,14 +85,13 @@ export async function startService(
 }
 
 function createMissingDirs(writableDirs: readonly string[], user: string): void {
-    for (const dir of writableDirs)
-      if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", user, "-g", user, dir]);
+  for (const dir of writableDirs)
+    if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", user, "-g", user, dir]);
 }
 
 function installUnitFiles(units: readonly Unit[]): void {
-    for (const { file, text } of units)
-      if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
-    execFileSync("systemctl", ["daemon-reload"]);
+  for (const { file, text } of units) if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
+  execFileSync("systemctl", ["daemon-reload"]);
 }
 
 /**

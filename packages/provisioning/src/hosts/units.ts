@@ -34,9 +34,10 @@ export function unitsOf(cluster: string, { isNew, registrar }: Changes): [Unit, 
   const start = isNew ? "restart" : "start";
   if (cluster === GLOBAL_CLUSTER) return [unitOf("patina-global", "", [start])];
   const units: [Unit, ...Unit[]] = [unitOf("patina-regional@", cluster, [start])];
-  if (registrar !== "none") units.push(unitOf("patina-register@", cluster, [registrar === "new" ? "restart" : "start"]));
-    // This unit is never restarted, because stopping it drains the worker. It needs `--no-block` because it starts only
-    // after the boot, which may itself be waiting for this command.
+  if (registrar !== "none")
+    units.push(unitOf("patina-register@", cluster, [registrar === "new" ? "restart" : "start"]));
+  // This unit is never restarted, because stopping it drains the worker. It needs `--no-block` because it starts only
+  // after the boot, which may itself be waiting for this command.
   units.push(unitOf("patina-drain@", cluster, ["start", "--no-block"]));
   return units;
 }

@@ -79,7 +79,7 @@ export async function createAuthorityDir(
   const oldCertificate = certificateToReplace(dir, cluster);
   let trusted = newCa.certificate;
   if (oldCertificate !== undefined) {
-  // The existing signers' CAs stay trusted, because enrolled hosts have certificates from them.
+    // The existing signers' CAs stay trusted, because enrolled hosts have certificates from them.
     const oldSignersCas = authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
     trusted += oldCertificate + oldSignersCas.join("");
   }
@@ -108,7 +108,7 @@ function certificateToReplace(dir: string, cluster: string): string | undefined 
   if (certificate === undefined) return undefined;
   const oldCluster = authorityClusterOf(new X509Certificate(certificate));
   if (oldCluster === cluster) return certificate;
-    throw new AppError("bad-request", `${dir} is the CA of ${oldCluster ?? "no cluster"}, not of ${cluster}`);
+  throw new AppError("bad-request", `${dir} is the CA of ${oldCluster ?? "no cluster"}, not of ${cluster}`);
 }
 
 /**

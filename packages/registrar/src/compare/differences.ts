@@ -101,7 +101,12 @@ function otherSpellings(patina: readonly Instance[]): Difference[] {
 function healthDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
   const statuses = [statusOf(inConsul), statusOf(inPatina)] as const;
   if (statusOf(inConsul) !== "warning")
-    return compareField(inConsul, "passing", statuses, inPatina.failure?.text ?? `in Consul, ${inConsul.failure?.text}`);
+    return compareField(
+      inConsul,
+      "passing",
+      statuses,
+      inPatina.failure?.text ?? `in Consul, ${inConsul.failure?.text}`,
+    );
   // In Consul, each client chooses whether to use an instance with a warning. In Patina the registrar chooses for all,
   // so some clients see a change with either setting.
   const why = getsTraffic(inPatina)

@@ -34,7 +34,11 @@ export interface Round {
 }
 
 /** Reads and compares both sides once. `wanted` has service names in lower case, or is undefined for all services. */
-export async function compareOnce(patina: PatinaSide, readConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Round> {
+export async function compareOnce(
+  patina: PatinaSide,
+  readConsul: Read,
+  wanted: ReadonlySet<string> | undefined,
+): Promise<Round> {
   const { region } = patina;
   const [consulEntries, patinaEntries, workers] = await Promise.all([
     readEntries(readConsul, wanted),
@@ -69,7 +73,9 @@ async function ipsOfNames(
   entries: readonly Entry[],
   consulHosts: ReadonlySet<string>,
 ): Promise<Map<string, string | undefined>> {
-  const names = [...new Set(entries.map(hostOf))].filter((host) => !consulHosts.has(host) && !isIpv4(host) && !isIpv6(host));
+  const names = [...new Set(entries.map(hostOf))].filter(
+    (host) => !consulHosts.has(host) && !isIpv4(host) && !isIpv6(host),
+  );
   return new Map(
     await mapLimited(
       names,

@@ -52,7 +52,9 @@ export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void
     });
   });
   const serviceHealth = (service: DiscoveredService, allChecks: readonly ListedCheck[]): ServiceHealth => {
-    const applicableChecks = allChecks.filter(({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER);
+    const applicableChecks = allChecks.filter(
+      ({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER,
+    );
     const Checks = applicableChecks.map((check) => ({ ...check, Definition: NO_DEFINITION }));
     return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: serviceJson(service), Checks };
   };

@@ -24,7 +24,11 @@ export interface FileResult {
 }
 
 /** Reads one file, and returns any error as a problem. `before` is reused if the file's text has not changed. */
-export async function readServiceFile(path: string, before: FileResult | undefined, thread: HclThread): Promise<FileResult> {
+export async function readServiceFile(
+  path: string,
+  before: FileResult | undefined,
+  thread: HclThread,
+): Promise<FileResult> {
   const format = FORMATS.find((ending) => path.toLowerCase().endsWith(`.${ending}`));
   if (format === undefined) return { problem: `${path} is not read: only files that end in .toml, .json or .hcl are` };
   let text: string | undefined;

@@ -120,7 +120,9 @@ export class ConsulApi {
   }
 
   #unreachable(why: string): AppError {
-    return new AppError("consul-unreachable", `cannot read Consul at ${this.#settings.address}: ${why}`, { hint: HINT });
+    return new AppError("consul-unreachable", `cannot read Consul at ${this.#settings.address}: ${why}`, {
+      hint: HINT,
+    });
   }
 }
 

@@ -64,7 +64,11 @@ export class ConsulSettings {
   httpsAgent(): Agent {
     const { CONSUL_CAPATH: dir, CONSUL_TLS_SERVER_NAME: servername, CONSUL_HTTP_SSL_VERIFY: verify = "" } = this.#env;
     const ca = this.#readFileNamedBy("CONSUL_CACERT") ?? (dir ? textsBelow(dir) : undefined);
-    const files = { ca, cert: this.#readFileNamedBy("CONSUL_CLIENT_CERT"), key: this.#readFileNamedBy("CONSUL_CLIENT_KEY") };
+    const files = {
+      ca,
+      cert: this.#readFileNamedBy("CONSUL_CLIENT_CERT"),
+      key: this.#readFileNamedBy("CONSUL_CLIENT_KEY"),
+    };
     const settings = JSON.stringify(files);
     if (this.#httpsPool?.settings === settings) return this.#httpsPool.agent;
     this.#httpsPool?.agent.destroy();

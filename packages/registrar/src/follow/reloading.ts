@@ -115,7 +115,9 @@ export class SteadyView {
   }
 
   snapshot(): ConsulSnapshot {
-    const services = [...this.#services].flatMap(([id, it]) => (it === undefined || this.#withheldServices.has(id) ? [] : it));
+    const services = [...this.#services].flatMap(([id, it]) =>
+      it === undefined || this.#withheldServices.has(id) ? [] : it,
+    );
     return { services, checks: [...this.#checks.values()] };
   }
 

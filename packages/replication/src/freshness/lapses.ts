@@ -72,7 +72,10 @@ export class Lapses {
   /** The other members' reports that this member forwards to `asker`. Expired and withdrawn reports are left out. */
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#reports]
-      .filter(([node, { reportedMs, withdrawnAt }]) => node !== asker && reportedMs >= this.#oldestMs && withdrawnAt === undefined)
+      .filter(
+        ([node, { reportedMs, withdrawnAt }]) =>
+          node !== asker && reportedMs >= this.#oldestMs && withdrawnAt === undefined,
+      )
       .slice(0, LAPSES_MAX)
       .map(([node, { leases, reportedMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - reportedMs) }));
   }

@@ -48,7 +48,8 @@ interface Transfer {
  */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
-export type Merged = Pick<Transfer, "peer" | "reason"> & Pick<MergeProgress, "first" | "hasRecovered" | "skippedVersions">;
+export type Merged = Pick<Transfer, "peer" | "reason"> &
+  Pick<MergeProgress, "first" | "hasRecovered" | "skippedVersions">;
 
 export interface MergeStep {
   readonly effects: ReplicaEffect[];

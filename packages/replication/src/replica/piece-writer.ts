@@ -36,7 +36,9 @@ export class PieceWriter {
     // of the settled versions, which are those that this replica held in full when it purged.
     const isPeerOutdated = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
     const skipUpTo: Heads = isPeerOutdated ? database.deletions.settled() : new Map();
-    const changes = piece.changes.filter((it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0));
+    const changes = piece.changes.filter(
+      (it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0),
+    );
     const digestBefore = database.digest();
     const noDependencies: Heads = new Map();
     const effects = this.#write(changes, noDependencies, progress, now);

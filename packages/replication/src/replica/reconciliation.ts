@@ -155,7 +155,11 @@ export class Reconciliation {
     this.#planner.noteEqualHoldings(from);
     // With no exceptions listed, this records that the peer has all of this member's versions on disk.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
-    const effects = [...this.#reportSynced(from, now), ...this.dependencies.remindWriter(from), ...this.#comparePostponed(from)];
+    const effects = [
+      ...this.#reportSynced(from, now),
+      ...this.dependencies.remindWriter(from),
+      ...this.#comparePostponed(from),
+    ];
     // Nothing has to be requested from the peer, so it confirms at once that this database is not an old copy.
     const awaitsResponse = false;
     this.#diskCheck.onHoldings(from, this.#database.held, awaitsResponse, now);

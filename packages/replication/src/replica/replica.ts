@@ -303,7 +303,9 @@ export class Replica {
       case "piece-want":
         return catchDatabaseErrors(() => this.#responder.piece(from, frame, now));
       case "piece":
-        return catchDatabaseErrors(() => this.#remoteChanges.onSnapshot(from, frame, this.#announcements.take(from), now));
+        return catchDatabaseErrors(() =>
+          this.#remoteChanges.onSnapshot(from, frame, this.#announcements.take(from), now),
+        );
       case "differs":
         this.#planner.onDiffers(from);
         return [];

@@ -64,8 +64,20 @@ export class SnapshotSender {
     const state = previous === undefined ? this.#fullState() : this.#stateSince(previous);
     const number = ++this.#pieceCount;
     if (!isLastPiece)
-      this.#lastSentPieces.set(to, { number, revision: database.held.revision, purged: database.deletions.forgotten() });
-    const piece: Frame = { kind: "piece", number, previous: previous?.number ?? NO_PIECE, ...state, changes, after, next };
+      this.#lastSentPieces.set(to, {
+        number,
+        revision: database.held.revision,
+        purged: database.deletions.forgotten(),
+      });
+    const piece: Frame = {
+      kind: "piece",
+      number,
+      previous: previous?.number ?? NO_PIECE,
+      ...state,
+      changes,
+      after,
+      next,
+    };
     return [...announcement, piece].map((frame) => ({ kind: "frame", to, frame }));
   }
 

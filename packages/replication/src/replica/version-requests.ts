@@ -19,7 +19,13 @@ export class VersionRequests {
   /** Remembers the outstanding requests. */
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(database: DatabasePort, config: AgentConfig, inbox: Inbox, early: EarlyChanges, antiEntropy: AntiEntropy) {
+  constructor(
+    database: DatabasePort,
+    config: AgentConfig,
+    inbox: Inbox,
+    early: EarlyChanges,
+    antiEntropy: AntiEntropy,
+  ) {
     this.#database = database;
     this.#config = config;
     this.#inbox = inbox;

@@ -73,7 +73,8 @@ export class PeerStreams {
     const previousAddress = this.#schedule.wantedAddresses.get(node);
     this.#schedule.want(node, address);
     // If the address has changed, closing the old stream causes a redial at the new address.
-    if (this.#outgoingStreamIds.has(node)) return previousAddress === address ? [] : this.#closeDialed(node, "member moved");
+    if (this.#outgoingStreamIds.has(node))
+      return previousAddress === address ? [] : this.#closeDialed(node, "member moved");
     return this.#dial([node]);
   }
 
@@ -299,7 +300,9 @@ export class PeerStreams {
   }
 
   #pendingDials(): Stream[] {
-    return [...this.#outgoingStreamIds.values()].flatMap((id) => this.#streams.get(id) ?? []).filter(({ isReady }) => !isReady);
+    return [...this.#outgoingStreamIds.values()]
+      .flatMap((id) => this.#streams.get(id) ?? [])
+      .filter(({ isReady }) => !isReady);
   }
 
   /** Records whether a failed dial to this address ended with "connection refused". */
@@ -321,7 +324,16 @@ export class PeerStreams {
 
   #add(id: StreamId, direction: "in" | "out", node: NodeId | undefined, authenticatedNode: NodeId | undefined): Stream {
     const lanes = new Lanes(this.#config);
-    const stream = { id, direction, node, authenticatedNode, isReady: false, hasOwnNodeId: false, isRefused: false, lanes };
+    const stream = {
+      id,
+      direction,
+      node,
+      authenticatedNode,
+      isReady: false,
+      hasOwnNodeId: false,
+      isRefused: false,
+      lanes,
+    };
     this.#streams.set(id, stream);
     return stream;
   }

@@ -52,12 +52,17 @@ export async function buildAndOpen(
   });
 }
 
-async function commit(restore: RestoreCluster, objects: ObjectStore, opening: Opening, plan: RestorePlan): Promise<void> {
+async function commit(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  opening: Opening,
+  plan: RestorePlan,
+): Promise<void> {
   const { say } = restore;
   const { generation } = plan;
-    say(`storing it in ${objects.url}`);
-    const manifest = await storeOpening(objects, opening);
-    say(`opening generation ${generation}`);
-    restore.onStage?.("opening", generation);
+  say(`storing it in ${objects.url}`);
+  const manifest = await storeOpening(objects, opening);
+  say(`opening generation ${generation}`);
+  restore.onStage?.("opening", generation);
   await openNextGeneration(restore, objects, manifest, plan);
 }

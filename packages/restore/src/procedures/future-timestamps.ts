@@ -57,7 +57,10 @@ export async function checkpointIfAhead(
   const agentsAhead = running.filter((_, i) => isAheadByAgent[i]);
   if (agentsAhead.length === 0) return;
   const otherAgents = running.filter((agent) => !agentsAhead.includes(agent));
-  const agentsToCheckpoint = [...agentsAhead.slice(0, AGENTS_PER_GROUP_MAX), ...otherAgents.slice(0, AGENTS_PER_GROUP_MAX)];
+  const agentsToCheckpoint = [
+    ...agentsAhead.slice(0, AGENTS_PER_GROUP_MAX),
+    ...otherAgents.slice(0, AGENTS_PER_GROUP_MAX),
+  ];
   say("agents have timestamps from the future: taking checkpoints of their current data");
   await mapLimited(agentsToCheckpoint, async ({ api, name }) => {
     try {
@@ -72,11 +75,11 @@ export async function checkpointIfAhead(
 
 /** Asks for the agent's highest timestamp (`hlc`, for hybrid logical clock). */
 async function hasFutureTimestamps(agent: RunningAgent, nowMs: number): Promise<boolean> {
-    // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
-    const answer = await new PatinaClient(agent.api)
-      .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
-      .catch(() => undefined);
-    const hlc = answer?.rows[0]?.[0];
+  // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
+  const answer = await new PatinaClient(agent.api)
+    .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
+    .catch(() => undefined);
+  const hlc = answer?.rows[0]?.[0];
   return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs);
 }
 

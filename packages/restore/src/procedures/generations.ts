@@ -5,7 +5,16 @@
  */
 import { floorOf } from "@patina/backup";
 import { messageOf } from "@patina/base";
-import { finishedKey, isUnreadable, latestGeneration, listCheckpoints, type Manifest, newestGeneration, type ObjectStore, openGeneration } from "@patina/checkpoint";
+import {
+  finishedKey,
+  isUnreadable,
+  latestGeneration,
+  listCheckpoints,
+  type Manifest,
+  newestGeneration,
+  type ObjectStore,
+  openGeneration,
+} from "@patina/checkpoint";
 import { findRouter, GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
 import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";

@@ -118,17 +118,17 @@ async function withCheckpointData<T>(
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
   const prefix = testRestorePrefix();
-    const objects = source === undefined ? fleetStore : readOnly(source, cluster);
+  const objects = source === undefined ? fleetStore : readOnly(source, cluster);
   // A restore goes on with an older checkpoint, but a rollback never substitutes one.
-    const onDamaged = ({ checkpoint, reason }: Damaged): void => {
-      const message = `${checkpoint} cannot be restored: ${reason}`;
-      if (mode !== "rollback") return say(message);
-      throw new AppError("checkpoint-damaged", message, {
-        hint: "Nothing was changed. Name an earlier checkpoint by its id.",
-      });
-    };
-    const revoked = await revokedHostsOf(running, cluster);
-    const wanted = { objects, cluster, which, prefix, revoked, say };
+  const onDamaged = ({ checkpoint, reason }: Damaged): void => {
+    const message = `${checkpoint} cannot be restored: ${reason}`;
+    if (mode !== "rollback") return say(message);
+    throw new AppError("checkpoint-damaged", message, {
+      hint: "Nothing was changed. Name an earlier checkpoint by its id.",
+    });
+  };
+  const revoked = await revokedHostsOf(running, cluster);
+  const wanted = { objects, cluster, which, prefix, revoked, say };
   return withRestoredState({ ...wanted, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) => {
     const isRestamped = await bringToPresent(wanted, state, await presentMs(fleetStore));
     return use({ ...state, isRestamped });

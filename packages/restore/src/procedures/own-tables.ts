@@ -7,7 +7,14 @@
 import { PatinaClient } from "@patina/api/client";
 import { revokedSince, tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
 import { AppError, asAppError } from "@patina/base";
-import { includes, isUnreadable, type Manifest, newestGeneration, type ObjectStore, INITIAL_CHECKPOINT_GENERATION } from "@patina/checkpoint";
+import {
+  includes,
+  isUnreadable,
+  type Manifest,
+  newestGeneration,
+  type ObjectStore,
+  INITIAL_CHECKPOINT_GENERATION,
+} from "@patina/checkpoint";
 import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select, selectIn } from "@patina/database";
 import { mapLimited } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
@@ -43,7 +50,7 @@ export async function createWithOwnTables(
   // source.
   const haveMissedRestore = usable.routerGeneration < storeGeneration;
   if (!haveMissedRestore || !image.exists) {
-  // Routers with the same digest have the same rows, so one of them is enough.
+    // Routers with the same digest have the same rows, so one of them is enough.
     const routerByDigest = new Map(usable.newestRouters.map((it) => [it.userDataDigest, it]));
     for (const router of routerByDigest.values()) await addRouter(image, router);
   }
@@ -91,16 +98,16 @@ async function addLatestCheckpoint(
     if (tips.length === 0) return { checkpointTables, damage };
     for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
 
-      const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
-      // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
-      // that the routers have since deleted.
-      const hasNewWrites = (tip: Manifest): boolean =>
-        [storeGeneration, INITIAL_CHECKPOINT_GENERATION].includes(tip.generation) &&
-        !replicas.some((replica) => includes(replica, tip));
-      await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
+    const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
+    // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
+    // that the routers have since deleted.
+    const hasNewWrites = (tip: Manifest): boolean =>
+      [storeGeneration, INITIAL_CHECKPOINT_GENERATION].includes(tip.generation) &&
+      !replicas.some((replica) => includes(replica, tip));
+    await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
       if (newestRouters.length === 0 || state.branches.map(tipOf).some(hasNewWrites))
-          await image.add(selectIn(state.database));
-      });
+        await image.add(selectIn(state.database));
+    });
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
     damage.push(thrown.message);

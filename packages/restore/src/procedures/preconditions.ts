@@ -57,13 +57,13 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
     const isRunning = running.length > 0 || (await answersRouters(fleet, cluster));
     const hasNobodyResponded = isRunning === undefined; // Neither an agent nor a router.
     if (hasNobodyResponded && tunnelAgent !== undefined)
-    throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
-  if (isRunning === true) {
-    const who = namesOf(running) || "it answers the routers, though not this host";
-    throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
-      hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
-    });
-  }
+      throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
+    if (isRunning === true) {
+      const who = namesOf(running) || "it answers the routers, though not this host";
+      throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
+        hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
+      });
+    }
   }
   refuseLocalData(restore, new Set(running.map(({ api }) => api)));
 }

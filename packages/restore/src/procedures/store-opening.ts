@@ -5,7 +5,13 @@
  */
 import { factsOfCheckpoint } from "@patina/backup";
 import { originNode } from "@patina/base";
-import { type ObjectStore, type Manifest, INITIAL_CHECKPOINT_GENERATION, takeCheckpoint, manifestHoldings } from "@patina/checkpoint";
+import {
+  type ObjectStore,
+  type Manifest,
+  INITIAL_CHECKPOINT_GENERATION,
+  takeCheckpoint,
+  manifestHoldings,
+} from "@patina/checkpoint";
 import { takeDelta, convertToImage } from "@patina/database";
 import type { Opening } from "./opening.js";
 

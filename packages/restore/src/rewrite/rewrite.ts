@@ -99,11 +99,11 @@ function ownersAbsent(shares: readonly Share[]): AppError {
 }
 
 async function writeAll(writers: readonly Writer[], plan: Plan, options: RewriteOptions): Promise<void> {
-      const limit = pLimit(WRITERS_AT_ONCE);
-      await limit.map(writers, checkWriter);
-      const total = writers.reduce((sum, { rows }) => sum + rows, 0);
-      let done = 0;
-      options.say(`rows to write: ${total}`);
+  const limit = pLimit(WRITERS_AT_ONCE);
+  await limit.map(writers, checkWriter);
+  const total = writers.reduce((sum, { rows }) => sum + rows, 0);
+  let done = 0;
+  options.say(`rows to write: ${total}`);
   const onWritten = (rows: number): void => {
     done += rows;
     options.onProgress(done, total);
@@ -135,7 +135,8 @@ async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) 
       return plan.markRestUnwritten(writer, afterSeq, outcome, answer.message);
     }
     // `left` lists the rows that the agent did not write, by their position in the batch.
-    for (const { row, why, detail } of answer.left) plan.markUnwritten(must(rows[row], "a row of the batch").seq, why, detail);
+    for (const { row, why, detail } of answer.left)
+      plan.markUnwritten(must(rows[row], "a row of the batch").seq, why, detail);
     afterSeq = must(rows.at(-1), "a row").seq;
     onWritten(rows.length);
   }

@@ -63,7 +63,9 @@ export class RowFilter {
    */
   get unknownWriters(): string[] {
     const { origin: only = [], exceptOrigin = [] } = this.#filters;
-    return [...only, ...exceptOrigin].filter((writer) => ![...this.#seenOrigins].some((it) => this.#matchesWriter(writer, it)));
+    return [...only, ...exceptOrigin].filter(
+      (writer) => ![...this.#seenOrigins].some((it) => this.#matchesWriter(writer, it)),
+    );
   }
 
   /**
@@ -71,6 +73,8 @@ export class RowFilter {
    * means the worker.
    */
   #matchesWriter(writer: string, origin: string): boolean {
-    return this.#workerNames.has(writer) ? this.#workerByNode.get(originNode(origin)) === writer : origin.startsWith(writer);
+    return this.#workerNames.has(writer)
+      ? this.#workerByNode.get(originNode(origin)) === writer
+      : origin.startsWith(writer);
   }
 }

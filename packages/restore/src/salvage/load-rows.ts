@@ -18,7 +18,11 @@ export interface SavedRowSelection {
 }
 
 /** Returns the files from which the filter excluded nothing. Throws if a row's table or key no longer exists. */
-export async function loadLatestRows(db: Database, cluster: LiveCluster, selection: SavedRowSelection): Promise<Source[]> {
+export async function loadLatestRows(
+  db: Database,
+  cluster: LiveCluster,
+  selection: SavedRowSelection,
+): Promise<Source[]> {
   const { sources, filter, say } = selection;
   db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
   // The state with the highest (epoch, at, version) wins, where `excluded` is the new state. Files of earlier releases

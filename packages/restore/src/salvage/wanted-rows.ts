@@ -21,7 +21,11 @@ import type { LiveCluster } from "../rewrite/live-cluster.js";
 /** A row is recreated before its move is closed, and within this time after the note's `copied`. */
 const COPIED_WITHIN_MS = 30_000;
 
-export async function wantedTable(db: Database, { name, reader }: LiveCluster, table: TableSchema): Promise<WantedTable> {
+export async function wantedTable(
+  db: Database,
+  { name, reader }: LiveCluster,
+  table: TableSchema,
+): Promise<WantedTable> {
   const [noteById, noteTimeById] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
   const recreatedByMs = recreationTimes(noteById, noteTimeById);
   const selectSavedAt = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
@@ -39,7 +43,10 @@ export async function wantedTable(db: Database, { name, reader }: LiveCluster, t
 }
 
 /** For each machine whose row was recreated from its note, the latest time at which that can have happened. */
-function recreationTimes(noteById: ReadonlyMap<string, string>, noteTimeById: ReadonlyMap<string, number>): Map<string, number> {
+function recreationTimes(
+  noteById: ReadonlyMap<string, string>,
+  noteTimeById: ReadonlyMap<string, number>,
+): Map<string, number> {
   const times = new Map<string, number>();
   for (const [id, text] of noteById) {
     const { copied } = JSON.parse(text) as MoveNote;
@@ -48,7 +55,11 @@ function recreationTimes(noteById: ReadonlyMap<string, string>, noteTimeById: Re
   return times;
 }
 
-function* wantedRows(db: Database, table: TableSchema, recreatedByMs: ReadonlyMap<string, number>): Generator<WantedRow> {
+function* wantedRows(
+  db: Database,
+  table: TableSchema,
+  recreatedByMs: ReadonlyMap<string, number>,
+): Generator<WantedRow> {
   for (const text of db.prepare<[string], string>("SELECT row FROM rows WHERE tbl = ?").pluck().iterate(table.name)) {
     const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;
     const values = toValues(json);

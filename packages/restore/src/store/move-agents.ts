@@ -42,7 +42,11 @@ export async function readyAgents({ fleet, from, isForced }: MoveStore, source: 
 }
 
 /** Each agent writes an object with its own credentials and the new key, and the command reads it. */
-export async function checkAccess(running: readonly RunningHost[], to: StoreAccess, target: ObjectStore): Promise<void> {
+export async function checkAccess(
+  running: readonly RunningHost[],
+  to: StoreAccess,
+  target: ObjectStore,
+): Promise<void> {
   const errors = await mapLimited(running, async (host) => {
     try {
       const { probe = "" } = await requestStep(host, "check", to);

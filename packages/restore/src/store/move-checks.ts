@@ -4,7 +4,14 @@
  * function throws if its check fails, and the fleet then keeps using the old store.
  */
 import { AppError, asAppError } from "@patina/base";
-import { type ObjectStore, listAllCheckpoints, checkOwnership, foreignStore, hasCheckpoints, verifyCheckpoint } from "@patina/checkpoint";
+import {
+  type ObjectStore,
+  listAllCheckpoints,
+  checkOwnership,
+  foreignStore,
+  hasCheckpoints,
+  verifyCheckpoint,
+} from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { newBytes } from "@patina/system";
 import type { MoveStore } from "./move-request.js";
@@ -14,7 +21,11 @@ import type { RunningHost } from "./survey.js";
  * Checks that every cluster in the old store belongs to this fleet, because the move record stops the checkpoints of
  * all of them.
  */
-export async function refuseForeign(move: MoveStore, source: ObjectStore, running: readonly RunningHost[]): Promise<void> {
+export async function refuseForeign(
+  move: MoveStore,
+  source: ObjectStore,
+  running: readonly RunningHost[],
+): Promise<void> {
   for (const cluster of (await listAllCheckpoints(source)).keys()) {
     if (move.retired.includes(cluster)) continue;
     if (!clustersOf(move.fleet).includes(cluster)) {

@@ -14,7 +14,19 @@
  */
 import { openStore } from "@patina/backup";
 import { AppError, asAppError } from "@patina/base";
-import { readIncomingMove, type Copied, hasCheckpoints, markMoved, readMoveMarker, movedError, type ObjectStore, openObjectStore, recordIncomingMove, StoreCopy, unfinishedMove } from "@patina/checkpoint";
+import {
+  readIncomingMove,
+  type Copied,
+  hasCheckpoints,
+  markMoved,
+  readMoveMarker,
+  movedError,
+  type ObjectStore,
+  openObjectStore,
+  recordIncomingMove,
+  StoreCopy,
+  unfinishedMove,
+} from "@patina/checkpoint";
 import { type Fleet, mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import { readyAgents, checkAccess, requestStep } from "./move-agents.js";
@@ -75,7 +87,9 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   await markMoved(former, next.url);
   // Errors are ignored here. An agent that fails to pause loses only its next deltas, whose rows the members still
   // have, and `switchAgents` reports it.
-  await mapLimited((await surveyFleet(fleet)).running, async (host) => requestStep(host, "pause", to).catch(asAppError));
+  await mapLimited((await surveyFleet(fleet)).running, async (host) =>
+    requestStep(host, "pause", to).catch(asAppError),
+  );
   say("copying the last checkpoints");
   await copy.pass();
   await recordIncomingMove(next, "done", former.url);

@@ -76,11 +76,11 @@ function selectTable(name: string, schemas: Schemas, where: string, errors: Cond
     const hint = "Read its old rows with `patina checkpoint export URL FILE --region REGION`.";
     return refusal("had another primary key then", hint);
   }
-    if (errors.past.has(name) && errors.present.has(name)) {
-      const hint = `Write a condition on its columns, such as --where "app = 'web'".`;
-      return new AppError("bad-request", `--where does not fit ${name}: ${errors.present.get(name) ?? ""}`, { hint });
-    }
-    // The line break keeps a trailing SQL comment in the condition from swallowing the closing parenthesis.
+  if (errors.past.has(name) && errors.present.has(name)) {
+    const hint = `Write a condition on its columns, such as --where "app = 'web'".`;
+    return new AppError("bad-request", `--where does not fit ${name}: ${errors.present.get(name) ?? ""}`, { hint });
+  }
+  // The line break keeps a trailing SQL comment in the condition from swallowing the closing parenthesis.
   const conditionFor = (side: keyof Schemas): string => (errors[side].has(name) ? NO_ROWS : `(${where}\n)`);
   return { table, pastTable, where: { past: conditionFor("past"), present: conditionFor("present") } };
 }

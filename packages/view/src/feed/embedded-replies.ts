@@ -34,8 +34,7 @@ export function gatherReplies(
     const text = mayEmbed ? serialiseApp(source, app, format, limits.machines) : undefined;
     chars += text?.length ?? 0;
     if (text !== undefined && text.length <= limits.appChars) replies.push(text);
-    else if (format.isLegacy)
-      replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
+    else if (format.isLegacy) replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
     else owed.push(app);
   }
   return { replies, owed };

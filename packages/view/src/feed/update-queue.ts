@@ -64,7 +64,7 @@ export class UpdateQueue {
 
   /** Late changes go first, then other changes, and then initial states if only a few are waiting. */
   nextUrgentApp(): string | undefined {
-      const [changed] = this.#late.size > 0 ? this.#late.keys() : this.#changed.keys();
+    const [changed] = this.#late.size > 0 ? this.#late.keys() : this.#changed.keys();
     if (changed !== undefined) return changed;
     return this.hasUrgentInitialStates ? this.nextInitialState() : undefined;
   }

@@ -151,8 +151,7 @@ export class Link<Part> {
     this.mirror.follow(app, wantsRows, this.#options.clock.monotonicMs(), saved);
     this.wake();
     // Retry a failed link at once: the agents may be back, and a refused connection takes no time.
-    if (saved === undefined && this.#outage?.kind === "refused")
-      this.ask(undefined, () => this.mirror.notify(app));
+    if (saved === undefined && this.#outage?.kind === "refused") this.ask(undefined, () => this.mirror.notify(app));
   }
 
   /** Whether the app's initial state may still arrive. */

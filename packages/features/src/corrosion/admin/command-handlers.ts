@@ -26,7 +26,13 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
 
 function membershipStates(agent: CorrosionAgent): unknown[] {
   const states = agent.peers().map((peer) => {
-    const id = { addr: peer.address, cluster_id: 0, id: asUuid(peer.nodeId), member_id: null, ts: startTimestamp(peer) };
+    const id = {
+      addr: peer.address,
+      cluster_id: 0,
+      id: asUuid(peer.nodeId),
+      member_id: null,
+      ts: startTimestamp(peer),
+    };
     return { Json: { id, incarnation: peer.incarnation, state: STATES[peer.state] } };
   });
   return [logFrame(agent, "info", "gathering membership state"), ...states];
@@ -38,7 +44,14 @@ async function members(agent: CorrosionAgent): Promise<unknown[]> {
   const frames = up.map((peer) => {
     const ms = roundTrips.get(peer.nodeId);
     const ring = ms === undefined ? null : RINGS_MS.filter((end) => end <= ms).length;
-    const state = { addr: peer.address, cluster_id: 0, last_sync_ts: null, member_id: null, ring, ts: startTimestamp(peer) };
+    const state = {
+      addr: peer.address,
+      cluster_id: 0,
+      last_sync_ts: null,
+      member_id: null,
+      ring,
+      ts: startTimestamp(peer),
+    };
     return { Json: { id: asUuid(peer.nodeId), rtts: ms === undefined ? null : [Math.round(ms)], state } };
   });
   return [logFrame(agent, "debug", "gathering members"), ...frames];

@@ -27,7 +27,11 @@ export async function requoteStrings(
 }
 
 /** Runs a query, and returns the first column of every row. */
-export async function queryFirstColumn(agent: CorrosionAgent, exchange: Exchange, statement: Statement): Promise<unknown[]> {
+export async function queryFirstColumn(
+  agent: CorrosionAgent,
+  exchange: Exchange,
+  statement: Statement,
+): Promise<unknown[]> {
   const cells: unknown[] = [];
   const { batches } = await agent.query(statement, agent.limits.queryMs, requesterOf(exchange));
   for await (const lines of batches) {

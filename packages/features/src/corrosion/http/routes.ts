@@ -34,8 +34,14 @@ export function requestListener(
     ["/v1/transactions", { method: "POST", right: "write", handle: withBody(transact) }],
     ["/v1/queries", { method: "POST", right: "read", handle: withBody(query) }],
     ["/v1/subscriptions", { method: "POST", right: "read", handle: withBody(subscribe) }],
-    ["/v1/subscriptions/:name", { method: "GET", right: "read", handle: async (exchange, id) => resubscribe(agent, exchange, id) }],
-    ["/v1/updates/:name", { method: "POST", right: "read", handle: (exchange, table) => updates.follow(exchange, table) }],
+    [
+      "/v1/subscriptions/:name",
+      { method: "GET", right: "read", handle: async (exchange, id) => resubscribe(agent, exchange, id) },
+    ],
+    [
+      "/v1/updates/:name",
+      { method: "POST", right: "read", handle: (exchange, table) => updates.follow(exchange, table) },
+    ],
     ["/v1/table_stats", { method: "POST", right: "read", handle: withBody(tableStats) }],
     ["/v1/health", { method: "GET", right: "read", handle: (exchange) => health(agent, exchange) }],
   ]);

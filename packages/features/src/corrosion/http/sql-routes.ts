@@ -69,7 +69,10 @@ export async function tableStats(agent: CorrosionAgent, exchange: Exchange, body
   const existingTables = new Set(agent.tables());
   let total = 0;
   for (const table of requestedTables.filter((name) => existingTables.has(name))) {
-    const [count] = await queryFirstColumn(agent, exchange, { sql: `SELECT count(*) FROM ${quoteName(table)}`, params: [] });
+    const [count] = await queryFirstColumn(agent, exchange, {
+      sql: `SELECT count(*) FROM ${quoteName(table)}`,
+      params: [],
+    });
     total += Number(count);
   }
   exchange.answer(

@@ -70,7 +70,11 @@ function withRecomputedFrames(over: Call["over"], scope: Scope): Call["over"] {
 }
 
 /** Writes what follows an aggregate's name: its arguments in parentheses, and then FILTER and OVER. */
-function argumentsAndClauses({ isDistinct, order = [], filter, over }: Call, args: readonly string[], scope: Scope): string {
+function argumentsAndClauses(
+  { isDistinct, order = [], filter, over }: Call,
+  args: readonly string[],
+  scope: Scope,
+): string {
   let sql = `(${isDistinct === true ? "DISTINCT " : ""}${args.join()}${orderSql(order, scope)})`;
   if (filter !== undefined) sql += ` FILTER (WHERE ${condition(compile(filter, scope))})`;
   // SQLite computes identical aggregates only once. A unique, always true filter keeps random ones separate.

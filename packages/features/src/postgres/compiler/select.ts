@@ -30,7 +30,8 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
   const scope = { ...scopeBeforeFrom, fields: from.fields };
   const columns: Output[] = [];
   for (const item of select.items) {
-    if (columns.push(...compileItem(item, scope)) > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
+    if (columns.push(...compileItem(item, scope)) > COLUMNS_MAX)
+      throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
   }
   // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
   const scopeWithAliases = { ...scope, items: select.items };
@@ -71,7 +72,12 @@ function compileItem(item: Item, scope: Scope): Output[] {
   }
 }
 
-function compileClausesAfterFrom(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
+function compileClausesAfterFrom(
+  select: Select,
+  order: readonly Sort[],
+  columns: readonly Output[],
+  scope: Scope,
+): string {
   const sortKey = (node: Expression): string => String(resultPositionOf(node, columns) ?? keySql(compile(node, scope)));
   // In GROUP BY, a name prefers an input column. In ORDER BY, it prefers a result column.
   const groupKey = (node: Expression): string => {

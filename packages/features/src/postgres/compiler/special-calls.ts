@@ -20,7 +20,11 @@ import { requireStable } from "./volatile.js";
 const OFFSET_CHARS_MAX = 10_000;
 
 /** Compiles the functions whose types a fixed signature cannot express. Returns undefined for all others. */
-export function compileSpecialCall({ name }: Call, args: readonly Typed[], { context }: Scope): CompiledCall | undefined {
+export function compileSpecialCall(
+  { name }: Call,
+  args: readonly Typed[],
+  { context }: Scope,
+): CompiledCall | undefined {
   const [first, second, third] = args;
   if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name) && first === undefined)
     return { sql: sqlOf(context.now), type: "timestamptz" };

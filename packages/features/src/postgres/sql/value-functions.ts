@@ -19,15 +19,13 @@ const UNKNOWN_SCALE = -1n;
 
 /** If any argument is NULL, the result is NULL without a call. A `scale` is a number of decimal places. */
 export const VALUE_FUNCTIONS: Readonly<Record<string, (...args: Value[]) => SqlValue | boolean>> = {
-  cast: (value, type, to, scale) =>
-    cast(value, { type: type as SqlType, scale: decodeScale(scale) }, to as SqlType),
+  cast: (value, type, to, scale) => cast(value, { type: type as SqlType, scale: decodeScale(scale) }, to as SqlType),
   round: (value, digits) => rounded(value, digits, Math.round),
   trunc: (value, digits) => rounded(value, digits, Math.trunc),
   // These three apply an arithmetic operator, and report overflow and division by zero.
   integer: (operator, left, right) => integerResult(String(operator), left, right),
   float: (operator, left, right) => floatResult(String(operator), left, right),
-  decimal: (operator, left, right, scale) =>
-    decimalResult(String(operator), left, right, decodeScale(scale)),
+  decimal: (operator, left, right, scale) => decimalResult(String(operator), left, right, decodeScale(scale)),
   // The cast to `numeric(size, scale)`, which allows `size - scale` digits before the point.
   numeric: (value, size, scale) => {
     const result = rounded(value, scale, Math.round);

@@ -22,8 +22,7 @@ export function readCall(parser: ExpressionParser, name: string): Call {
   const { cursor } = parser;
   const head = cursor.inParentheses(() => readArguments(parser, name));
   const filter = cursor.take("filter", "(", "where") ? cursor.until(")", () => parser.read()) : undefined;
-  if (cursor.take("within", "group"))
-    throw unsupported("WITHIN GROUP", "Use a window function, such as ntile.");
+  if (cursor.take("within", "group")) throw unsupported("WITHIN GROUP", "Use a window function, such as ntile.");
   if (!cursor.take("over")) return { ...head, filter };
   return { ...head, filter, over: cursor.word() === "(" ? readWindow(parser) : cursor.name() };
 }
@@ -72,20 +71,15 @@ export function readOrder(parser: ExpressionParser): Sort[] {
 export function readWindow(parser: ExpressionParser): Window {
   const { cursor } = parser;
   return cursor.inParentheses(() => {
-    const hasBase =
-      cursor.isAtName() && cursor.word() !== "partition" && !FRAME.test(cursor.word());
+    const hasBase = cursor.isAtName() && cursor.word() !== "partition" && !FRAME.test(cursor.word());
     const base = hasBase ? cursor.name() : undefined;
     const partition = cursor.take("partition", "by") ? parser.list() : [];
     const order = readOrder(parser);
     let frame = "";
-    const piece = (): string =>
-      cursor.peek()?.kind === "number" ? (cursor.peek()?.value ?? "") : cursor.word();
+    const piece = (): string => (cursor.peek()?.kind === "number" ? (cursor.peek()?.value ?? "") : cursor.word());
     while (FRAME.test(piece())) frame += ` ${cursor.next().value}`;
     if (frame !== "" && cursor.word() !== ")")
-      throw unsupported(
-        "a frame with anything but plain integers",
-        "For an interval, order by extract(epoch from …).",
-      );
+      throw unsupported("a frame with anything but plain integers", "For an interval, order by extract(epoch from …).");
     return { base, partition, order, frame };
   });
 }

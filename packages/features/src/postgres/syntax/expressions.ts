@@ -66,7 +66,8 @@ export class ExpressionReader implements ExpressionParser {
     if (this.cursor.take("not")) {
       if (this.cursor.take("null")) return not(binary("is", operand, { kind: "null" }));
       // Otherwise NOT must be followed by another operator of its own level, such as BETWEEN, IN or LIKE.
-      if (nextOperatorLevel(this.cursor) !== rightLevel - 1 || this.cursor.word() === "not") throw this.cursor.unexpected();
+      if (nextOperatorLevel(this.cursor) !== rightLevel - 1 || this.cursor.word() === "not")
+        throw this.cursor.unexpected();
       return not(this.#readOperation(operand, rightLevel));
     }
     const { value: word } = this.cursor.next();

@@ -17,7 +17,12 @@ const UNIT = /^(year|month|day|hour|minute|second)$/;
 const TYPE_OF_LITERAL =
   /^(date|time|timestamp|timestamptz|interval|bool|boolean|text|int|integer|bigint|numeric|jsonb?)$/;
 /** The loosest operators that belong to a prefix operator's argument. `NOT a = b` negates the whole comparison. */
-const LEVEL_AFTER_PREFIX = { not: PRECEDENCE.not, "~": PRECEDENCE.additive, "-": PRECEDENCE.sign, "+": PRECEDENCE.sign };
+const LEVEL_AFTER_PREFIX = {
+  not: PRECEDENCE.not,
+  "~": PRECEDENCE.additive,
+  "-": PRECEDENCE.sign,
+  "+": PRECEDENCE.sign,
+};
 
 export function readOperand(parser: ExpressionParser): Expression {
   const { cursor } = parser;
@@ -42,8 +47,7 @@ export function readOperand(parser: ExpressionParser): Expression {
   // A type's name starts a literal only in forms such as `date '…'` or `timestamp with time zone '…'`. Otherwise it
   // names a column or a function.
   const hasLiteral =
-    cursor.peek(1)?.kind === "string" ||
-    (cursor.word(1).startsWith("with") && cursor.word(2) === "time");
+    cursor.peek(1)?.kind === "string" || (cursor.word(1).startsWith("with") && cursor.word(2) === "time");
   return TYPE_OF_LITERAL.test(cursor.word()) && hasLiteral ? readTypedLiteral(parser) : readColumnOrCall(parser);
 }
 

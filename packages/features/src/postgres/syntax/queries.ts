@@ -56,7 +56,14 @@ class QueryReader {
       const body = this.#setOperations(["union", "except"], () =>
         this.#setOperations(["intersect"], () => this.#body()),
       );
-      return { kind: "query", isRecursive, named, body, order: readOrder(this.#expressions), ...this.#limitAndOffset() };
+      return {
+        kind: "query",
+        isRecursive,
+        named,
+        body,
+        order: readOrder(this.#expressions),
+        ...this.#limitAndOffset(),
+      };
     });
   }
 

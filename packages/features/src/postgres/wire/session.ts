@@ -188,7 +188,8 @@ export class Session {
   async #execute(portal: Portal, rowsMax: number): Promise<void> {
     const { command } = portal.prepared;
     if (command.kind === "empty") return this.#wire.send(message(SERVER.emptyQuery));
-    if (command.kind === "session") return this.#wire.send(message(SERVER.commandComplete, text(this.#runSessionCommand(command))));
+    if (command.kind === "session")
+      return this.#wire.send(message(SERVER.commandComplete, text(this.#runSessionCommand(command))));
     const result = await this.#openResult(portal);
     return result?.send(this.#wire, portal.formats, rowsMax > 0 ? rowsMax : Infinity);
   }

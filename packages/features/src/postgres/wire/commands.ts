@@ -41,8 +41,10 @@ interface Outline {
   last: Token;
   /** The highest parameter number, such as 2 for `$2`. */
   parameters: number;
+  /** Whether the statement has the words ISOLATION LEVEL, or names a setting for that level. */
+  namesIsolationLevel: boolean;
   /**
-   * Whether the statement mentions REPEATABLE READ or SERIALIZABLE, which need one snapshot for a whole transaction.
+   * Whether that level is REPEATABLE READ or SERIALIZABLE, which need one snapshot for a whole transaction.
    */
   wantsOneSnapshot: boolean;
   /** Whether the statement has the word TO, as in ROLLBACK TO SAVEPOINT. */
@@ -63,6 +65,7 @@ export function commandsOf(sql: string): Command[] {
         second: undefined,
         last: token,
         parameters: 0,
+        namesIsolationLevel: false,
         wantsOneSnapshot: false,
         hasTo: false,
       };
@@ -70,15 +73,22 @@ export function commandsOf(sql: string): Command[] {
         throw new PostgresError("54000", `a message has at most ${COMMANDS_MAX} statements`, "Send several messages.");
       }
     } else currentOutline.second ??= token;
+    currentOutline.namesIsolationLevel ||= introducesIsolationLevel(currentOutline.last, token);
     currentOutline.last = token;
     currentOutline.hasTo ||= token.kind === "word" && token.value === "to";
     currentOutline.parameters = Math.max(
       currentOutline.parameters,
       token.kind === "parameter" ? Number(token.value) : 0,
     );
-    currentOutline.wantsOneSnapshot ||= /^(REPEATABLE( READ)?|SERIALIZABLE)$/i.test(token.value);
+    currentOutline.wantsOneSnapshot ||=
+      currentOutline.namesIsolationLevel && /^(REPEATABLE( READ)?|SERIALIZABLE)$/i.test(token.value);
   }
   return outlines.length === 0 ? [{ kind: "empty" }] : outlines.map((outline) => commandOf(sql, outline));
+}
+
+function introducesIsolationLevel(previous: Token, token: Token): boolean {
+  if (previous.value === "isolation" && token.value === "level") return true;
+  return /^(default_)?transaction_isolation$/i.test(token.value);
 }
 
 /** The settings of `SHOW TRANSACTION ISOLATION LEVEL` and `SHOW TIME ZONE`, by their first word. */

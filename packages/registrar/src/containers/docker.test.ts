@@ -51,3 +51,20 @@ test("Podman's container that starts and begins to stop between two polls is not
   await docker.watch(() => noticed.abort(), noticed.signal);
   expect(noticed.signal.aborted).toBe(true);
 });
+
+test("a poll of Podman that returns no list triggers a listing, which reports the error", async () => {
+  let body = "[]";
+  const server = createServer(({ url = "" }, response) => {
+    if (!url.startsWith("/events")) response.writeHead(200, { "libpod-api-version": "4" }).end(body);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
+  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings);
+  await docker.list();
+  body = "{}";
+  const noticed = new AbortController();
+  onTestFinished(() => noticed.abort());
+  await docker.watch(() => noticed.abort(), noticed.signal);
+  await expect(docker.list()).rejects.toThrow("is not Docker's API");
+});

@@ -134,7 +134,7 @@ export class Docker implements Source {
       if (!this.#api.isPodman) continue;
       // `list` reports a failure.
       const running = await this.#api.read<ListEntry[]>("/containers/json").catch(() => undefined);
-      if (running === undefined || joinRunningIds(running) !== this.#runningIds) onChanged();
+      if (!Array.isArray(running) || joinRunningIds(running) !== this.#runningIds) onChanged();
     }
   }
 

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
 import { agentConfigSchema } from "./config.js";
 import { loadConfig } from "./config-file.js";
 
@@ -113,4 +114,11 @@ test("local settings change single keys, yield to the environment, and have thei
   expect(() => load(GOOD)).toThrow(`${local}:3: api.anonymous`);
   writeFileSync(local, '[api]\nanonymous = "read"\n');
   expect(() => load(`${GOOD}typo = 1\n`)).toThrow(/agent\.toml.*typo/);
+});
+
+test.each(["a(", "a.c"])("the key %s is not read as a pattern when its line is looked up", (key) => {
+  const path = join(dir, "labels.toml");
+  writeFileSync(path, `[labels]\nabc = "text"\n"${key}" = 1\n`);
+  const schema = z.object({ labels: z.record(z.string(), z.string()) });
+  expect(() => loadConfig(path, {}, schema)).toThrow(`${path}:3: labels.${key}: `);
 });

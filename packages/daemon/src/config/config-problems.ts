@@ -16,6 +16,8 @@ type Issue = z.ZodError["issues"][number];
 
 /** Matches a line such as `[gossip]`, and captures the name. */
 const SECTION_HEADER = /^\s*\[\s*([^\]\s]+)\s*\]/;
+/** Matches a line such as `address = …` or `"address" = …`, and captures the key without its quotes. */
+const ASSIGNMENT = /^\s*(["']?)(?<key>\S.*?)\1\s*=/;
 
 export function describeIssue(issue: Issue, main: TomlFile, local: TomlFile | undefined): string {
   const file = fileToBlame(issue, main, local);
@@ -51,7 +53,7 @@ function findLine(text: string, keys: readonly string[]): number | undefined {
     if (header !== undefined) currentSection = header;
     if (currentSection !== section) continue;
     if (header !== undefined) sectionLine = lineNumber;
-    if (new RegExp(`^\\s*${key}\\s*=`).test(line)) return lineNumber;
+    if (key !== undefined && ASSIGNMENT.exec(line)?.groups?.["key"] === key) return lineNumber;
   }
   return sectionLine;
 }

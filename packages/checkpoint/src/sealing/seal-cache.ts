@@ -159,7 +159,8 @@ export class SealCache {
     if (!hasOpenedStore) this.#rememberedRing = ringInFile;
     // A rotation changes neither the secret `names` nor the mode, so these identify the store.
     const isForSameStore = ringInFile.names === this.ring.names && ringInFile.mode === this.ring.mode;
-    return isForSameStore ? ringInFile : this.ring;
+    if (isForSameStore) this.#rememberedRing = ringInFile;
+    return this.ring;
   }
 
   #cacheAndMakeSeal(found: StoreKey): Seal {

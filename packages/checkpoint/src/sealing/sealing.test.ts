@@ -115,6 +115,29 @@ describe.each(MODES)("a %s store that is emptied while an agent runs", (mode) =>
     await expect(findingsIn(sealed(bucket, ring))).rejects.toMatchObject({ code: "sealing-key-wrong" });
   });
 
+  test("does not get a retired key back if the key file is lost after the rotation", async () => {
+    const { bucket, ring } = await filled(mode);
+    const keyFile = join(scratch, `rotated-${mode}.json`);
+    await writeFile(keyFile, JSON.stringify(ring));
+    const objects = new SealedObjectStore(bucket, {
+      ring,
+      rereadRing: () => readKeyRing(keyFile),
+      entropy: randomBytes,
+    });
+    await take(objects);
+    const rotated = withNewKey(ring, randomBytes);
+    await writeFile(keyFile, JSON.stringify(rotated));
+    await rewrapStoreKey(bucket, rotated, randomBytes);
+    await retireOldKeys(bucket, rotated);
+    await take(objects);
+
+    await rm(keyFile);
+    await empty(bucket);
+    await take(objects);
+    expect(await findingsIn(sealed(bucket, rotated))).toEqual([]);
+    await expect(findingsIn(sealed(bucket, ring))).rejects.toMatchObject({ code: "sealing-key-wrong" });
+  });
+
   test("is left alone if an unsealed store has taken its place", async () => {
     const { bucket, objects } = await filled(mode);
     await empty(bucket);

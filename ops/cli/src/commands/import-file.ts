@@ -83,14 +83,17 @@ export async function importFile(table: string, file: string, options: FileImpor
 }
 
 /** Returns a function that finds a reachable agent in the target cluster. */
-export function agentFinder(fleet: Fleet, { region, global }: FileImportFlags): () => Promise<PatinaClient> {
-  const hasOneTarget = region === undefined ? global === true : global !== true;
-  if (!hasOneTarget) {
+export function agentFinder(
+  fleet: Fleet,
+  { region, global }: Pick<FileImportFlags, "region" | "global">,
+): () => Promise<PatinaClient> {
+  // `refuseTwoRegions` has already rejected `--global` with any region other than `global`.
+  if (global === true) return () => findRouter(fleet);
+  if (region === undefined) {
     throw new AppError("bad-request", "the target is missing: --region REGION or --global", {
       hint: "Give one of the two.",
     });
   }
-  if (region === undefined) return () => findRouter(fleet);
   // Throws if the region is unknown.
   agentsOf(fleet, region);
   return () => findRegionAgent(fleet, region);

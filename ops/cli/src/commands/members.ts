@@ -36,17 +36,9 @@ async function evict(
     const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
     const { members: known, unheard = [] } = await client.call(API.listMembers);
     const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
-    const workerNodes = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
-    // A worker's name takes precedence over a prefix of a node id.
-    const isMeant = (id: string): boolean =>
-      workerNodes.length > 0 ? workerNodes.includes(id) : id.startsWith(prefix);
-    const [node, ...others] = [...known, ...unheard].map(({ nodeId }) => nodeId).filter(isMeant);
+    const nodeIds = [...known, ...unheard].map(({ nodeId }) => nodeId);
+    const node = findMember(prefix, cluster, nodeIds, workers);
     if (node === undefined) continue;
-    if (others.length > 0) {
-      throw new AppError("bad-request", `${others.length + 1} members of ${cluster} begin with ${prefix}`, {
-        hint: "Give more digits of the node's id.",
-      });
-    }
     if (
       !(await confirmPlan(options, [`evict node ${node} from ${cluster}, which then no longer waits for its writes`]))
     )
@@ -56,6 +48,27 @@ async function evict(
   }
   throw new AppError("member-unknown", `no member of ${clusters.join(", ")} begins with ${prefix}`, {
     hint: "`patina members` lists them.",
+  });
+}
+
+/** Returns the node id that a worker's name or, failing that, a prefix selects. Throws if it selects several. */
+export function findMember(
+  nameOrPrefix: string,
+  cluster: string,
+  nodeIds: readonly string[],
+  workers: readonly { readonly worker: string; readonly node: string }[],
+): string | undefined {
+  const workerNodes = workers.filter(({ worker }) => worker === nameOrPrefix).map(({ node }) => node);
+  const isName = workerNodes.length > 0;
+  const matches = nodeIds.filter((id) => (isName ? workerNodes.includes(id) : id.startsWith(nameOrPrefix)));
+  if (matches.length <= 1) return matches[0];
+  if (isName) {
+    throw new AppError("bad-request", `${matches.length} members of ${cluster} are named ${nameOrPrefix}`, {
+      hint: `Give one of their node ids instead: ${matches.join(", ")}. \`patina members\` shows their states.`,
+    });
+  }
+  throw new AppError("bad-request", `${matches.length} members of ${cluster} begin with ${nameOrPrefix}`, {
+    hint: "Give more digits of the node's id.",
   });
 }
 

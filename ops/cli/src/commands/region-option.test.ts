@@ -34,6 +34,7 @@ test.each([
   ["exec --region iad --region fra SELECT", "already names iad"],
   ["tls ca dir --cluster iad --region fra", "already names iad"],
   ["checkpoint create --region iad --global", "exclude each other"],
+  ["import machines --region iad --global", "exclude each other"],
   ["members evict n --region iad --global", "exclude each other"],
   ["region drain", "the region is missing"],
   ["fleet init", "the region is missing"],

@@ -7,6 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, isUpFor } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findAgent, type FleetAgent, waitUntil } from "@patina/operator";
+import { note } from "../output.js";
 
 /** `bestConnected` compares at most this many agents, and gives each `COMPARE_WITHIN_MS` to respond. */
 const COMPARED_MAX = 8;
@@ -37,10 +38,13 @@ export async function bestConnected(agents: readonly FleetAgent[], name: string)
   return findAgent([...best, ...agents.slice(COMPARED_MAX)], name);
 }
 
-/** Waits until every agent has the version. Throws `schema-conflict` if another schema has taken that number. */
+/**
+ * Waits until every agent has the version, and prints a note if the wait times out. Throws `schema-conflict` if another
+ * schema has taken that number.
+ */
 export async function waitForAll(
   agents: readonly FleetAgent[],
-  { version, hash }: Applied,
+  { version, hash }: Pick<Applied, "version" | "hash">,
   timeoutMs: number,
 ): Promise<Adoption[]> {
   let adopted: Adoption[] = [];
@@ -56,6 +60,13 @@ export async function waitForAll(
       },
     );
   }, timeoutMs);
+  const pending = agents.map(({ name }) => name).filter((name) => !adopted.some(({ agent }) => agent === name));
+  if (pending.length > 0) {
+    note(
+      `Timed out after ${timeoutMs / 1000} s waiting for ${pending.join(", ")} to confirm schema version ${version}. ` +
+        "The change is committed, and continues to replicate.",
+    );
+  }
   return adopted;
 }
 

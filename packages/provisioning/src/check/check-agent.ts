@@ -21,11 +21,11 @@ import { attempt, type Finding, note } from "../finding.js";
 import { userOfUnit } from "../hosts/agent-user.js";
 import { hasSystemd, DEFAULT_DIRECTORIES } from "../hosts/systemd.js";
 import { agentServiceOf } from "../hosts/units.js";
+import { checkStore, type MemberConfig } from "./checkpoint-store.js";
 import type { AccessTest } from "./directory-store.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
 import { checkAddress, checkOwnName, checkSeeds, otherSeeds } from "./network.js";
 import { checkSecrets } from "./open-secrets.js";
-import { checkStore, type MemberConfig } from "./surroundings.js";
 
 const { shape } = agentConfigSchema;
 

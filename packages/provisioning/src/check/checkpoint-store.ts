@@ -49,8 +49,8 @@ export async function checkStore(
   const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
   const objects = await openStore({ store, keyFile }, { patience, isForAgent: true });
   const examine = async (): Promise<readonly Finding[]> => {
-    // This throws if the store is unreachable or denies access.
-    await objects.list(`${cluster.name}/`);
+    // This throws if the store is unreachable or denies access. The prefix has no objects, so the listing is quick.
+    await objects.list(`v1/${cluster.name}/check/`);
     const ownership = claimant && (await checkOwnership(objects, cluster.name, claimant));
     if (ownership === "foreign") throw foreignStore(objects, cluster.name);
     const permissionFindings =

@@ -2,7 +2,7 @@
  * Implements the client's failover: it sends a request to one agent after another, until one responds or the call's
  * deadline passes. A read can always be retried at the next agent. A write is retried only if it certainly did not run,
  * so that it is never applied twice. A "denial" is an error, such as a rejected token, that another agent might not
- * give (see `failure.ts`).
+ * give. A failed agent is "demoted", which moves it to the end of the order for later calls.
  */
 import type { Agents, Ask } from "./agents.js";
 import {
@@ -86,7 +86,7 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
     }
     const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true;
-    const isDenied = request.goesOn === undefined && isDenial(error);
+    const isDenied = usesDefaultFailover(request) && isDenial(error);
     const mayHaveWritten = request.isWrite === true && mayHaveRun;
     // A denial that may have written, such as a proxy's error, ends the call below, so its address is demoted now. A
     // call that the application has aborted says nothing about the agent.
@@ -118,7 +118,7 @@ function probePreferredAgents<T>(caller: Caller, answeringUrl: string, request: 
   preference.noteAnswer(answeringUrl);
   // Drop the call's signal, because the application may abort it as soon as it has its result.
   const backgroundCaller = { ...caller, signal: undefined };
-  void preference.tryBetter(answeringUrl, async (url) => {
+  void preference.retryFailedAgentsBefore(answeringUrl, async (url) => {
     const outcome = await askOne(backgroundCaller, url, request, TRIAL_WITHIN_MS);
     return "value" in outcome && request.isNoWorse?.(outcome.value, present) === true;
   });
@@ -139,18 +139,7 @@ async function askOne<T>(
   try {
     const response = await agents.fetch(url, request, attempt.signal);
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
-    if (answer.status >= 300 && request.isAnswer?.(answer) !== true) {
-      const error = errorIn(answer, answer.text);
-      // An agent that is not ready or is overloaded has run nothing. That is an error even if its status is in
-      // `accept`.
-      if (isRefusal(error)) return { error, mayHaveRun: false };
-      // Only a denial by an agent proves that nothing ran. A proxy's error (code `http`) does not.
-      const mayHaveRun = request.goesOn !== undefined || !isDenial(error) || error.code === "http";
-      if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun };
-    }
-    if (request.goesOn === undefined && answer.status < 300 && isWebPage(answer.headers))
-      return { error: webPageAt(url, answer.status), mayHaveRun: true };
-    return { value: request.read(answer) };
+    return failureIn(answer, url, request) ?? { value: request.read(answer) };
   } catch (thrown) {
     // A `PatinaError` comes from encoding the request or from `read`. Any other error means that no usable response
     // came.
@@ -159,4 +148,25 @@ async function askOne<T>(
     clearTimeout(timer);
     attempt.release();
   }
+}
+
+/** Returns the failure that a response stands for, or undefined if the response is a result. */
+function failureIn<T>(answer: Answer, url: string, request: Call<T>): Failure | undefined {
+  if (answer.status < 300) {
+    const isProxyPage = usesDefaultFailover(request) && isWebPage(answer.headers);
+    return isProxyPage ? { error: webPageAt(url, answer.status), mayHaveRun: true } : undefined;
+  }
+  if (request.isAnswer?.(answer) === true) return undefined;
+  const error = errorIn(answer, answer.text);
+  // An agent that is not ready or is overloaded has run nothing. That is an error even if its status is in `accept`.
+  if (isRefusal(error)) return { error, mayHaveRun: false };
+  if (request.accept?.includes(answer.status) === true) return undefined;
+  if (!usesDefaultFailover(request)) return { error, mayHaveRun: true };
+  // Only a denial by an agent proves that nothing ran. A proxy's error (code `http`) does not.
+  const isDeniedByAgent = isDenial(error) && error.code !== "http";
+  return { error, mayHaveRun: !isDeniedByAgent };
+}
+
+function usesDefaultFailover<T>(request: Call<T>): boolean {
+  return request.goesOn === undefined;
 }

@@ -4,8 +4,8 @@ import { followApp, type LiveApp } from "./followed-app.js";
 import { Transit, UNREPORTED_MS } from "./list-age.js";
 import { connect } from "./patina.js";
 import type { Placement } from "./placement.js";
-import { SEARCH_EVERY_MAX_MS } from "./scout.js";
-import { KEEP_NEWER_MS } from "./watching.js";
+import { SEARCH_EVERY_MAX_MS } from "./search-timer.js";
+import { KEEP_NEWER_MS } from "./older-lists.js";
 
 const KEEP_ALIVE_MS = 4000;
 const NO_ROUTER = "(all others)";

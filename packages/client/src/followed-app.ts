@@ -3,15 +3,11 @@
  * the app's endpoint list up to date through a watch in the background, so that `pick` can choose a machine for each
  * request without contacting an agent.
  */
-import { estimatedAgeMs, ListAge } from "./list-age.js";
+import { AppFollower } from "./app-follower.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
-import { PatinaError } from "./patina-error.js";
-import { Picker } from "./picking.js";
 import type { Endpoint } from "./placement.js";
 import type { WatchOptions } from "./resolving.js";
 import { LinkedController } from "./signals.js";
-import { pause, RETRY_MAX_MS, warn } from "./streams.js";
-import { AGE } from "./watching.js";
 
 export interface FollowedApp {
   /** The latest endpoint list. It is kept while no agent is reachable, or none can tell where the app runs. */
@@ -36,8 +32,8 @@ export interface LiveApp extends FollowedApp {
   /** False if a region did not answer when the list was made, and may have more machines. */
   readonly complete: boolean;
   /**
-   * Reports that a machine has failed, for example by refusing a connection. For the next ten seconds, `pick` gives its traffic to the
-   * other machines of its region, if there are any.
+   * Reports that a machine has failed, for example by refusing a connection. For the next ten seconds, `pick` gives
+   * its traffic to the other machines of its region, if there are any.
    */
   reportFailure(machine: Endpoint): void;
 }
@@ -64,47 +60,15 @@ export async function followApp<Tables extends Schema>(
   app: string,
   options: WatchOptions = {},
 ): Promise<LiveApp> {
-  const picker = new Picker();
-  const age = new ListAge();
-  // The client's internal settings, which a test double does not have.
-  const reader = readerOf(patina);
-  const closing = new LinkedController(reader?.signal, options.signal);
+  // A user's test double of the client has no settings.
+  const clientSettings = readerOf(patina);
+  const closing = new LinkedController(clientSettings?.signal, options.signal);
   const { signal } = closing;
-  // The watch keeps `age` up to date.
-  const watchOptions = { ...options, signal, [AGE]: age };
-  let hasList = false;
-  let isComplete = false;
-  /** A fallback for a test double's `watch`, which does not update `age`. */
-  const estimate = new ListAge();
-  let onList = (): void => undefined;
-  const firstList = new Promise<void>((resolve) => (onList = resolve));
-  const keepCurrent = async (): Promise<void> => {
-    // `isReported` limits the warnings to one per outage. Each failure sets it, and each new list clears it.
-    for (let isReported = false; ; isReported = true) {
-      try {
-        for await (const placement of patina.watch(app, watchOptions)) {
-          if (placement.endpoints === undefined) continue;
-          picker.take(placement.endpoints);
-          estimate.set(estimatedAgeMs(placement, 0));
-          hasList = true;
-          isComplete = placement.complete === true;
-          isReported = false;
-          onList();
-        }
-        return; // A real watch never finishes, but a test double's may.
-      } catch (thrown) {
-        if (!hasList || signal.aborted || !(thrown instanceof PatinaError)) throw thrown;
-        // Report the error and retry. `followApp` has returned, so nobody could catch it, and even a rejected token may
-        // be extended later.
-        if (reader?.onRetry !== undefined) reader.onRetry(thrown);
-        else if (!isReported) warn(thrown);
-      }
-      await pause(RETRY_MAX_MS, signal);
-    }
-  };
-  const running = keepCurrent().finally(() => closing.release());
-  await Promise.race([firstList, running]);
-  // Let other errors, such as a bug in the user's `onRetry`, become unhandled rejections. Otherwise the list would
+  const follower = new AppFollower(clientSettings);
+  const { picker } = follower;
+  const running = follower.run(patina, app, { ...options, signal }).finally(() => closing.release());
+  await Promise.race([follower.firstList, running]);
+  // Let later errors, such as a bug in the user's `onRetry`, become unhandled rejections. Otherwise the list would
   // freeze unnoticed.
   void running.catch((thrown: unknown) => {
     if (!signal.aborted) throw thrown;
@@ -114,11 +78,10 @@ export async function followApp<Tables extends Schema>(
       return picker.endpoints;
     },
     get ageMs() {
-      // `age` is infinite until a watch has set it.
-      return Number.isFinite(age.ms) ? age.ms : estimate.ms;
+      return follower.ageMs;
     },
     get complete() {
-      return isComplete;
+      return follower.isComplete;
     },
     pick: (tried = []) => picker.pick(tried),
     reportFailure: (machine) => picker.reportFailure(machine),

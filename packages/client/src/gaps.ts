@@ -62,20 +62,30 @@ export function compare(tried: Listing, present: Listing, hasNear: boolean): "be
   if (present.endpoints === undefined) return "better";
   if (!isNoWorse(tried, present)) return "worse";
   const youngerByMs = present.ageMs === undefined ? 0 : present.ageMs - (tried.ageMs ?? 0);
-  const candidateHasRegion = (name: string): boolean => tried.endpoints?.some(({ region }) => region === name) === true;
   // Only the gaps that `/endpoints` reports count here, because the candidate's response has no `regions` to compare.
   const hasFewerGaps = !isNoWorse({ ...present, regions: [] }, tried);
-  if (!hasFewerGaps && youngerByMs < -YOUNGER_BY_MS / 2) return "worse";
-  // The candidate must have the same regions. Its list would also look younger if it had simply never heard of the
-  // outdated ones.
-  const isYounger = youngerByMs > YOUNGER_BY_MS && present.endpoints.every(({ region }) => candidateHasRegion(region));
-  // Switching to an agent in another region must not draw traffic away from nearby machines that are healthy and up to
-  // date.
-  const nearestMachine = present.endpoints[0];
-  const candidateFirstMachine = tried.endpoints[0];
-  const isNearCurrent = present.regions?.some((it) => it.region === nearestMachine?.region && isCurrent(it)) === true;
-  const isNearUsable =
-    nearestMachine?.health === "passing" && isNearCurrent && candidateHasRegion(nearestMachine.region);
-  const movesTraffic = !hasNear && isNearUsable && candidateFirstMachine?.region !== nearestMachine.region;
-  return (hasFewerGaps || isYounger) && !movesTraffic ? "better" : "same";
+  const isClearlyOlder = youngerByMs < -YOUNGER_BY_MS / 2;
+  if (isClearlyOlder && !hasFewerGaps) return "worse";
+  if (!hasNear && drawsTrafficAway(tried, present)) return "same";
+  if (hasFewerGaps) return "better";
+  if (youngerByMs <= YOUNGER_BY_MS) return "same";
+  // The candidate's list would also look younger if it had simply never heard of the outdated regions.
+  const hasSameRegions = present.endpoints.every(({ region }) => hasMachinesIn(tried, region));
+  return hasSameRegions ? "better" : "same";
+}
+
+/**
+ * Whether switching would draw traffic away from nearby machines that are healthy and up to date. For example, a client
+ * in iad that switched to an agent in fra would get the machines of fra first.
+ */
+function drawsTrafficAway(tried: Listing, present: Listing): boolean {
+  const nearest = present.endpoints?.[0];
+  if (nearest?.health !== "passing") return false;
+  const isUpToDate = present.regions?.some((it) => it.region === nearest.region && isCurrent(it)) === true;
+  if (!isUpToDate || !hasMachinesIn(tried, nearest.region)) return false;
+  return tried.endpoints?.[0]?.region !== nearest.region;
+}
+
+function hasMachinesIn({ endpoints }: Listing, region: string): boolean {
+  return endpoints?.some((machine) => machine.region === region) === true;
 }

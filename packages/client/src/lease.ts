@@ -7,6 +7,7 @@ import { call, type Caller } from "./calls.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
 import { LinkedController } from "./signals.js";
+import { warn } from "./warnings.js";
 
 export interface Lease {
   /** The worker whose agent keeps the lease. */
@@ -34,8 +35,9 @@ const REGISTRARS = /^(docker|file|consul|k8s:.*)$/s;
 const NO_SEGMENT = /^\.{0,2}$/;
 
 /**
- * Takes the lease `name`, and renews it until it is closed, the client's signal aborts, or the program exits. Throws if the agent does not
- * grant it. A later renewal that fails is reported to the client's `onRetry`, and tried again.
+ * Takes the lease `name`, and renews it until it is closed, the client's signal aborts, or the program exits.
+ * Throws if the agent does not grant it.
+ * A later renewal that fails is reported to the client's `onRetry`, and tried again.
  */
 export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, name: string): Promise<Lease> {
   const reader = readerForLease(patina, name);
@@ -105,9 +107,4 @@ async function renew(caller: Caller, path: string): Promise<string> {
     body: {},
     read: ({ text }) => (JSON.parse(text) as { worker: string }).worker,
   });
-}
-
-function warn(text: string): void {
-  const { process } = globalThis as { process?: { emitWarning?: (text: string, type: string) => void } };
-  process?.emitWarning?.(text, "PatinaWarning");
 }

@@ -51,7 +51,11 @@ export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>,
   return UNREPORTED_MS + Math.max(0, ...agedRegions.map(({ ageMs }) => ageMs + sinceMs));
 }
 
-/** Estimates how long each line of one connection was in transit, so that a delayed line does not look fresh. */
+/**
+ * Estimates how long each line of one connection was in transit, so that a delayed line does not look fresh. For
+ * example, if the client sent its request at 1000, a line with `openMs` 5000 cannot have been written before 6000 on
+ * the client's clock. If it arrives at 6300, it was in transit for at most 300 ms.
+ */
 export class Transit {
   /**
    * The earliest time, on the client's clock, at which the agent can have received the request (when its `openMs` was
@@ -61,7 +65,7 @@ export class Transit {
   /** The time that the request and the first line spent in transit together. No line's delay is taken to be shorter. */
   #roundTripMs: number | undefined;
   /** The `openMs` of the previous line. */
-  #openMs = 0;
+  #previousOpenMs = 0;
 
   /** `askedMs` is when the client sent the request. */
   constructor(askedMs: number) {
@@ -73,9 +77,13 @@ export class Transit {
     this.#roundTripMs ??= Math.max(0, nowMs - openMs - this.#originMs);
     // Let the origin advance by at most the clocks' drift, so that drift does not add up to a false delay on a long
     // watch.
-    const driftedMs = this.#originMs + (openMs - this.#openMs) * DRIFT_MAX;
+    const driftedMs = this.#originMs + (openMs - this.#previousOpenMs) * DRIFT_MAX;
     this.#originMs = Math.min(driftedMs, nowMs - openMs - this.#roundTripMs);
-    this.#openMs = openMs;
+    this.#previousOpenMs = openMs;
     return nowMs - openMs - this.#originMs;
   }
+}
+
+export function isAgeLine(event: unknown): event is AgeLine {
+  return typeof event === "object" && event !== null && "openMs" in event;
 }

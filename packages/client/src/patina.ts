@@ -5,12 +5,13 @@
  */
 import { Agents } from "./agents.js";
 import { call } from "./calls.js";
+import { endable } from "./endable.js";
+import { live } from "./live-query.js";
 import { PatinaError } from "./patina-error.js";
 import type { EndpointList, Placement } from "./placement.js";
-import { getRow, live, query, type Reader } from "./reading.js";
+import { getRow, query, type Reader } from "./reading.js";
 import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, type WatchOptions } from "./resolving.js";
 import { LinkedController } from "./signals.js";
-import { endable } from "./streams.js";
 import { fetchTrusting } from "./trusting-fetch.js";
 import { statementOf } from "./values.js";
 import { watch } from "./watching.js";
@@ -123,7 +124,7 @@ export function connect<Tables extends Schema>(
     });
   }
   const fetcher = ca === undefined ? (fetch ?? globalThis.fetch) : fetchTrusting(ca);
-  return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, fetcher), options);
+  return createClient(new Agents(typeof urls === "string" ? [urls] : urls, token, fetcher), options);
 }
 
 /**
@@ -134,7 +135,7 @@ export function withOptions<Tables extends Schema>(patina: Client<Tables>, optio
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables> {
   const internals = INTERNALS.get(patina);
-  return internals === undefined ? patina : clientOf(internals.reader.agents, { ...internals.options, ...options });
+  return internals === undefined ? patina : createClient(internals.reader.agents, { ...internals.options, ...options });
 }
 
 /** Gives functions such as `transact` access to a client's agents and options. Returns undefined for a test double. */
@@ -142,7 +143,7 @@ export function readerOf(patina: object): Reader | undefined {
   return INTERNALS.get(patina)?.reader;
 }
 
-function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
+function createClient<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
   const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
   // The negation also rejects NaN.
   if (!(timeoutMs >= 0)) {
@@ -168,7 +169,7 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
     execute: async (sql, ...values) => {
       await call(reader, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
     },
-    table: (name) => tableOf(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
+    table: (name) => createTable(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
   };
   INTERNALS.set(patina, { reader, options });
   return patina;
@@ -176,7 +177,7 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
 
 const WRITE = { isWrite: true, read: (): void => undefined } as const;
 
-function tableOf<Row>(reader: Reader, path: string): Table<Row> {
+function createTable<Row>(reader: Reader, path: string): Table<Row> {
   return {
     get: async (key) => getRow(reader, path, key),
     put: async (row, { ifMatch } = {}) => {

@@ -2,8 +2,12 @@
  * Client-side load balancing: picks the machine for each request according to the traffic shares in an app's endpoint
  * list. Machines that the caller has reported as failed are avoided, but only in favour of other machines in the same
  * region. One client's failures therefore never move traffic between regions, and never leave it without a machine.
+ *
+ * Each machine gets a slice of a roulette wheel, sized by its part of the traffic. First attempts step around a cached
+ * wheel. A retry builds a wheel without the machines that the request has tried, and picks a random position.
  */
 import type { Endpoint } from "./placement.js";
+import { machineAt, type Slice, type Wheel, wheelOf } from "./wheel.js";
 
 /**
  * How long first attempts avoid a failed machine. By then, a machine that has really died has usually left the list.
@@ -23,18 +27,6 @@ export const FAILURES_MAX = 1024;
  */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
-/** A machine with its part of the traffic, relative to the other parts. */
-interface Slice {
-  readonly machine: Endpoint;
-  readonly part: number;
-}
-
-/** A table for weighted selection. `ends` holds the running totals of the machines' parts. */
-interface Wheel {
-  readonly machines: readonly Endpoint[];
-  readonly ends: readonly number[];
-}
-
 export class Picker {
   readonly #now: () => number;
   #endpoints: readonly Endpoint[] = [];
@@ -45,7 +37,7 @@ export class Picker {
   /**
    * The position on the wheel. It starts at random, so that proxies that start together begin with different machines.
    */
-  #turn = Math.random();
+  #position = Math.random();
 
   constructor(now = (): number => performance.now()) {
     this.#now = now;
@@ -74,23 +66,23 @@ export class Picker {
   pick(tried: readonly Endpoint[]): Endpoint | undefined {
     const nowMs = this.#now();
     if (tried.length === 0) {
-      const wheel = this.#firstWheel(nowMs);
-      this.#turn = (this.#turn + GOLDEN_STEP) % 1;
-      return machineAt(wheel, this.#turn);
+      const wheel = this.#wheelForFirstAttempts(nowMs);
+      this.#position = (this.#position + GOLDEN_STEP) % 1;
+      return machineAt(wheel, this.#position);
     }
     const addresses = new Set(tried.map(addressOf));
-    const untriedSlices = slicesOf(this.#endpoints.filter((machine) => !addresses.has(addressOf(machine))));
+    const untriedSlices = divideTraffic(this.#endpoints.filter((machine) => !addresses.has(addressOf(machine))));
     // Filter in two steps, so that a region whose machines have all failed still avoids the most recent failures.
     const usable = this.#withoutFailed(untriedSlices, nowMs - AVOID_FOR_MS);
     return machineAt(wheelOf(this.#withoutFailed(usable, nowMs - RETRIES_AVOID_FOR_MS)), Math.random());
   }
 
-  #firstWheel(nowMs: number): Wheel {
+  #wheelForFirstAttempts(nowMs: number): Wheel {
     if (this.#cachedWheel === undefined || nowMs >= this.#cachedWheel.untilMs) {
       const sinceMs = nowMs - AVOID_FOR_MS;
       // The wheel is valid until the oldest failure that it avoids expires.
       const oldestMs = [...this.#failures.values()].find((failedMs) => failedMs > sinceMs) ?? Infinity;
-      const wheel = wheelOf(this.#withoutFailed(slicesOf(this.#endpoints), sinceMs));
+      const wheel = wheelOf(this.#withoutFailed(divideTraffic(this.#endpoints), sinceMs));
       this.#cachedWheel = { wheel, untilMs: oldestMs + AVOID_FOR_MS };
     }
     return this.#cachedWheel.wheel;
@@ -120,7 +112,7 @@ function addressOf({ host, port }: Endpoint): string {
 }
 
 /** If no machine has a share, the usable ones of the first region divide the traffic by weight. */
-function slicesOf(endpoints: readonly Endpoint[]): Slice[] {
+function divideTraffic(endpoints: readonly Endpoint[]): Slice[] {
   const shared = endpoints.map((machine) => ({ machine, part: machine.share ?? 0 })).filter(({ part }) => part > 0);
   if (shared.length > 0) return shared;
   const first = endpoints.find(({ health }) => health === "passing") ?? endpoints[0];
@@ -130,22 +122,4 @@ function slicesOf(endpoints: readonly Endpoint[]): Slice[] {
 
 function sumOf(slices: readonly Slice[]): number {
   return slices.reduce((sum, { part }) => sum + part, 0);
-}
-
-function wheelOf(slices: readonly Slice[]): Wheel {
-  let sum = 0;
-  return { machines: slices.map(({ machine }) => machine), ends: slices.map(({ part }) => (sum += part)) };
-}
-
-/** Finds the machine at a position on the wheel by binary search. `turn` is at least 0, and below 1. */
-function machineAt({ machines, ends }: Wheel, turn: number): Endpoint | undefined {
-  const point = turn * (ends.at(-1) ?? 0);
-  let low = 0;
-  let high = machines.length - 1;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (point < (ends[middle] ?? 0)) high = middle;
-    else low = middle + 1;
-  }
-  return machines[low];
 }

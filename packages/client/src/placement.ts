@@ -1,7 +1,6 @@
 /**
  * The client's types for the responses that say where an app runs, as `/v1/openapi.json` describes them. A placement
- * lists the app's regions with their machine rows, and an endpoint is an address to connect to. `placementAfter` keeps
- * a placement up to date from the events of a watch.
+ * lists the app's regions with their machine rows, and an endpoint is an address to connect to.
  */
 export interface Endpoint {
   readonly id: string;
@@ -123,44 +122,4 @@ export interface EndpointList {
   readonly ageMs: number;
   /** The regions that did not answer. */
   readonly missing?: readonly { readonly region: string; readonly reason: string }[];
-}
-
-/** The app's list after a change. */
-type Listed = Pick<Placement, "endpoints" | "complete"> & { readonly token: string };
-
-/** An event of a watch. */
-export type WatchEvent =
-  | {
-      readonly snapshot: Omit<Placement, "result" | "missing"> & { readonly missing?: unknown };
-      readonly token: string;
-    }
-  | ({ readonly region: PlacedRegion } & Listed)
-  | ({ readonly gone: string } & Listed)
-  | { readonly lagged: number }
-  | { readonly reset: string };
-
-/** The placement after an event; undefined until a snapshot has come. */
-export function placementAfter(before: Placement | undefined, event: WatchEvent): Placement | undefined {
-  if ("snapshot" in event) {
-    const { missing: _unknown, ...state } = event.snapshot;
-    return withResult(state);
-  }
-  if (before === undefined || "lagged" in event || "reset" in event) return undefined; // A snapshot follows.
-  const name = "gone" in event ? event.gone : event.region.region;
-  const at = before.regions.findIndex(({ region }) => region === name);
-  const regions = before.regions.filter(({ region }) => region !== name);
-  // A changed region keeps its position, and a new one goes to the end. Lost regions then move behind all others.
-  if (!("gone" in event)) regions.splice(at === -1 ? regions.length : at, 0, event.region);
-  regions.sort((a, b) => Number(a.contact === "lost") - Number(b.contact === "lost"));
-  const { endpoints, complete } = event;
-  return withResult({
-    app: before.app,
-    regions,
-    ...(endpoints !== undefined && { endpoints }),
-    ...(complete !== undefined && { complete }),
-  });
-}
-
-function withResult(state: Omit<Placement, "result">): Placement {
-  return { ...state, result: state.regions.length === 0 ? "absent" : "found" };
 }

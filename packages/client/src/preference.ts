@@ -9,19 +9,22 @@ export const TRIAL_EVERY_MS = 2000;
 /** A trial's timeout, which also limits how long it can keep a finished process from exiting. */
 export const TRIAL_WITHIN_MS = 5000;
 
+/** The retry time of an agent whose trial is running. It is never due, so other calls start no second trial. */
+const TRIAL_RUNNING = Infinity;
+
 export class Preference {
   /** The agents' URLs, in the user's order. */
-  readonly named: readonly string[];
+  readonly userOrder: readonly string[];
   /** When each failed agent may be tried again, in the order of their failures. */
   readonly #failed = new Map<string, number>();
 
-  constructor(named: readonly string[]) {
-    this.named = named;
+  constructor(userOrder: readonly string[]) {
+    this.userOrder = userOrder;
   }
 
   /** The agents in the user's order, except that failed agents come last. */
   get urls(): readonly string[] {
-    return [...this.named.filter((url) => !this.#failed.has(url)), ...this.#failed.keys()];
+    return [...this.userOrder.filter((url) => !this.#failed.has(url)), ...this.#failed.keys()];
   }
 
   noteFailure(url: string): void {
@@ -34,7 +37,7 @@ export class Preference {
   }
 
   /** Whether an agent that is listed before this one is believed to be working. */
-  hasBetter(url: string): boolean {
+  hasWorkingAgentBefore(url: string): boolean {
     return this.before(url).some((better) => !this.#failed.has(better));
   }
 
@@ -42,12 +45,13 @@ export class Preference {
    * Runs trials of the failed agents that are listed before this one. Each agent has at most one trial at a time,
    * across all calls.
    */
-  async tryBetter(url: string, isWorking: (url: string) => Promise<boolean>): Promise<void> {
-    // An agent without an entry has not failed, and needs no trial.
-    const due = this.before(url).filter((better) => (this.#failed.get(better) ?? Infinity) <= performance.now());
+  async retryFailedAgentsBefore(url: string, isWorking: (url: string) => Promise<boolean>): Promise<void> {
+    const due = this.before(url).filter((better) => {
+      const retryAtMs = this.#failed.get(better);
+      return retryAtMs !== undefined && retryAtMs <= performance.now();
+    });
     const trials = due.map(async (better) => {
-      // Infinity keeps other calls from starting a trial while this one runs.
-      this.#failed.set(better, Infinity);
+      this.#failed.set(better, TRIAL_RUNNING);
       if (await isWorking(better).catch(() => false)) this.noteAnswer(better);
       // Another call may have had a response from the agent meanwhile, in which case it no longer counts as failed.
       else if (this.#failed.has(better)) this.#failed.set(better, performance.now() + TRIAL_EVERY_MS);
@@ -57,6 +61,6 @@ export class Preference {
 
   /** The agents that were named before this one. */
   before(url: string): readonly string[] {
-    return this.named.slice(0, this.named.indexOf(url));
+    return this.userOrder.slice(0, this.userOrder.indexOf(url));
   }
 }

@@ -1,15 +1,14 @@
 /**
- * Implements the client's three ways of reading rows: a single SQL query, a live query that yields its result after
- * every change, and a lookup by key. Unless `acceptBehind` is set, each request requires an agent that has caught up
- * with its cluster.
+ * Implements the client's one-off reads of rows: a SQL query, and a lookup by key. Unless `acceptBehind` is set, each
+ * request requires an agent that has caught up with its cluster, because an agent that has just started may lack rows.
  */
-import type { Ask } from "./agents.js";
 import { type Answer, call } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
-import { type LiveEvent, LiveRows, objectOf } from "./rows.js";
-import { follow, type Follower } from "./streams.js";
+import { objectOf } from "./rows.js";
+import type { Follower } from "./streams.js";
 import { keyQueryOf, type Statement } from "./values.js";
 
+/** A client's agents and options. */
 export interface Reader extends Follower {
   readonly acceptBehind: boolean;
 }
@@ -25,11 +24,8 @@ interface QueryEvent {
   readonly hint?: string;
 }
 
-/** A live query reconnects after these errors. The next request then either continues it, or fails permanently. */
-const TRANSIENT_CODES = ["not-ready", "internal", "subscription-unknown"];
-
 export async function query<Row>(reader: Reader, statement: Statement): Promise<Row[]> {
-  const headers = headersOf(reader);
+  const headers = caughtUpHeaders(reader);
   return call(reader, { path: "/v1/queries", method: "POST", body: statement, headers, read: rowsIn<Row> });
 }
 
@@ -52,55 +48,6 @@ export function resultIn({ text }: Answer): { columns: string[]; rows: unknown[]
   throw new Error("its answer ends before the last row");
 }
 
-/**
- * Runs a live query. After a disconnect, it resumes from the last change, or starts over if the agent no longer knows
- * the query.
- */
-export async function* live<Row>(reader: Reader, statement: Statement): AsyncGenerator<Row[], void, void> {
-  const rows = new LiveRows();
-  const headers = headersOf(reader);
-  // The query's id at the agent, and whether that agent sends `mark` events. Each new connection sets both.
-  const subscription: { id?: string | undefined; isMarked?: boolean } = {};
-  const next = (): Ask => {
-    const canResume = subscription.id !== undefined && rows.lastChange > 0;
-    if (canResume) return { path: `/v1/subscriptions/${subscription.id}?marks=true&from=${rows.lastChange}`, headers };
-    return { path: "/v1/subscriptions?marks=true&ordered=true", method: "POST", body: statement, headers };
-  };
-  const onOpen = (responseHeaders: Headers): void => {
-    const id = responseHeaders.get("corro-query-id") ?? undefined;
-    if (id !== subscription.id) rows.lastChange = 0; // Change numbers are valid only within one query.
-    Object.assign(subscription, { id, isMarked: responseHeaders.has("patina-marks") });
-  };
-  // If the agent has forgotten the query, clearing its id makes the next request start it again there.
-  const canRetrySameAgent = ({ code }: PatinaError): boolean => {
-    const isForgotten = code === "subscription-unknown" && subscription.id !== undefined;
-    if (isForgotten) subscription.id = undefined;
-    return isForgotten;
-  };
-  for await (const events of follow(reader, {
-    next,
-    onOpen,
-    isMended: canRetrySameAgent,
-    read: (batch) => batch as LiveEvent[],
-  })) {
-    // Yield at the last `mark` event, where no transaction is half applied. Agents of earlier releases send no marks.
-    const yieldAt =
-      subscription.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
-    for (const [at, event] of events.entries()) {
-      rows.take(event);
-      // `takeNews` is true if the rows are complete, and differ from those that were last yielded.
-      if (at === yieldAt && rows.takeNews()) yield rows.objects<Row>();
-      if ("error" in event) throwIfPermanent(event);
-    }
-  }
-}
-
-function throwIfPermanent({ code = "sql-error", error, hint }: Extract<LiveEvent, { error: string }>): void {
-  // `lagged` means that this client has fallen too far behind, which reconnecting fixes.
-  if (!TRANSIENT_CODES.includes(code) && !error.startsWith("lagged"))
-    throw new PatinaError(code, error, { status: 400, hint });
-}
-
 export async function getRow<Row>(
   reader: Reader,
   path: string,
@@ -108,7 +55,7 @@ export async function getRow<Row>(
 ): Promise<{ readonly row: Row; readonly tag: string | undefined } | undefined> {
   return call(reader, {
     path: `${path}?${keyQueryOf(key)}`,
-    headers: headersOf(reader),
+    headers: caughtUpHeaders(reader),
     // A missing row is a normal result. `read` tells it from other causes of a 404 by the error code.
     accept: [404],
     read: ({ status, headers, text }) => {
@@ -120,6 +67,6 @@ export async function getRow<Row>(
   });
 }
 
-function headersOf({ acceptBehind }: Reader): Readonly<Record<string, string>> {
+export function caughtUpHeaders({ acceptBehind }: Reader): Readonly<Record<string, string>> {
   return acceptBehind ? {} : { "patina-caught-up": "required" };
 }

@@ -53,7 +53,7 @@ export class LiveRows {
    * Whether the rows are complete, and have changed since the last call. After a reconnect, the same rows may arrive
    * again.
    */
-  takeNews(): boolean {
+  hasChangedSinceLastCheck(): boolean {
     if (!this.#hasInitialRows) return false;
     const text = JSON.stringify(this.#sorted());
     const hasChanged = text !== this.#lastYielded;

@@ -46,3 +46,18 @@ function adopt(parent: AbortSignal, child: AbortController): void {
   CHILDREN.set(parent, { all, onAbort });
   parent.addEventListener("abort", onAbort);
 }
+
+/** Waits for `ms`, or throws the signal's reason as soon as it aborts. */
+export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  signal?.throwIfAborted();
+  await new Promise<void>((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms);
+    signal?.addEventListener("abort", end);
+  });
+  signal?.throwIfAborted();
+}

@@ -22,12 +22,16 @@ export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): 
   const [listening = "", advertised = ""] = [address, advertise].map((it) => addressIn(it)?.host.toLowerCase());
   // Change nothing if the fleet runs on loopback, since it has no other hosts. The same goes for an agent that listens
   // on a host name, since it listens on whatever address that name resolves to.
-  if (isIP(listening) === 0 || isLoopback(listening) || isLoopback(advertised)) return async (_, found) => found;
+  const runsOnLoopback = isLoopback(listening) || isLoopback(advertised);
+  const listensOnHostName = isIP(listening) === 0;
+  if (runsOnLoopback || listensOnHostName) return async (_, found) => found;
   const ownNames = [advertised.replace(/\.$/, ""), hostname().toLowerCase()];
   const ownAddresses = new OwnAddresses(() => daemon.members().map((member) => member.address));
   return async (name, found) => {
     // Rewrite only the names of this host, and not a name such as `localhost`, which is meant to be loopback.
-    if (isLoopback(name) || !(ownNames.includes(name) || found.includes(DEBIAN_HOSTNAME_ADDRESS))) return found;
+    if (isLoopback(name)) return found;
+    const isThisHost = ownNames.includes(name) || found.includes(DEBIAN_HOSTNAME_ADDRESS);
+    if (!isThisHost) return found;
     const nonLoopback = found.filter((ip) => !isLoopback(ip));
     return nonLoopback.length > 0 ? nonLoopback : (await ownAddresses.find()).slice(0, 1);
   };

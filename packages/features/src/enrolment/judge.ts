@@ -181,8 +181,12 @@ export function checkReturn(
     });
   }
   const hint = "Run `patina join URL --token TOKEN` with a valid token.";
-  const isIn = (networks: readonly string[], ip: string): boolean => networks.some((it) => isInNetwork(ip, it));
-  if (!ips.includes(from) && !tokenNetworks.some((it) => isIn(it, from) && ips.some((ip) => isIn(it, ip))))
+  const coversBothAddresses = (networks: readonly string[]): boolean => {
+    const covers = (ip: string): boolean => networks.some((network) => isInNetwork(ip, network));
+    return covers(from) && ips.some(covers);
+  };
+  const isAtOwnAddress = ips.includes(from);
+  if (!isAtOwnAddress && !tokenNetworks.some(coversBothAddresses))
     throw new AppError("address-refused", `${expired} it connects from ${from} instead of ${address}`, { hint });
   if (holders.some((holder) => holder.node !== node && holder.address === address))
     throw new AppError("address-refused", `${expired} another host has its address ${address}`, { hint });

@@ -4,7 +4,18 @@
  */
 import { AppError } from "@patina/base";
 import { HEALTH_FILTERS, HEALTH_PAGE_MAX } from "@patina/contract";
-import type { AppsQuestion } from "./fleet-apps.js";
+
+export interface AppsQuestion {
+  readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
+  /** Text that an app's name must contain, in lower case. */
+  readonly contains: string;
+  /** If set, only this app is listed, and the filters are not used to select names. */
+  readonly app: string | undefined;
+  readonly isByName: boolean;
+  readonly limit: number;
+  /** The last app of the previous page, or an empty string for the first page. */
+  readonly after: string;
+}
 
 /** Throws `bad-request`. */
 export function appsQuestionOf(query: Readonly<Record<string, string | undefined>>): AppsQuestion {

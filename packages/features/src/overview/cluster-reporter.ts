@@ -3,21 +3,15 @@
  * because they cannot query each of up to 5,000 agents themselves. The reporter polls the members' readiness a few at a
  * time, and only while somebody is requesting reports.
  */
-import { PatinaClient } from "@patina/api";
-import type { Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { isSupported, reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
-import { systemNow } from "@patina/system";
+import { reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
 import type { ClusterReport, WorkerState } from "../overview-documents.js";
+import { ChangeCounter } from "./change-counter.js";
+import { ReadinessPoller } from "./readiness-poller.js";
 import { Roster } from "./roster.js";
 
-/** How many members one round polls. At this rate, 5,000 members take about three minutes. */
-const ASKED_PER_ROUND = 50;
-const ROUND_EVERY_MS = 2000;
-const TIMEOUT_MS = 1500;
 const NOTICES_MAX = 20;
 const EVENTS_SHOWN_MAX = 30;
-const SECONDS_KEPT = 120;
 const FOUND_MAX = 20;
 
 type Notice = ClusterReport["notices"][number];
@@ -28,28 +22,14 @@ export class ClusterReporter {
   readonly #differs: (node: string) => boolean;
   /** Returns the routers' URLs on a worker. Undefined on a router. */
   readonly #routers: (() => readonly string[]) | undefined;
-  /** Each node's last readiness response. It has no reasons if the member rejected this agent's certificate. */
-  readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
-  /** The number of changed rows in each recent second. */
-  readonly #changes = new Map<number, number>();
-  readonly #firstSecond = currentSecond();
-  #lastRoundMs = -Infinity;
-  /** The position in the list of running members at which the next round starts. */
-  #pollOffset = 0;
+  readonly #readiness = new ReadinessPoller();
+  readonly #changedRows: ChangeCounter;
 
   constructor(daemon: Daemon, differs: (node: string) => boolean, routers?: () => readonly string[]) {
     this.#routers = routers;
     this.#daemon = daemon;
     this.#differs = differs;
-    daemon.onEvent((event) => {
-      if (event.kind !== "changed") return;
-      const now = currentSecond();
-      // The first change of each second discards the counts that have become too old.
-      if (!this.#changes.has(now))
-        for (const old of this.#changes.keys()) if (old < now - SECONDS_KEPT) this.#changes.delete(old);
-      const userRows = event.rows.filter(({ table }) => !table.startsWith("_patina")).length;
-      this.#changes.set(now, (this.#changes.get(now) ?? 0) + userRows);
-    });
+    this.#changedRows = new ChangeCounter(daemon);
   }
 
   /**
@@ -58,10 +38,10 @@ export class ClusterReporter {
    */
   report(isDetailed: boolean, named?: string): ClusterReport {
     const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
-    this.#pollNextMembers(roster.running);
+    this.#readiness.pollIfDue(roster.running);
     const routerHosts = routerHostsAmong(roster.apis, this.#routers?.());
     const summary = {
-      ...roster.summary((node) => this.#readiness.get(node)?.reasons),
+      ...roster.summary((node) => this.#readiness.byNode.get(node)?.reasons),
       notices: this.#notices(roster),
       ...(routerHosts && { routerHosts }),
     };
@@ -72,13 +52,7 @@ export class ClusterReporter {
       // The shortest names are the closest matches.
       return { ...summary, tiles: found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX) };
     }
-    const length = Math.min(SECONDS_KEPT, currentSecond() - this.#firstSecond);
-    return {
-      ...summary,
-      tiles,
-      events: this.events(),
-      changes: Array.from({ length }, (_, at) => this.#changes.get(currentSecond() - length + at) ?? 0),
-    };
+    return { ...summary, tiles, events: this.events(), changes: this.#changedRows.perSecond() };
   }
 
   events(): NonNullable<ClusterReport["events"]> {
@@ -87,7 +61,7 @@ export class ClusterReporter {
 
   #stateOfRunning(node: string): WorkerState {
     if (this.#differs(node)) return "differs";
-    return this.#readiness.get(node)?.ready === false ? "behind" : "alive";
+    return this.#readiness.byNode.get(node)?.ready === false ? "behind" : "alive";
   }
 
   /**
@@ -95,7 +69,7 @@ export class ClusterReporter {
    */
   #notices(roster: Roster): Notice[] {
     const byText = new Map<string, Notice>();
-    for (const [node, readiness] of this.#readiness) {
+    for (const [node, readiness] of this.#readiness.byNode) {
       const reasons = (readiness.reasons ?? []).map(
         (text) => ({ name: "unready-agent", severity: "note", text }) as const,
       );
@@ -107,26 +81,4 @@ export class ClusterReporter {
     const rankOf = ({ severity = "warning" }: Notice): number => SEVERITIES.indexOf(severity);
     return [...byText.values()].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, NOTICES_MAX);
   }
-
-  #pollNextMembers(running: ReadonlyMap<string, string>): void {
-    for (const node of this.#readiness.keys()) if (!running.has(node)) this.#readiness.delete(node);
-    const { monotonicMs } = systemNow();
-    if (monotonicMs - this.#lastRoundMs < ROUND_EVERY_MS) return;
-    this.#lastRoundMs = monotonicMs;
-    if (this.#pollOffset >= running.size) this.#pollOffset = 0;
-    const batch = [...running].slice(this.#pollOffset, this.#pollOffset + ASKED_PER_ROUND);
-    this.#pollOffset += ASKED_PER_ROUND;
-    for (const [node, api] of batch) {
-      // Finding out the version may cost a second request, so only an unsupported one is checked again.
-      const { version = "" } = this.#readiness.get(node) ?? {};
-      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness(isSupported(version) ? version : undefined).then(
-        (readiness) => this.#readiness.set(node, readiness),
-        () => this.#readiness.delete(node), // Membership decides whether the agent is dead.
-      );
-    }
-  }
-}
-
-function currentSecond(): number {
-  return Math.floor(systemNow().monotonicMs / 1000);
 }

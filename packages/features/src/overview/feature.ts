@@ -8,13 +8,13 @@ import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import { factsOfRegion } from "@patina/health";
-import type { GlobalContext, RegionalContext } from "../context.js";
+import type { GlobalContext, RegionalContext, StandaloneRegion } from "../context.js";
 import { assertStandalone, uiSections } from "../dashboard-access.js";
 import { lazy } from "../on-demand.js";
 import { watchConditions } from "./conditions-metrics.js";
 import { countAfterScrapes, watchDownApps } from "./down-apps-metrics.js";
 import { addFleetRoutes } from "./fleet-routes.js";
-import { overviewOf } from "./overview.js";
+import { type Overview, overviewOf } from "./overview.js";
 import { routerSource } from "./router-source.js";
 
 export type { FleetOverview, RegionOverview, WorkerState } from "../overview-documents.js";
@@ -42,7 +42,7 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
 export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
-    const { daemon, routes, view, knownUnhealthyApps, standalone, routers = () => [] } = context;
+    const { daemon, routes, knownUnhealthyApps, standalone, routers = () => [] } = context;
     const { name: region } = daemon.database.cluster;
     const ownOverview = overviewOf(daemon, routers);
     const { reporter, restorePoints } = ownOverview;
@@ -52,26 +52,39 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
     );
     serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
     serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
-    if (standalone === undefined) return;
-    watchDownApps(daemon, () => {
-      const unhealthy = standalone.isStandalone() ? knownUnhealthyApps?.() : undefined;
-      return unhealthy && Object.values(unhealthy.byCause).flat().length;
-    });
-    const loaded = lazy(async () => {
-      const source = (await import("./standalone-source.js")).standaloneSource(daemon, standalone);
-      return {
-        map: source.map,
-        data: new (await import("./overview-data.js")).OverviewData({ ...source, own: ownOverview, view }),
-      };
-    });
-    addFleetRoutes(routes, {
-      isPageOn: config.ui.enabled,
-      assertAnswers: () => assertStandalone(context),
-      async data() {
-        const { map, data } = await loaded();
-        await map.refresh();
-        return data;
-      },
-    });
+    if (standalone !== undefined) serveStandaloneFleet(context, standalone, ownOverview, config.ui.enabled);
   },
 };
+
+/**
+ * Gives a worker the metric and the routes that routers otherwise provide. The worker may learn of routers at any time,
+ * so each request checks again that the fleet is standalone.
+ */
+function serveStandaloneFleet(
+  context: RegionalContext,
+  standalone: StandaloneRegion,
+  ownOverview: Overview,
+  isPageOn: boolean,
+): void {
+  const { daemon, routes, view, knownUnhealthyApps } = context;
+  // With only one region, every app that is unhealthy there is down.
+  watchDownApps(daemon, () => {
+    const unhealthy = standalone.isStandalone() ? knownUnhealthyApps?.() : undefined;
+    return unhealthy && Object.values(unhealthy.byCause).flat().length;
+  });
+  const loadOnFirstUse = lazy(async () => {
+    const { standaloneSource } = await import("./standalone-source.js");
+    const source = standaloneSource(daemon, standalone);
+    const { OverviewData } = await import("./overview-data.js");
+    return { appMap: source.map, data: new OverviewData({ ...source, own: ownOverview, view }) };
+  });
+  addFleetRoutes(routes, {
+    isPageOn,
+    assertAnswers: () => assertStandalone(context),
+    async data() {
+      const { appMap, data } = await loadOnFirstUse();
+      await appMap.refresh();
+      return data;
+    },
+  });
+}

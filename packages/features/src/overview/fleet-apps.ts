@@ -4,38 +4,21 @@
  * region still serves such an app (`degraded`) or none does (`down`). The work is done only on request; it writes
  * nothing to the index, and subscribes to no app. The API's name for unhealthy apps is `hurt`.
  */
-import { API, type GivenAnswer, type HEALTH_FILTERS, UNHEALTHY_APPS_MAX } from "@patina/contract";
+import { API, type GivenAnswer } from "@patina/contract";
 import { type AppPlace, type AppState, appStateOf, AppTally, type UnhealthyApps } from "@patina/health";
-import { Slices } from "@patina/system";
 import { LRUCache } from "lru-cache";
 import type { RegionUnhealthyApps } from "../overview-documents.js";
+import { namesForPage } from "./app-paging.js";
+import type { AppsQuestion } from "./apps-question.js";
 import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
 import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
-import {
-  APPS_PER_BATCH,
-  COUNT_EVERY_MS,
-  forEachInBatches,
-  RECENT_MS,
-  REGION_PATIENCE_MS,
-  REGIONS_MAX,
-} from "./region-lists.js";
+import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
+import { UnreachableApps } from "./unreachable-apps.js";
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
 
-export interface AppsQuestion {
-  readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
-  /** Text that an app's name must contain, in lower case. */
-  readonly contains: string;
-  /** If set, only this app is listed, and the filters are not used to select names. */
-  readonly app: string | undefined;
-  readonly isByName: boolean;
-  readonly limit: number;
-  /** The last app of the previous page, or an empty string for the first page. */
-  readonly after: string;
-}
-
-export interface FleetAppsParts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
+export interface FleetAppsParts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
   /** Whether the region is unreachable. */
   readonly isSilent: (region: string) => Promise<boolean>;
   /** Finds apps that recently lost their last endpoint. If it is omitted, the regions' histories are not read. */
@@ -52,25 +35,21 @@ interface HealthCount {
   readonly emptied?: Emptied["apps"] | undefined;
 }
 
-/** An unreachable region's apps are found by scanning the index. The scan stops after this many apps. */
-const WALKED_MAX = 500_000;
-/** How long a scan's result is reused. An unreachable region's entries in the index hardly change. */
-const WALK_KEPT_MS = 10_000;
-
 export class FleetApps {
-  readonly #parts: FleetAppsParts;
+  readonly #source: FleetAppsParts;
+  readonly #unreachableApps: UnreachableApps;
+  /** A `Latest` caches the last result of a slow request, which `refresh` repeats if it is due. */
   readonly #latestCount = new Latest(async () => this.#count(), COUNT_EVERY_MS);
   readonly #listByRegion = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
-  /** The last scan of the index, keyed by the set of regions that were unreachable. */
-  readonly #indexScans = new LRUCache<string, Promise<Map<string, RegionUnhealthyApps>>>({ max: 1, ttl: WALK_KEPT_MS });
 
   constructor(parts: FleetAppsParts) {
-    this.#parts = parts;
+    this.#source = parts;
+    this.#unreachableApps = new UnreachableApps(parts);
   }
 
   /** Summarises the unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a newer one. */
   async hurt(patienceMs: number): Promise<UnhealthyApps> {
-    return (await this.#recent(patienceMs)).hurt;
+    return (await this.#recentCount(patienceMs)).hurt;
   }
 
   /**
@@ -78,12 +57,12 @@ export class FleetApps {
    * would mistake a partial list for the whole.
    */
   async page(question: AppsQuestion): Promise<Page> {
-    this.#parts.index.assertLoaded();
-    const counted = await this.#recent(RECENT_MS);
+    this.#source.index.assertLoaded();
+    const counted = await this.#recentCount(RECENT_MS);
     const { limit, app: only } = question;
-    const names = only === undefined ? await this.#namesFor(question, counted) : [only];
+    const names = only === undefined ? await namesForPage(question, counted, this.#source.map) : [only];
     const apps = names.slice(0, limit).map((app) => {
-      const regions = this.#placesOf(app, counted.causes);
+      const regions = this.#regionsWithCauses(app, counted.causes);
       const emptied = counted.emptied?.get(app);
       // The index may still list an emptied app as serving.
       const health = emptied === undefined ? appStateOf(regions, counted.hurt.uncounted) : "standby";
@@ -91,7 +70,7 @@ export class FleetApps {
     });
     const next = names.length > limit ? (apps.at(-1)?.app ?? null) : null;
     return {
-      total: this.#parts.map.size,
+      total: this.#source.map.size,
       hurt: counted.hurt,
       // An app without regions does not exist, but an emptied app may have left the index and must still be listed.
       apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
@@ -103,68 +82,25 @@ export class FleetApps {
    * Returns the latest count, and waits longer for it if there is no recent one. If counting has failed or not
    * finished, every region is reported as uncounted.
    */
-  async #recent(patienceMs: number): Promise<HealthCount> {
+  async #recentCount(patienceMs: number): Promise<HealthCount> {
     await this.#latestCount.refresh(this.#latestCount.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
     const { last, failure } = this.#latestCount;
     if (last !== undefined && failure === null) return last.value;
     const none = new AppTally().apps;
     return {
-      hurt: { down: none, degraded: none, uncounted: this.#parts.mapped() },
+      hurt: { down: none, degraded: none, uncounted: this.#source.indexedRegions() },
       causes: new Map(),
       down: [],
       degraded: [],
     };
   }
 
-  /**
-   * Returns a page's app names, plus one more if there is a next page. Unless sorted by name, unhealthy apps come
-   * first.
-   */
-  async #namesFor(
-    { health, contains, isByName, limit, after }: AppsQuestion,
-    { down, degraded, emptied }: HealthCount,
-  ): Promise<string[]> {
-    const unhealthy = health === "down" ? down : [...down, ...degraded];
-    const matching = health === "emptied" ? [...(emptied?.keys() ?? [])] : unhealthy;
-    const isWanted = (app: string): boolean => app.toLowerCase().includes(contains);
-    if (health !== undefined && isByName)
-      return matching
-        .filter((app) => app > after && isWanted(app))
-        .sort()
-        .slice(0, limit + 1);
-    // The list has two parts: the `leading` apps, in order of severity or urgency, and then all other apps by name.
-    // With a health filter, there is only the first part.
-    const leading = isByName ? [] : matching;
-    const cursorAt = leading.indexOf(after);
-    // If the previous page's last app is not in `leading`, it is healthy or has recovered since. Continue by name then.
-    let rest: readonly string[] = [];
-    if (after === "" || cursorAt >= 0) rest = leading.slice(cursorAt + 1);
-    else if (health !== undefined) rest = leading.filter((app) => app > after);
-    const names = rest.filter(isWanted).slice(0, limit + 1);
-    if (health !== undefined) return names;
-    const listed = new Set(leading);
-    // If the previous page ended within the first part, the second part starts at the beginning of the index.
-    for await (const batch of this.#indexAfter(cursorAt >= 0 ? "" : after)) {
-      if (names.length > limit) break;
-      names.push(...batch.filter((app) => !listed.has(app) && isWanted(app)));
-    }
-    return names.slice(0, limit + 1);
-  }
-
-  /** Yields the index's app names after `after` in batches, and lets other work run between them. */
-  async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
-    const slices = new Slices();
-    for (let last: string | undefined = after; last !== undefined; await slices.next()) {
-      const names = this.#parts.map.appsAfter(last, APPS_PER_BATCH);
-      yield names;
-      last = names.at(-1);
-    }
-  }
-
+  /** Collects the regions' lists, indexes their causes by app, and classifies each listed app as down or degraded. */
   async #count(): Promise<HealthCount> {
-    const [lists] = await Promise.all([this.#lists(), this.#parts.emptied?.refresh()]);
+    const [lists] = await Promise.all([this.#fetchRegionLists(), this.#source.emptied?.refresh()]);
+    // A region is uncounted if its list is missing or truncated, or if the index is still loading.
     const uncounted = [...lists].flatMap(([region, list]) =>
-      list?.isWhole === true && this.#parts.index.isLoaded ? [] : region,
+      list?.isWhole === true && this.#source.index.isLoaded ? [] : region,
     );
     const causes = new Map<string, Map<string, string>>();
     const names = new Set<string>();
@@ -183,12 +119,12 @@ export class FleetApps {
     const degraded = newGroup();
     const groupByState: Partial<Record<AppState, typeof down>> = { down, degraded };
     await forEachInBatches([...names].sort(), (app) => {
-      const places = this.#placesOf(app, causes);
+      const places = this.#regionsWithCauses(app, causes);
       const group = groupByState[appStateOf(places, uncounted)];
       group?.tally.add(app, places);
       group?.names.push(app);
     });
-    const emptied = await this.#parts.emptied?.find(names);
+    const emptied = await this.#source.emptied?.find(names);
     const hurt = {
       down: down.tally.apps,
       degraded: degraded.tally.apps,
@@ -199,10 +135,10 @@ export class FleetApps {
   }
 
   /** Collects each region's list of unhealthy apps. The value is undefined for a region without a recent response. */
-  async #lists(): Promise<Map<string, RegionUnhealthyApps | undefined>> {
-    const { mapped, agents, isSilent } = this.#parts;
+  async #fetchRegionLists(): Promise<Map<string, RegionUnhealthyApps | undefined>> {
+    const { indexedRegions, agents, isSilent } = this.#source;
     const unreachable: string[] = [];
-    const requests = mapped().map(async (region) => {
+    const requests = indexedRegions().map(async (region) => {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
       const latestList = this.#listByRegion.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
       this.#listByRegion.set(region, latestList);
@@ -214,39 +150,16 @@ export class FleetApps {
     });
     const lists = await Promise.all(requests);
     if (unreachable.length === 0) return new Map(lists);
-    const key = unreachable.sort().join();
-    const walk = this.#indexScans.get(key) ?? this.#servedIn(unreachable);
-    // A scan of a partly loaded index is not cached. The scan's lists replace those of the unreachable regions.
-    if (this.#parts.index.isLoaded) this.#indexScans.set(key, walk, { noUpdateTTL: true });
-    return new Map([...lists, ...(await walk)]);
+    // The lists from the index replace any earlier responses of the unreachable regions.
+    const listsFromIndex = await this.#unreachableApps.listByRegion(unreachable);
+    return new Map([...lists, ...listsFromIndex]);
   }
 
-  /**
-   * Builds the lists of unreachable regions from the index: every app that such a region was serving is unhealthy
-   * there.
-   */
-  async #servedIn(unreachable: readonly string[]): Promise<Map<string, RegionUnhealthyApps>> {
-    const served = new Map(unreachable.map((region): [string, string[]] => [region, []]));
-    let walked = 0;
-    for await (const names of this.#indexAfter("")) {
-      for (const app of names) {
-        for (const route of this.#parts.map.lookup(app))
-          if (route.class === "serving") served.get(route.region)?.push(app);
-      }
-      walked += names.length;
-      if (walked > WALKED_MAX || [...served.values()].every((apps) => apps.length > UNHEALTHY_APPS_MAX)) break;
-    }
-    const listOf = (apps: string[]): RegionUnhealthyApps => ({
-      byCause: { "region-lost": apps.slice(0, UNHEALTHY_APPS_MAX) },
-      isWhole: walked <= WALKED_MAX && apps.length <= UNHEALTHY_APPS_MAX,
-    });
-    return new Map([...served].map(([region, apps]) => [region, listOf(apps)]));
-  }
 
   /** Lists an app's regions and its problem in each. A region may report an app before the index lists it there. */
-  #placesOf(app: string, causes: HealthCount["causes"]): AppPlace[] {
+  #regionsWithCauses(app: string, causes: HealthCount["causes"]): AppPlace[] {
     const places = new Map<string, AppPlace>(
-      this.#parts.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
+      this.#source.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
     );
     for (const [region, causeByApp] of causes) {
       const cause = causeByApp.get(app);

@@ -1,7 +1,7 @@
 /**
  * Finds the fleet's "emptied" apps, which have recently lost their last endpoint anywhere, for example through a bad
  * deployment. It asks each region which apps have just lost their last endpoint there, and keeps those that no other
- * region serves. `fleet-apps.ts` adds the result to the fleet's health.
+ * region serves. `fleet-apps.ts` calls `refresh` to fetch the regions' lists, and then `find` to combine them.
  */
 import type { PatinaClient } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
@@ -30,56 +30,59 @@ export interface Emptied {
   readonly apps: ReadonlyMap<string, EmptiedApp>;
 }
 
-interface Parts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
+interface Parts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
   readonly isSilent: (region: string) => Promise<boolean>;
   readonly view: Pick<View, "isFollowed">;
 }
 
 export class FleetEmptied {
-  readonly #parts: Parts;
-  readonly #answers = new LRUCache<string, Latest<RegionList>>({ max: REGIONS_MAX });
+  readonly #source: Parts;
+  readonly #listByRegion = new LRUCache<string, Latest<RegionList>>({ max: REGIONS_MAX });
 
   constructor(parts: Parts) {
-    this.#parts = parts;
+    this.#source = parts;
   }
 
   /** Resolves when the regions have answered, or have had enough time to. */
   async refresh(): Promise<void> {
-    const requests = this.#parts.mapped().map(async (region) => {
+    const requests = this.#source.indexedRegions().map(async (region) => {
       const latestList =
-        this.#answers.get(region) ?? new Latest<RegionList>(async () => this.#ask(region), COUNT_EVERY_MS);
-      this.#answers.set(region, latestList);
+        this.#listByRegion.get(region) ?? new Latest<RegionList>(async () => this.#fetchLongestHistory(region), COUNT_EVERY_MS);
+      this.#listByRegion.set(region, latestList);
       // Every region is asked, but an unreachable one is not waited for.
       const refreshed = latestList.refresh(REGION_PATIENCE_MS);
-      if (!(await this.#parts.isSilent(region))) await refreshed;
+      if (!(await this.#source.isSilent(region))) await refreshed;
     });
     await Promise.all(requests);
   }
 
   /** Leaves out the `unhealthy` apps, such as those whose checks fail, because they have a finding of their own. */
   async find(unhealthy: ReadonlySet<string>): Promise<Emptied> {
-    const { map, mapped, index, view } = this.#parts;
+    const { map, indexedRegions, index, view } = this.#source;
+    // First merge the regions' lists by app, and note each region whose list is unavailable or limited.
     const reported = new Map<string, { emptied: EmptiedApp; regions: string[] }>();
     const unchecked: { region: string; reason: string }[] = [];
     let isWhole = true;
-    for (const region of mapped()) {
-      const latestList = this.#answers.get(region);
-      if (latestList?.last === undefined || latestList.ageMs >= RECENT_MS || !index.isLoaded) {
-        const reason = index.isLoaded
-          ? (latestList?.failure ?? "no answer in time")
-          : "this agent is still catching up";
-        unchecked.push({ region, reason });
+    for (const region of indexedRegions()) {
+      if (!index.isLoaded) {
+        unchecked.push({ region, reason: "this agent is still catching up" });
         continue;
       }
-      const { limitation } = latestList.last.value;
-      if (limitation !== undefined) unchecked.push({ region, reason: limitation });
-      isWhole &&= latestList.last.value.isWhole;
-      await forEachInBatches(latestList.last.value.apps, (it) => {
+      const latestList = this.#listByRegion.get(region);
+      if (latestList?.last === undefined || latestList.ageMs >= RECENT_MS) {
+        unchecked.push({ region, reason: latestList?.failure ?? "no answer in time" });
+        continue;
+      }
+      const list = latestList.last.value;
+      if (list.limitation !== undefined) unchecked.push({ region, reason: list.limitation });
+      isWhole &&= list.isWhole;
+      await forEachInBatches(list.apps, (it) => {
         const before = reported.get(it.app);
         const emptied = before === undefined ? it : joinEmptied(before.emptied, it);
         reported.set(it.app, { emptied, regions: [...(before?.regions ?? []), region] });
       });
     }
+    // Then keep the apps that, according to the global index (`map`), no other region serves.
     const apps: EmptiedApp[] = [];
     await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
       // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
@@ -92,8 +95,11 @@ export class FleetEmptied {
     return { summary, apps: new Map(apps.map((it) => [it.app, it])) };
   }
 
-  /** A host that joined a minute ago has not seen an earlier deletion, so further agents are asked, and the longest history wins. */
-  async #ask(region: string): Promise<RegionList> {
+  /**
+   * Fetches a region's list. A host that joined a minute ago has not seen an earlier deletion, so further agents are
+   * asked, and the longest history wins.
+   */
+  async #fetchLongestHistory(region: string): Promise<RegionList> {
     let longestHistory: RegionList | undefined;
     // `ask` tries further agents until one's history (`coveredMs`) spans the whole period. The timer ends the wait
     // shortly after the first response, even if `ask` has not finished.
@@ -104,7 +110,7 @@ export class FleetEmptied {
         setTimeout(resolve, LONGER_HISTORY_WITHIN_MS, list).unref();
         return list;
       };
-      this.#parts.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS).then(resolve, reject);
+      this.#source.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS).then(resolve, reject);
     });
     return longestHistory ?? first;
   }

@@ -43,11 +43,11 @@ export function addFleetRoutes(routes: Hono, parts: FleetRoutesParts): void {
   serve(
     routes,
     API.listRegionRestorePoints,
-    async (c) => await (await ifPageOn(data)).restorePoints(c.req.param("region")),
+    async (c) => await (await ifPageOn(data)).backups.restorePoints(c.req.param("region")),
   );
   serve(
     routes,
     API.previewRegionRestore,
-    async (c) => await (await ifPageOn(data)).preview(c.req.param("region"), c.req.param("id")),
+    async (c) => await (await ifPageOn(data)).backups.preview(c.req.param("region"), c.req.param("id")),
   );
 }

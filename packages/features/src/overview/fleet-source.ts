@@ -19,7 +19,7 @@ export interface AppMap {
 export interface FleetSource extends Pick<GlobalContext, "regions" | "agents" | "index"> {
   readonly map: AppMap;
   /** The regions whose apps are in the map. */
-  readonly mapped: () => readonly string[];
+  readonly indexedRegions: () => readonly string[];
   /** Returns what is known about a region without contacting it, such as the age of its last heartbeat. */
   readonly knownStateOf: (
     region: string,

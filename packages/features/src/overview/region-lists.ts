@@ -1,9 +1,10 @@
 /**
  * Shared limits for `fleet-apps.ts` and `fleet-emptied.ts`, which both collect lists of apps from all regions. Those
- * lists can be very long, so this file also has a loop that processes them in batches and lets the agent serve lookups
+ * lists can be very long, so this file also has loops that process them in batches and let the agent serve lookups
  * in between.
  */
 import { Slices } from "@patina/system";
+import type { AppMap } from "./fleet-source.js";
 
 export const COUNT_EVERY_MS = 1000;
 /**
@@ -14,12 +15,24 @@ export const REGION_PATIENCE_MS = 1300;
 export const RECENT_MS = 10_000;
 export const REGIONS_MAX = 1000;
 /** How many apps are processed before other work may run. */
-export const APPS_PER_BATCH = 500;
+const APPS_PER_BATCH = 500;
 
 export async function forEachInBatches<T>(apps: readonly T[], work: (app: T) => void): Promise<void> {
   const slices = new Slices();
   for (const [at, app] of apps.entries()) {
     if (at % APPS_PER_BATCH === APPS_PER_BATCH - 1) await slices.next();
     work(app);
+  }
+}
+
+/** Yields the index's app names after `after` in sorted batches, and lets other work run between them. */
+export async function* appNameBatches(map: AppMap, after = ""): AsyncGenerator<readonly string[]> {
+  const slices = new Slices();
+  let last: string | undefined = after;
+  while (last !== undefined) {
+    const names = map.appsAfter(last, APPS_PER_BATCH);
+    yield names;
+    last = names.at(-1);
+    await slices.next();
   }
 }

@@ -15,32 +15,43 @@ const UNWELL_MAX = 20;
 const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
 const UNWELL: ReadonlySet<WorkerState> = new Set(["dead", "stopped", "behind"]);
 
+interface Absence {
+  /** How long the member has been gone. */
+  forMs?: number;
+  /** The running host that has taken its name. */
+  successor?: string;
+  /** The command that removes it, if its name alone does not identify it. */
+  removal?: string;
+}
+
 export class Roster {
   /** Each member's state, by node id. */
   readonly states = new Map<string, WorkerState>();
   readonly #daemon: Daemon;
-  readonly #members: Map<string, { readonly state: string; readonly api: string }>;
+  readonly #gossipMembers: Map<string, { readonly state: string; readonly api: string }>;
 
   constructor(daemon: Daemon, stateOfRunning: (node: string) => WorkerState) {
     const { database, nodeId, apiUrl } = daemon;
     this.#daemon = daemon;
-    this.#members = new Map(daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]));
-    this.#members.set(nodeId, { state: "alive", api: apiUrl });
+    this.#gossipMembers = new Map(daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]));
+    this.#gossipMembers.set(nodeId, { state: "alive", api: apiUrl });
     // A recorded member that gossip does not know counts as dead.
-    for (const node of [nodeId, ...database.members.roster()])
-      this.states.set(node, STATES[this.#members.get(node)?.state ?? "dead"] ?? stateOfRunning(node));
+    for (const node of [nodeId, ...database.members.roster()]) {
+      const gossipState = this.#gossipMembers.get(node)?.state ?? "dead";
+      this.states.set(node, STATES[gossipState] ?? stateOfRunning(node));
+    }
   }
 
   /** The API URLs of the members that are alive, by node id. */
   get running(): Map<string, string> {
     return new Map(
-      [...this.#members].flatMap(([node, { state, api }]) => (isUpFor("work", state) ? [[node, api]] : [])),
+      [...this.#gossipMembers].flatMap(([node, { state, api }]) => (isUpFor("work", state) ? [[node, api]] : [])),
     );
   }
 
   /** The API of every member, running or not. Undefined for a member that gossip does not know. */
   get apis(): (string | undefined)[] {
-    return [...this.states.keys()].map((node) => this.#members.get(node)?.api);
+    return [...this.states.keys()].map((node) => this.#gossipMembers.get(node)?.api);
   }
 
   /**
@@ -53,6 +64,7 @@ export class Roster {
     return this.#othersWithSameName(node).length === 0 ? name : `${name} (${this.#describeNode(node)})`;
   }
 
+  /** Counts the members by state, and names the unwell ones. `reasonsOf` says why a member is not ready (`behind`). */
   summary(
     reasonsOf: (node: string) => readonly string[] | undefined,
   ): Pick<ClusterReport, "by" | "workers" | "unwell" | "checkpoints"> {
@@ -64,29 +76,27 @@ export class Roster {
       .map(([node, state]) => ({
         worker: this.nameOf(node),
         state,
-        ...(state === "behind" ? { reasons: reasonsOf(node) ?? [] } : this.#absenceOf(node)),
+        ...(state === "behind" ? { reasons: reasonsOf(node) ?? [] } : this.#describeAbsence(node)),
       }));
     return { by: this.nameOf(this.#daemon.nodeId), workers, unwell, checkpoints: this.#checkpoints() };
   }
 
-  /** Describes an absent member: how long it has been gone, which host has taken its name, and how to remove it. */
-  #absenceOf(node: string): { forMs?: number; successor?: string; removal?: string } {
+  #describeAbsence(node: string): Absence {
     const { database } = this.#daemon;
     const departure = database.members.departure(node);
     const sameName = this.#othersWithSameName(node);
-    const successor = sameName.find((other) => isUpFor("work", this.#members.get(other)?.state));
+    const successor = sameName.find((other) => isUpFor("work", this.#gossipMembers.get(other)?.state));
     const name = shellWord(database.workers.all().get(node) ?? "");
     // A router without a unique name must be removed by its node id. The command does not accept the `HOST:PORT` that
     // is shown for it.
     const needsNode = database.cluster.name === GLOBAL && (sameName.length > 0 || !database.workers.all().has(node));
-    return {
-      ...(departure && { forMs: Math.max(0, Math.round(this.#daemon.now().wallMs - hlcToMs(departure.hlc))) }),
-      ...(successor !== undefined && { successor: this.#describeNode(successor) }),
-      ...(sameName.length > 0 && {
-        removal: `patina workers remove ${name} --former --region ${database.cluster.name}`,
-      }),
-      ...(needsNode && { removal: `patina workers remove ${node.slice(0, 8)} --global` }),
-    };
+    const absence: Absence = {};
+    if (departure) absence.forMs = Math.max(0, Math.round(this.#daemon.now().wallMs - hlcToMs(departure.hlc)));
+    if (successor !== undefined) absence.successor = this.#describeNode(successor);
+    if (needsNode) absence.removal = `patina workers remove ${node.slice(0, 8)} --global`;
+    else if (sameName.length > 0)
+      absence.removal = `patina workers remove ${name} --former --region ${database.cluster.name}`;
+    return absence;
   }
 
   #othersWithSameName(node: string): string[] {
@@ -98,7 +108,7 @@ export class Roster {
   }
 
   #addressOf(node: string): string | undefined {
-    return this.#members.get(node)?.api.replace(/^\w+:\/\//, "");
+    return this.#gossipMembers.get(node)?.api.replace(/^\w+:\/\//, "");
   }
 
   #describeNode(node: string): string {

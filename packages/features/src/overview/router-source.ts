@@ -15,7 +15,7 @@ export function routerSource({ rib, regions, agents, index }: GlobalContext, own
     agents,
     index,
     map: rib.fib,
-    mapped: () => regions().filter((region) => rib.regions.has(region)),
+    indexedRegions: () => regions().filter((region) => rib.regions.has(region)),
     knownStateOf(region) {
       const state = rib.regions.get(region);
       const { generation = 0, location = null } = state ?? {};

@@ -22,7 +22,7 @@ export function standaloneSource(
   return {
     map,
     regions: () => [region],
-    mapped: () => [region],
+    indexedRegions: () => [region],
     agents: { isLost: () => false, ask: async (_, request) => request(self) },
     index: {
       get isLoaded() {

@@ -36,9 +36,8 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
   const changes = data.filter((line) => "at" in line);
   const end = data.find((line) => "end" in line)?.end;
   const barMs = (seconds * 1000) / BARS;
-  const barOf = (ms: number): number => Math.max(0, Math.min(BARS - 1, BARS - Math.ceil((Date.now() - ms) / barMs)));
-  const barIndexes = changes.map(({ at }) => barOf(Date.parse(at)));
-  const bars = Array.from({ length: BARS }, (_, bar) => barIndexes.filter((barIndex) => barIndex === bar).length);
+  const bars = countPerBar(changes, barMs);
+  // The slider has one step per bar. Step 0 is the start of the period, and step `BARS` is now.
   const choose = (step: number): void => setAtMs(step >= BARS ? undefined : Date.now() - (BARS - step) * barMs);
   const spans = SPANS.map((span) => (
     <button aria-pressed={span[0] === name} onClick={() => setSpan(span)}>
@@ -64,27 +63,38 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
         />
         {atMs === undefined ? "Drag the slider to see the machines at an earlier time" : `Machines at ${clock(atMs)}`}
       </label>
-      {atMs === undefined ? (
-        <Changes changes={changes} />
-      ) : (
-        pastMachines !== undefined &&
-        (pastMachines.complete || pastMachines.machines.length > 0) && (
-          <Table
-            label="Machines at that time"
-            head={["Machine", "State", "Region", "Worker", "Address"]}
-            rows={pastMachines.machines}
-            cells={({ id, state, region, worker, address }) => [
-              id,
-              badge(state),
-              region,
-              worker,
-              <code class="reason">{address}</code>,
-            ]}
-          />
-        )
-      )}
+      {atMs === undefined ? <Changes changes={changes} /> : <MachinesAtMoment past={pastMachines} />}
       <p class="note">{error?.text ?? coverage(atMs === undefined ? end : pastMachines)}</p>
     </Panel>
+  );
+}
+
+/** Counts the changes in each bar of the chart, oldest first. A change outside the period goes to the nearest bar. */
+function countPerBar(changes: readonly HistoryChange[], barMs: number): number[] {
+  const barIndexes = changes.map(({ at }) => {
+    const barsAgo = Math.ceil((Date.now() - Date.parse(at)) / barMs);
+    return Math.max(0, Math.min(BARS - 1, BARS - barsAgo));
+  });
+  return Array.from({ length: BARS }, (_, bar) => barIndexes.filter((barIndex) => barIndex === bar).length);
+}
+
+function MachinesAtMoment({ past }: { past: PastMachines | undefined }): JSX.Element | null {
+  if (past === undefined) return null;
+  // An empty table says "None.", which an incomplete history does not prove.
+  if (!past.complete && past.machines.length === 0) return null;
+  return (
+    <Table
+      label="Machines at that time"
+      head={["Machine", "State", "Region", "Worker", "Address"]}
+      rows={past.machines}
+      cells={({ id, state, region, worker, address }) => [
+        id,
+        badge(state),
+        region,
+        worker,
+        <code class="reason">{address}</code>,
+      ]}
+    />
   );
 }
 

@@ -6,20 +6,13 @@
 import { backlogText, isOfBackup } from "@patina/health";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { RegionOverview, RestorePoint, RestorePoints, RestorePreview } from "../../overview-documents.js";
-import { ago, clock, count, duration, size } from "../format.js";
+import type { RegionOverview, RestorePoint, RestorePoints } from "../../overview-documents.js";
+import { ago, clock, count } from "../format.js";
+import { Timeline } from "./checkpoint-timeline.js";
 import { useAgeMs, usePolled } from "./data.js";
-import { Facts, Headline, Panel, Table, Waiting } from "./parts.js";
+import { Headline, Panel, Table, Waiting } from "./parts.js";
+import { Preview } from "./restore-preview.js";
 import { regionFindings, type Tone, TONES } from "./tones.js";
-
-const AXIS_LABELS = [
-  ["10 s", 1e4],
-  ["1 min", 6e4],
-  ["10 min", 6e5],
-  ["1 h", 36e5],
-  ["1 day", 864e5],
-  ["30 days", 2592e6],
-] as const;
 
 export function CheckpointsView({
   region,
@@ -37,9 +30,9 @@ export function CheckpointsView({
   const { total, lastDrill } = polled.data;
   const nowMs = polled.data.nowMs + ageMs;
   // Keep the selected checkpoint in the list, even if the agent stops listing it as it gets older.
-  const points = [...polled.data.points.filter(({ id }) => id !== picked?.id), ...(picked ? [picked] : [])].sort(
-    (a, b) => a.atMs - b.atMs,
-  );
+  const points = polled.data.points.filter(({ id }) => id !== picked?.id);
+  if (picked !== undefined) points.push(picked);
+  points.sort((a, b) => a.atMs - b.atMs);
   const oldest = points[0];
   const newest = points.at(-1);
   if (oldest === undefined || newest === undefined) {
@@ -106,85 +99,6 @@ function CheckpointTable(props: {
         point.generation,
       ]}
     />
-  );
-}
-
-/** Draws the checkpoints on a time axis. The scale is logarithmic, because older checkpoints are sparser. */
-function Timeline(props: {
-  points: readonly RestorePoint[];
-  chosen: RestorePoint;
-  nowMs: number;
-  pick: (point: RestorePoint) => void;
-}): JSX.Element {
-  const { points, chosen, nowMs, pick } = props;
-  // The axis covers at least 90 seconds, and leaves a margin before the oldest checkpoint.
-  const spanMs = Math.max(90_000, (nowMs - (points[0] ?? chosen).atMs) * 1.3);
-  const positionOf = (age: number): { left: string } => ({
-    left: `${100 - (100 * Math.log1p(Math.max(0, age) / 5000)) / Math.log1p(spanMs / 5000)}%`,
-  });
-  return (
-    <div class="timeline" aria-hidden="true">
-      {AXIS_LABELS.filter(([, ms]) => ms < spanMs).map(([name, ms]) => (
-        <span style={positionOf(ms)}>{name}</span>
-      ))}
-      <span style={positionOf(0)}>now</span>
-      {points.map((point) => (
-        <i
-          class={[point.isBase && "base", point.isProved && "proved", point === chosen && "chosen"]
-            .filter(Boolean)
-            .join(" ")}
-          style={positionOf(nowMs - point.atMs)}
-          title={clock(point.atMs)}
-          onClick={() => pick(point)}
-        />
-      ))}
-    </div>
-  );
-}
-
-function Preview(
-  props: { region: string; isDown: boolean; path: string; chosen: RestorePoint; ageMs: number } & Pick<
-    RestorePoints,
-    "lastDrill"
-  >,
-): JSX.Element {
-  const { region, isDown, path, chosen, ageMs, lastDrill } = props;
-  const polled = usePolled<RestorePreview>(`${path}/${chosen.id}`, 30_000);
-  const [copied, setCopied] = useState("");
-  // `isCurrent` is false while the data still belongs to the previously chosen checkpoint.
-  const preview = polled.isCurrent ? polled.data : undefined;
-  // `beyond` counts each table's rows that were written after the checkpoint, and is null if the region is down.
-  // Patina's internal tables are left out of the sum.
-  const undoneRows =
-    preview?.beyond &&
-    Object.entries(preview.beyond).reduce((sum, [table, rows]) => sum + (table.startsWith("_patina") ? 0 : rows), 0);
-  const command = isDown
-    ? `patina region restore --region ${region} --from ${chosen.id}`
-    : `patina region rollback --region ${region} --to ${chosen.id}`;
-  return (
-    <Panel title={`Restore to ${clock(chosen.atMs)}`} aside={polled.error?.text}>
-      <Facts
-        kind="figures"
-        facts={[
-          ["Goes back", duration(ageMs)],
-          ["Undoes", typeof undoneRows === "number" ? count(undoneRows, "row") : "unknown"],
-          ["Each worker fetches", preview ? size(preview.storedBytes) : "unknown"],
-          ["Test restore took", lastDrill ? `${(lastDrill.tookMs / 1000).toFixed(1)} s` : "unknown"],
-        ]}
-      />
-      <div class="command">
-        <code>{command}</code>
-        {isSecureContext && (
-          <button onClick={() => void navigator.clipboard.writeText(command).then(() => setCopied(command))}>
-            {copied === command ? "Copied" : "Copy"}
-          </button>
-        )}
-      </div>
-      <p class="note">
-        {isDown && "Restore a region only if its data is lost: after a network partition, it recovers by itself. "}
-        This page changes nothing. Add <code>--dry-run</code> to see the plan first.
-      </p>
-    </Panel>
   );
 }
 

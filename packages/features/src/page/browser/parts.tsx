@@ -83,11 +83,11 @@ export function Facts({ kind, facts }: { kind: "figures" | "facts"; facts: reado
   );
 }
 
-/** Shows "3 of 5". If `isOpen` is set, the total is only a lower bound, and it shows "3 of over 5". */
-export function Share({ part, whole, isOpen = false }: { part: number; whole: number; isOpen?: boolean }): JSX.Element {
+/** Shows "3 of 5". If the total is only a lower bound, it shows "3 of over 5". */
+export function Share({ part, whole, isLowerBound = false }: { part: number; whole: number; isLowerBound?: boolean }): JSX.Element {
   return (
     <>
-      {number(part)} <small>of {isOpen ? `over ${number(whole)}` : number(whole)}</small>
+      {number(part)} <small>of {isLowerBound ? `over ${number(whole)}` : number(whole)}</small>
     </>
   );
 }

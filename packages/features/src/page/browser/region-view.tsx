@@ -2,44 +2,31 @@
  * The dashboard's view of one region, which shows whether all its workers are running and their replicas agree. It has
  * the region's findings and key figures, a searchable grid of workers, a chart of changed rows, and recent events.
  */
-import { workerOf } from "@patina/health";
 import type { JSX } from "preact";
-import { useMemo, useState } from "preact/hooks";
-import type { ClusterReport, RegionOverview } from "../../overview-documents.js";
-import { ago, count, number } from "../format.js";
+import type { RegionOverview } from "../../overview-documents.js";
+import { ago, number } from "../format.js";
 import { usePolled } from "./data.js";
 import { Events } from "./events.js";
-import { regionFacts } from "./fleet-view.js";
-import { regionPath, workerPath } from "./navigation.js";
-import { Badge, Bars, Facts, Headline, Panel, Table, Tiles, Waiting } from "./parts.js";
-import { regionFindings, WORKER_STATES } from "./tones.js";
+import { regionPath } from "./navigation.js";
+import { Bars, Facts, Headline, Panel, Waiting } from "./parts.js";
+import { regionFacts } from "./region-facts.js";
+import { Workers } from "./region-workers.js";
+import { regionFindings } from "./tones.js";
 import { Verdict } from "./verdict.js";
 
 const CHART_SECONDS = 120;
-const BY_NAME = new Intl.Collator("en", { numeric: true });
-const WORST_FIRST = Object.keys(WORKER_STATES);
 
 export function RegionView({ region }: { region: string }): JSX.Element {
   const polled = usePolled<RegionOverview>(`/v1/regions/${encodeURIComponent(region)}/overview`, 1000);
   if (polled.data === undefined) return <Waiting {...polled} />;
+  // `report` is the region's last health report, if any has arrived. `failure` is null while the region is reachable.
   const { report, failure, generation } = polled.data;
-  const findings = regionFindings(polled.data);
   // The number of changed rows in each recent second, oldest first.
   const changes = report?.changes ?? [];
   const peakPerSecond = Math.max(0, ...changes);
   return (
     <>
-      {findings.length > 0 ? (
-        <Verdict findings={findings} here={regionPath(region)}>
-          {failure !== null && <a href={`${regionPath(region)}/time`}>See what can be restored</a>}
-        </Verdict>
-      ) : report === null ? (
-        <Headline tone="idle" title={`Checking ${region}`} />
-      ) : (
-        <Headline tone="good" title={`${region} is healthy`}>
-          Every worker is running, and no replica is known to differ.
-        </Headline>
-      )}
+      <RegionHeadline region={region} overview={polled.data} />
       <div class="panel">
         <Facts kind="figures" facts={[...regionFacts(polled.data), ["Generation", generation]]} />
       </div>
@@ -66,65 +53,19 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   );
 }
 
-/**
- * `tiles` has each worker's name and state. `isOld` means that the region is unreachable, so the states are outdated.
- */
-function Workers(props: { region: string; tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
-  const { region, tiles, isOld } = props;
-  const [text, setText] = useState("");
-  // A region may have 5,000 workers, so redraw the tiles only when one of them changes.
-  const drawn = useMemo(() => {
-    const workers = tiles
-      .filter(([name]) => name.toLowerCase().includes(text.toLowerCase()))
-      .sort(([a], [b]) => BY_NAME.compare(a, b))
-      .map(([name, state]) => {
-        const { tone, word } = WORKER_STATES[state];
-        return {
-          name,
-          rank: WORST_FIRST.indexOf(state),
-          ...(isOld ? ({ tone: "idle", word: `was ${word}` } as const) : { tone, word }),
-        };
-      });
-    const worstFirst = workers.toSorted((a, b) => a.rank - b.rank);
-    const kinds = [...new Map(worstFirst.map(({ word, tone }) => [word, tone]))];
-    return {
-      legend: kinds.map(([word, tone]) => (
-        <Badge tone={tone} word={`${number(workers.filter((it) => it.word === word).length)} ${word}`} />
-      )),
-      picture: (
-        <Tiles
-          label={count(workers.length, "worker")}
-          tiles={workers.map(({ name, word, tone }) => [`${name}: ${word}`, tone])}
-        />
-      ),
-      table: (
-        <Table
-          label="Workers"
-          head={["Worker", "State"]}
-          rows={worstFirst}
-          cells={(it) => [
-            <a data-row href={workerPath(region, workerOf(it.name))}>
-              {it.name}
-            </a>,
-            <Badge {...it} />,
-          ]}
-        />
-      ),
-    };
-  }, [tiles.join(), text, isOld]);
+function RegionHeadline({ region, overview }: { region: string; overview: RegionOverview }): JSX.Element {
+  const findings = regionFindings(overview);
+  if (findings.length > 0) {
+    return (
+      <Verdict findings={findings} here={regionPath(region)}>
+        {overview.failure !== null && <a href={`${regionPath(region)}/time`}>See what can be restored</a>}
+      </Verdict>
+    );
+  }
+  if (overview.report === null) return <Headline tone="idle" title={`Checking ${region}`} />;
   return (
-    <>
-      <div class="legend">
-        {drawn.legend}
-        <input
-          type="search"
-          aria-label="Find a worker"
-          placeholder="Find a worker"
-          onInput={(event) => setText(event.currentTarget.value)}
-        />
-      </div>
-      {drawn.picture}
-      {drawn.table}
-    </>
+    <Headline tone="good" title={`${region} is healthy`}>
+      Every worker is running, and no replica is known to differ.
+    </Headline>
   );
 }

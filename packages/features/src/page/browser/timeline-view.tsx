@@ -5,11 +5,11 @@
 import type { Timeline, TimelineEntry } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { clock, count, number } from "../format.js";
+import { count, number } from "../format.js";
 import { usePolled } from "./data.js";
-import { OUTCOME_TONES } from "./events.js";
-import { appPath, go, regionPath, TIMELINE } from "./navigation.js";
-import { Badge, Headline, Panel, Table, Waiting } from "./parts.js";
+import { go, TIMELINE } from "./navigation.js";
+import { Headline, Panel, Table, Waiting } from "./parts.js";
+import { entryCells } from "./timeline-entry.js";
 
 const SPANS = { "10m": "10 minutes", "1h": "hour", "24h": "day", "7d": "week" } as const;
 const FILTERS = {
@@ -38,13 +38,11 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
   const { entries, more, missing, gaps } = polled.data;
   const kinds: readonly TimelineEntry["kind"][] = FILTERS[filter];
   const leftOut = kinds.reduce((sum, kind) => sum + (more[kind] ?? 0), 0);
-  const notes = [
-    ...(leftOut > 0 ? [`At least ${number(leftOut)} earlier entries are not shown.`] : []),
-    ...gaps
-      .slice(0, GAPS_NAMED_MAX)
-      .map(({ cluster, reason }) => `Changes of apps in ${cluster} may be missing: ${reason}.`),
-    ...(gaps.length > GAPS_NAMED_MAX ? ["Run the command above to see the other gaps."] : []),
-  ];
+  const notes: string[] = [];
+  if (leftOut > 0) notes.push(`At least ${number(leftOut)} earlier entries are not shown.`);
+  for (const { cluster, reason } of gaps.slice(0, GAPS_NAMED_MAX))
+    notes.push(`Changes of apps in ${cluster} may be missing: ${reason}.`);
+  if (gaps.length > GAPS_NAMED_MAX) notes.push("Run the command above to see the other gaps.");
   const spans = Object.entries(SPANS).map(([span, name]) => (
     <button aria-pressed={span === since} onClick={() => go(`${TIMELINE}?since=${span}`, "replaceState")}>
       Last {name}
@@ -72,9 +70,10 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
           rows={filter === "All" ? folded(entries) : entries.filter(({ kind }) => kinds.includes(kind))}
           first={50}
           cells={(row) =>
+            // A number stands for that many app entries that were folded away.
             typeof row === "number"
               ? ["", "", "", <button onClick={() => setFilter("Apps")}>{count(row, "more change")}</button>, ""]
-              : cellsOf(row)
+              : entryCells(row)
           }
         />
         {notes.length > 0 && <p class="note">{notes.join(" ")}</p>}
@@ -101,35 +100,4 @@ function summary({ entries, more }: Timeline): string {
   const outages = entries.filter(({ kind, action }) => kind !== "operation" && action === "down");
   const operations = entries.filter(({ kind }) => kind === "operation");
   return `The fleet had ${part("Outages", "outage", outages.length)}, ${part("Operations", "operation", operations.length)} and ${part("Apps", "changed app", apps.size)}.`;
-}
-
-function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
-  const { at, cluster, kind, action, subject, detail, names, outcome, by, user, reason } = entry;
-  let tone: "good" | "warn" | "bad" | "idle" =
-    outcome !== undefined && outcome !== "done" ? OUTCOME_TONES[outcome] : "idle";
-  if (action === "down") tone = "bad";
-  if (action === "return") tone = "good";
-  let linkedRegion: string | undefined;
-  if (kind === "region" && names?.length === 1) linkedRegion = names[0];
-  if (kind === "worker") linkedRegion = cluster;
-  const address = kind === "app" ? appPath(subject) : linkedRegion && regionPath(linkedRegion);
-  // A caller with a certificate is identified by a `patina:` URI, of which only the last part is shown.
-  const who = by && `by ${by.replace(/^patina:.*\//, "")}${user === undefined ? "" : ` (${user})`}`;
-  return [
-    clock(at),
-    cluster,
-    <Badge tone={tone} word={action} />,
-    <span class="timeline-subject" title={names?.join(", ")}>
-      {address === undefined ? (
-        subject
-      ) : (
-        <a data-row href={address}>
-          {subject}
-        </a>
-      )}
-    </span>,
-    <span class="prose">
-      {[outcome !== "done" && outcome, detail, who, reason && `“${reason}”`].filter(Boolean).join(" · ")}
-    </span>,
-  ];
 }

@@ -3,9 +3,10 @@
  * view. The effect on apps becomes the headline, and the possible causes are listed below it. Each finding comes with
  * its next step and a link to its runbook.
  */
-import { APPS, type Finding, GLOBAL, nextStepOf, SEVERITIES, workerOf } from "@patina/health";
+import { APPS, type Finding, GLOBAL, SEVERITIES, workerOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
-import { appPath, FLEET, manualPath, regionPath, workerPath } from "./navigation.js";
+import { Advice } from "./advice.js";
+import { FLEET, regionPath, workerPath } from "./navigation.js";
 import { Badge, Headline, Panel, Table } from "./parts.js";
 import { TONES } from "./tones.js";
 
@@ -23,7 +24,8 @@ export function Verdict(props: {
   const causes = findings.filter(({ subject }) => subject !== APPS);
   const hasUnhealthyApps = appFindings.some(({ severity }) => severity !== "note");
   // An app may have been scaled to zero on purpose, so that note must not take the headline from a fault.
-  const isCauseFirst = appFindings.length === 0 || (!hasUnhealthyApps && causes[0]?.severity !== "note");
+  const causeOutranksApps = !hasUnhealthyApps && causes[0]?.severity !== "note";
+  const isCauseFirst = appFindings.length === 0 || causeOutranksApps;
   const headlineFindings = isCauseFirst ? [...causes.slice(0, 1), ...appFindings] : appFindings;
   const others = causes.filter((it) => !headlineFindings.includes(it));
   const worst = SEVERITIES.find((severity) => findings.some((it) => it.severity === severity)) ?? "note";
@@ -67,6 +69,7 @@ export function Verdict(props: {
   );
 }
 
+/** Chooses the view that shows more about a finding: the list of apps, a worker or a region. Routers have no view. */
 function linkTargetOf({
   name,
   cluster,
@@ -79,46 +82,4 @@ function linkTargetOf({
   // If a report names no agent, the finding's subject is a count of agents, which cannot be linked to a worker.
   const isOfWorker = subject !== cluster && count === 1 && !worker.includes(" ");
   return isOfWorker ? [workerPath(cluster, worker), `Open ${worker}`] : [regionPath(cluster), `Open ${cluster}`];
-}
-
-/** Shows what happened, its effect on traffic, and the next step. `children` are additional links. */
-function Advice({ of: finding, children }: { of: Finding; children: ComponentChildren }): JSX.Element {
-  const { detail, impact, runbook, apps = [] } = finding;
-  // Split a detail such as "web, shop (in iad, …)" and keep the separators, so that the first mention of each app can
-  // become a link. An app that is not mentioned gets a separate link.
-  const words = detail.split(/(, | \()/);
-  const linkTo = (app: string, text = app): JSX.Element => (
-    <a data-row href={appPath(app)}>
-      {text}
-    </a>
-  );
-  // An agent's message begins in lower case. Only these words are capitalized, because others may be names.
-  const happened = detail.replace(
-    /^(th(e|is|ese)|an?|its|no|every|machines|traffic) /,
-    (word) => word.charAt(0).toUpperCase() + word.slice(1),
-  );
-  return (
-    <>
-      {apps.length === 0 ? (
-        <Sentences texts={[happened]} />
-      ) : (
-        [...words.map((word, at) => (apps.includes(word) && words.indexOf(word) === at ? linkTo(word) : word)), "."]
-      )}{" "}
-      <Sentences texts={[impact]} />
-      <span class="line">
-        <Sentences texts={[nextStepOf(finding)]} />
-      </span>
-      <span class="links">
-        {apps.filter((app) => !words.includes(app)).map((app) => linkTo(app, `Open ${app}`))}
-        {children}
-        <a href={manualPath(runbook)}>Runbook</a>
-      </span>
-    </>
-  );
-}
-
-/** Joins texts into sentences, and renders anything between backticks as code. */
-function Sentences({ texts }: { texts: readonly (string | undefined)[] }): JSX.Element {
-  const whole = texts.flatMap((text) => (text ? `${text.replace(/\.$/, "")}.` : [])).join(" ");
-  return <>{whole.split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}</>;
 }

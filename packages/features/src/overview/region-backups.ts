@@ -1,0 +1,83 @@
+/**
+ * Serves what the dashboard shows from a region's object store: its checkpoints (backups), the preview of a restore,
+ * and the reason why its agents are waiting to start. Checkpoints are read through the region's agents while they are
+ * reachable, and otherwise from this agent's own object store. All results are cached.
+ */
+import { API } from "@patina/contract";
+import { systemNow } from "@patina/system";
+import { LRUCache } from "lru-cache";
+import type { RestorePoints, RestorePreview } from "../overview-documents.js";
+import { Latest } from "./latest.js";
+import { KEPT_MAX, PATIENCE_MS, type RegionReports } from "./region-reports.js";
+import type { RestorePointReader } from "./restore-points.js";
+
+/** How long results from the object store are cached, because listing it costs money. */
+const RESTORE_POINTS_EVERY_MS = 5000;
+const WAITING_EVERY_MS = 15_000;
+const OBJECT_STORE_CALL = { timeoutMs: 20_000 };
+/** The cache key of a region's list of checkpoints, in place of one checkpoint's id. */
+const WHOLE_LIST = "";
+
+export class RegionBackups {
+  readonly #regions: RegionReports;
+  readonly #openOwnStore: () => Promise<RestorePointReader>;
+  readonly #waitingReasons = new LRUCache<string, Latest<string | undefined>>({ max: KEPT_MAX });
+  readonly #storeResults = new LRUCache<string, Promise<object>>({ max: KEPT_MAX, ttl: RESTORE_POINTS_EVERY_MS });
+
+  constructor(regions: RegionReports, openOwnStore: () => Promise<RestorePointReader>) {
+    this.#regions = regions;
+    this.#openOwnStore = openOwnStore;
+  }
+
+  /**
+   * If the region is down, which is when checkpoints matter most, this reads the router's own object store, which
+   * usually has them.
+   */
+  async restorePoints(region: string): Promise<RestorePoints> {
+    const ownStore = async (): Promise<RestorePoints> => (await this.#openOwnStore()).list(region);
+    return this.#cached(region, WHOLE_LIST, async () =>
+      this.#regions.askIfReachable(region, async (client) => client.call(API.listRestorePoints, OBJECT_STORE_CALL)).then(
+        async (found) => found ?? ownStore(),
+      ),
+    );
+  }
+
+  /**
+   * Previews a restore to a checkpoint. `beyond` counts the rows written since, and is null if the region is down. The
+   * sizes then come from this agent's object store.
+   */
+  async preview(region: string, id: string): Promise<RestorePreview> {
+    return this.#cached(region, id, async () => {
+      const options = { path: { id }, ...OBJECT_STORE_CALL };
+      const [sizes, beyond] = await Promise.all([
+        this.#regions.askIfReachable(region, async (client) => client.call(API.previewRestore, options)),
+        this.#regions.askIfReachable(region, async (client) => client.call(API.countBeyondCheckpoint, options)),
+      ]);
+      return {
+        ...(sizes ?? (await (await this.#openOwnStore()).preview(region, id))),
+        beyond: beyond?.rows ?? null,
+      };
+    });
+  }
+
+  /** Shares a result from the object store between callers. `id` is a checkpoint's id, or `WHOLE_LIST`. */
+  async #cached<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
+    this.#regions.assertExists(region);
+    const key = `${region} ${id}`;
+    const made = this.#storeResults.get(key) ?? make();
+    this.#storeResults.set(key, made, { noUpdateTTL: true });
+    return made as Promise<T>;
+  }
+
+  /**
+   * Finds out why an unreachable region's agents are waiting to start. They leave a note in their object store, which
+   * is usually the router's too.
+   */
+  async waitingReason(region: string): Promise<string | undefined> {
+    const read = async () => (await this.#openOwnStore()).waiting(region, systemNow().wallMs);
+    const note = this.#waitingReasons.get(region) ?? new Latest(read, WAITING_EVERY_MS);
+    this.#waitingReasons.set(region, note);
+    await note.refresh(PATIENCE_MS);
+    return note.ageMs < 2 * WAITING_EVERY_MS ? note.last?.value : undefined;
+  }
+}

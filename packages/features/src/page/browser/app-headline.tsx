@@ -1,0 +1,83 @@
+/**
+ * The headline of the dashboard's app view, such as "shop is down in fra, and runs in iad". The sentences below it give
+ * the cause in each unhealthy region, the number of endpoints and unavailable machines, and the next step.
+ */
+import { causeText, explainCommand } from "@patina/health";
+import type { JSX } from "preact";
+import type { AppHealthPage } from "../../overview-documents.js";
+import { count } from "../format.js";
+import type { Machine, PlacementAnswer } from "./app-machines.js";
+import { Headline } from "./parts.js";
+import { APP_TONES, type Tone } from "./tones.js";
+
+/** More regions than this are counted instead of named. */
+const REGIONS_NAMED_MAX = 4;
+
+export function AppHeadline(props: {
+  app: string;
+  answer: PlacementAnswer;
+  /** The app's overall health, with a `cause` for each region in which it is unhealthy. */
+  appHealth: AppHealthPage["apps"][number] | undefined;
+  /** A machine's tone is `bad` if it should get traffic but cannot, and `idle` if it is not meant to run. */
+  machines: readonly Machine[];
+}): JSX.Element {
+  const { app, answer, appHealth, machines } = props;
+  const { result, endpoints, missing, regions } = answer;
+  const unhealthy =
+    appHealth?.regions.flatMap(({ region, cause }) => (cause === undefined ? [] : { region, cause })) ?? [];
+  const serving = regions.filter(
+    (it) => it.class !== "standby" && !unhealthy.some(({ region }) => region === it.region),
+  );
+  const unavailable = machines.filter(({ tone }) => tone === "bad");
+  const isDown = appHealth?.health === "down";
+  const isUnhealthy = isDown || unhealthy.length > 0;
+  const hasNoEndpoints = result === "absent" || serving.length === 0 || endpoints?.length === 0;
+  const isNoneStarted = machines.length > 0 && machines.every(({ tone }) => tone === "idle");
+
+  const chooseTone = (): Tone => {
+    if (isDown) return APP_TONES.down;
+    if (isUnhealthy) return APP_TONES.degraded;
+    if (hasNoEndpoints) return "warn";
+    return missing.length > 0 || unavailable.length > 0 ? "warn" : "good";
+  };
+  const chooseTitle = (): string => {
+    if (isDown) return `${app} is down`;
+    if (isUnhealthy) return `${app} is down in ${regionListText(unhealthy)}, and runs in ${regionListText(serving)}`;
+    if (result === "absent") return `${app} has no machines in any region`;
+    if (result === "unknown") return `The state of ${app} is unknown`;
+    return hasNoEndpoints ? `${app} has no endpoints` : `${app} runs in ${regionListText(serving)}`;
+  };
+  return (
+    <Headline tone={chooseTone()} title={chooseTitle()}>
+      {unhealthy.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
+      {endpoints !== undefined && endpointsText(endpoints.length, isDown)}
+      {unavailable.length > 0 && unavailableText(unavailable, { withReasons: unhealthy.length === 0 })}
+      {isNoneStarted && "None of its machines is started. "}
+      {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}. `}
+      {(isUnhealthy || hasNoEndpoints) && (
+        <span class="line">
+          For the cause and the next step, run <code>{explainCommand(app)}</code>.
+        </span>
+      )}
+    </Headline>
+  );
+}
+
+function regionListText(regions: readonly { readonly region: string }[]): string {
+  if (regions.length > REGIONS_NAMED_MAX) return count(regions.length, "region");
+  return new Intl.ListFormat("en-GB").format(regions.map(({ region }) => region).sort());
+}
+
+/** An app that is down can still have endpoints, because Patina then returns the machines of unreachable workers. */
+function endpointsText(endpoints: number, isDown: boolean): string {
+  const caveat = isDown && endpoints > 0 ? " that may still be running" : "";
+  return `Proxies get ${count(endpoints, "endpoint")}${caveat}. `;
+}
+
+function unavailableText(machines: readonly Machine[], { withReasons }: { withReasons: boolean }): string {
+  const statement = `${count(machines.length, "machine")} ${machines.length === 1 ? "is" : "are"} unavailable`;
+  if (!withReasons) return `${statement}. `;
+  const reasons = [...new Set(machines.flatMap(({ why }) => why ?? []))];
+  // A reason is worded for one machine, so "its worker" becomes "the worker".
+  return `${statement} (${reasons.join("; ").replaceAll(/\bits\b/g, "the")}). `;
+}

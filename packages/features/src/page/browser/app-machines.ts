@@ -1,0 +1,49 @@
+/**
+ * Interprets an app's placement, the API response that lists its regions with their machine rows, for the dashboard's
+ * app view. Each row becomes a `Machine` with a badge, whose colour is its `tone`, and the reason if it gets no
+ * traffic.
+ */
+import type { PlacedRegion, Placement } from "@patina/client";
+import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
+import type { Tone } from "./tones.js";
+
+export type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
+export type PlacementAnswer = Pick<Placement, "endpoints"> & {
+  readonly result: "found" | "absent" | "unknown";
+  readonly regions: readonly Region[];
+  readonly missing: readonly { readonly region: string }[];
+};
+
+export interface Machine {
+  readonly id: string;
+  readonly region: string;
+  readonly worker: string;
+  readonly address: string;
+  /** `idle` means that the machine is not meant to be running, and `bad` that it should get traffic but cannot. */
+  readonly tone: Tone;
+  /** The label of the machine's badge. */
+  readonly word: string;
+  /** Why the machine gets no traffic. */
+  readonly why?: string | undefined;
+}
+
+export function machinesIn(placed: Region): Machine[] {
+  const { region, instances, hosts = {}, source } = placed;
+  return instances.map((row): Machine => {
+    const text = (column: string): string =>
+      typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
+    // `hosts` is keyed by the name of the column that holds a row's worker. A row without a state counts as started.
+    const workerColumn = Object.keys(hosts)[0] ?? "worker";
+    const identity = { id: text("id"), region, worker: text(workerColumn), address: text("address") };
+    const word = text("state") || "started";
+    if (word !== "started") {
+      // A machine that its registrar has stopped after a failed check is unhealthy. Any other stopped machine is idle.
+      const why = failedCheck(text("id"), placed.out, row);
+      return { ...identity, tone: isFailing(why) ? "bad" : "idle", word, why };
+    }
+    const reason = reasonFor(placed, row);
+    if (reason !== undefined) return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
+    const isLive = source === "region";
+    return isLive ? { ...identity, tone: "good", word } : { ...identity, tone: "warn", word: "last seen started" };
+  });
+}

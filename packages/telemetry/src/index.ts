@@ -4,6 +4,8 @@
  * a metric that has been released.
  */
 export { createLogger, logEvent, type Logger } from "./log.js";
-export { AgentMetrics, type CheckpointStats, type SecurityStatus } from "./metrics.js";
+export { type CheckpointStats } from "./checkpoint-metrics.js";
+export { AgentMetrics } from "./metrics.js";
+export { type SecurityStatus } from "./security-gauges.js";
 export { RouterMetrics, watchMachines, watchView } from "./router-metrics.js";
 export { logLimits } from "./log-output.js";

@@ -1,9 +1,10 @@
 /**
  * Registers the Prometheus metrics for an agent's load. They show how long HTTP requests take, how large the database
- * is, and how much disk space is free.
+ * is, how much disk space is free, and how busy and how large the process is.
  */
 import { stat, statfs } from "node:fs/promises";
 import { Gauge, Histogram, type Registry } from "prom-client";
+import { LoopDelay } from "./loop-delay.js";
 
 /** In seconds. They range from a response served from memory to a request that times out. */
 export const LATENCY_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10];
@@ -40,5 +41,26 @@ export function watchDisk(registry: Registry, databasePath: string): void {
   addGauge("patina_disk_free_bytes", "Free space on the file system of the database.", async () => {
     const { bavail, bsize } = await statfs(databasePath);
     return bavail * bsize;
+  });
+}
+
+export function addProcessGauges(registry: Registry): void {
+  const registers = [registry];
+  const delay = new LoopDelay();
+  new Gauge({
+    name: "patina_event_loop_delay_p99_seconds",
+    help: "Event loop delay since the last scrape, 99th percentile.",
+    registers,
+    collect() {
+      this.set(delay.takeP99Seconds());
+    },
+  });
+  new Gauge({
+    name: "patina_resident_memory_bytes",
+    help: "Resident memory of the process.",
+    registers,
+    collect() {
+      this.set(process.memoryUsage.rss());
+    },
   });
 }

@@ -36,18 +36,24 @@ export class LoopDelay {
     const current = performance.eventLoopUtilization();
     const { utilization, active } = performance.eventLoopUtilization(current, before);
     this.#atLastSecond = current;
-    if (this.#sampler === undefined) {
-      // All the work of an unsampled second counts as one delay, which is the worst that it can have caused.
-      this.#record(utilization < IDLE_BELOW ? 0 : active);
-      for (let sample = 1; sample < SAMPLES_PER_SECOND; sample++) this.#record(0);
-    }
-    if (utilization < IDLE_BELOW) {
+    const wasIdle = utilization < IDLE_BELOW;
+    if (this.#sampler === undefined) this.#recordUnsampledSecond(wasIdle ? 0 : active);
+    if (wasIdle) {
       clearInterval(this.#sampler);
       this.#sampler = undefined;
     } else if (this.#sampler === undefined) {
       this.#atLastSample = current;
       this.#sampler = setInterval(() => this.#sample(), SAMPLE_EVERY_MS).unref();
     }
+  }
+
+  /**
+   * All the work of an unsampled second counts as one delay, which is the worst that it can have caused. Zeros stand in
+   * for its other samples, so that it weighs as much in the percentile as a sampled second.
+   */
+  #recordUnsampledSecond(busyMs: number): void {
+    this.#record(busyMs);
+    for (let sample = 1; sample < SAMPLES_PER_SECOND; sample++) this.#record(0);
   }
 
   #sample(): void {

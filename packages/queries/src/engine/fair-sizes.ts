@@ -24,8 +24,11 @@ export function fairSize(others: readonly Sized<unknown>[], share: string, total
 
 /** Returns the largest query of the caller that uses the most. */
 export function queryToEvict<Query>(queries: readonly Sized<Query>[]): Query | undefined {
-  const [[heaviestCaller] = []] = [...sizesByCaller(queries)].sort(([, a], [, b]) => b - a);
-  return queries.filter(({ share }) => share === heaviestCaller).sort((a, b) => b.size - a.size)[0]?.query;
+  const [heaviest] = [...sizesByCaller(queries)].sort(([, a], [, b]) => b - a);
+  if (heaviest === undefined) return undefined;
+  const [caller] = heaviest;
+  const [largest] = queries.filter(({ share }) => share === caller).sort((a, b) => b.size - a.size);
+  return largest?.query;
 }
 
 function sizesByCaller(queries: readonly Sized<unknown>[]): Map<string, number> {

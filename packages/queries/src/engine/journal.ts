@@ -19,6 +19,14 @@ export interface StoredQuery extends Counters {
   readonly columns: readonly string[] | undefined;
 }
 
+/**
+ * In every table, `number` identifies the query.
+ *
+ *   queries    its id, SQL and columns
+ *   counters   the last change id and row id that it has used
+ *   held       its current result rows
+ *   changes    its recent change lines, one entry per batch. `changeId` is that of the batch's last line
+ */
 const TABLES = `
   CREATE TABLE IF NOT EXISTS queries (number INTEGER PRIMARY KEY, definition BLOB NOT NULL);
   CREATE TABLE IF NOT EXISTS counters (number INTEGER PRIMARY KEY, changeId INTEGER NOT NULL, lastRowId INTEGER NOT NULL);
@@ -41,19 +49,15 @@ export class Journal {
   readonly #statements = new Map<string, PreparedStatement>();
   #db: Database;
   /**
-   * The total size of all changes so far. Each entry's key is this total at its end, which makes it easy to keep only
-   * the last N bytes.
+   * The total size of all changes so far, which becomes the key `endsAt` of each new entry. Entries of 100 and 50 bytes
+   * get the keys 100 and 150, so that deleting up to `total - N` keeps the last N bytes.
    */
-  #endsAt = 0;
-  /** The value of `#endsAt` when old changes were last dropped. */
-  #trimmedAt = 0;
+  #totalBytes = 0;
+  #totalBytesAtLastTrim = 0;
   /** The queries that were open when the journal was last used. */
   readonly found: StoredQuery[] = [];
-  /**
-   * False once the database has failed and been replaced by an empty one, which has lost the stored rows of all
-   * queries.
-   */
-  isOriginal = true;
+  /** True once the database has failed and been replaced by an empty one. */
+  hasLostRows = false;
 
   /**
    * `replace` is called if the database fails. It must ensure that the failed database is never read again, and return
@@ -68,11 +72,11 @@ export class Journal {
       // A query that has counters but no definition was interrupted while its first result was being stored.
       const unfinished = this.#sql("SELECT number FROM counters EXCEPT SELECT number FROM queries").pluck().all();
       for (const number of unfinished) this.#delete(Number(number));
-      this.#endsAt = Number(this.#sql("SELECT max(endsAt) FROM changes").pluck().get());
+      this.#totalBytes = Number(this.#sql("SELECT max(endsAt) FROM changes").pluck().get());
       const stored = this.#sql("SELECT * FROM queries JOIN counters USING (number)").all() as { definition: Buffer }[];
-      this.found.push(
-        ...stored.map(({ definition, ...rest }) => ({ ...(deserialize(definition) as StoredQuery), ...rest })),
-      );
+      for (const { definition, ...numberAndCounters } of stored) {
+        this.found.push({ ...(deserialize(definition) as StoredQuery), ...numberAndCounters });
+      }
     });
   }
 
@@ -88,25 +92,31 @@ export class Journal {
   /** Stores the new changes of several queries in one transaction, and drops the oldest changes if that is due. */
   store(changesByQuery: readonly (readonly [number: number, changes: RowChanges])[]): void {
     this.#transact(() => {
-      for (const [number, { rows, lines, changeId, lastRowId }] of changesByQuery) {
-        this.#sql("REPLACE INTO counters VALUES (?, ?, ?)").run(number, changeId, lastRowId);
-        for (const [id, row] of rows) {
-          if (row === undefined) this.#sql("DELETE FROM held WHERE number = ? AND id = ?").run(number, id);
-          else this.#sql("REPLACE INTO held VALUES (?, ?, ?, ?, ?)").run(number, id, row.key, row.cells, row.rank);
-        }
-        if (lines.length === 0) continue;
-        const text = lines.join("");
-        this.#endsAt += Buffer.byteLength(text);
-        this.#sql("INSERT INTO changes VALUES (?, ?, ?, ?)").run(this.#endsAt, number, changeId, text);
-      }
-      const { keptBytesMax } = this.#limits;
-      if (this.#endsAt - this.#trimmedAt < keptBytesMax / TRIMS_PER_ROUND) return;
-      this.#trimmedAt = this.#endsAt;
-      this.#sql("DELETE FROM changes WHERE endsAt <= ?").run(this.#endsAt - keptBytesMax);
+      for (const [number, changes] of changesByQuery) this.#storeChanges(number, changes);
+      this.#dropOldChangesIfDue();
     });
   }
 
-  /** Returns the next chunk of a query's stored rows, or an empty list at the end. */
+  #storeChanges(number: number, { rows, lines, changeId, lastRowId }: RowChanges): void {
+    this.#sql("REPLACE INTO counters VALUES (?, ?, ?)").run(number, changeId, lastRowId);
+    for (const [id, row] of rows) {
+      if (row === undefined) this.#sql("DELETE FROM held WHERE number = ? AND id = ?").run(number, id);
+      else this.#sql("REPLACE INTO held VALUES (?, ?, ?, ?, ?)").run(number, id, row.key, row.cells, row.rank);
+    }
+    if (lines.length === 0) return;
+    const text = lines.join("");
+    this.#totalBytes += Buffer.byteLength(text);
+    this.#sql("INSERT INTO changes VALUES (?, ?, ?, ?)").run(this.#totalBytes, number, changeId, text);
+  }
+
+  #dropOldChangesIfDue(): void {
+    const { keptBytesMax } = this.#limits;
+    if (this.#totalBytes - this.#totalBytesAtLastTrim < keptBytesMax / TRIMS_PER_ROUND) return;
+    this.#totalBytesAtLastTrim = this.#totalBytes;
+    this.#sql("DELETE FROM changes WHERE endsAt <= ?").run(this.#totalBytes - keptBytesMax);
+  }
+
+  /** Returns the next chunk of a query's stored rows, or an empty list at the end. Row ids start at 1. */
   rowsAfter(number: number, rowId: number): LiveRow[] {
     const sql = "SELECT id AS rowId, key, cells, rank FROM held WHERE number = ? AND id > ? ORDER BY id LIMIT ?";
     return this.#transact(() => this.#sql(sql).all(number, rowId, this.#limits.rowsPerChunk) as LiveRow[]);
@@ -155,7 +165,7 @@ export class Journal {
       this.#sql("COMMIT").run();
       return result;
     } catch (thrown) {
-      this.isOriginal = false;
+      this.hasLostRows = true;
       this.#statements.clear();
       this.#db = this.#replace(thrown).exec(TABLES);
       return work();

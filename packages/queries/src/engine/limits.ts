@@ -74,6 +74,13 @@ export function tooLarge(limit: number, unit: "rows" | "bytes"): AppError {
   });
 }
 
+/** The error for a query that does not exist here, for example because it was closed while it had no clients. */
+export function unknownQuery(name: string): AppError {
+  return new AppError("subscription-unknown", `there is no live query ${name}`, {
+    hint: "It was closed, or belongs to another agent; subscribe again with the query itself.",
+  });
+}
+
 /** The error for a query or client that is closed to make room for another caller. */
 export function displaced(what: "clients" | "queries" | "rows" | "bytes"): AppError {
   return new AppError(

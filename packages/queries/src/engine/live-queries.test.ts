@@ -8,7 +8,7 @@ import { bindable } from "@patina/database/threads";
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { LiveQueriesLimits } from "./limits.js";
 import type { LiveParams } from "./live-parameters.js";
-import type { LiveView } from "./live-queries.js";
+import type { LiveView } from "./live-view.js";
 import { resultOf } from "../testing/follower.js";
 import { commit, LocalQueries, openStore } from "../testing/local-queries.js";
 

@@ -1,23 +1,30 @@
 /**
  * Manages all live queries of one database. A live query is a SELECT whose clients first receive its rows and then
- * every change of them; a client that applies all those events has the current result. The live-query thread passes in
- * the keys of changed rows. This class finds the affected queries, updates them, stores their changes in the journal,
- * and hands the changes out. A query is updated _by key_ if possible, and otherwise by a _whole run_ of its SQL; a
- * _dormant_ query has no clients, and is not updated at all.
+ * every change of them. The live-query thread calls this class at each step of a query's life:
+ *
+ * 1. `open` creates the query. Clients with the same text and parameters share it.
+ * 2. `join` attaches a client. The first client causes a _whole run_, which executes the full SQL in a child process.
+ * 3. `onChanges` takes the keys of changed rows, and updates the affected queries. If possible, that happens _by key_,
+ *    by rereading only those rows, and otherwise by a whole run. The changes of each result are stored in the
+ *    _journal_, from which clients resume, and are then handed out.
+ * 4. `makeDormant` stops updating a query that has no clients. Its rows stay in the journal until the next `join`.
+ * 5. `close` deletes the query.
  */
-import { AppError, must, FairShares } from "@patina/base";
+import { type AppError, FairShares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "./changed-keys.js";
-import { fairSize, queryToEvict, type Sized } from "./fair-sizes.js";
+import { Deadline } from "./increments/deadline.js";
 import { QueryIndex } from "./increments/query-index.js";
 import type { Journal, StoredQuery } from "./journal.js";
-import { displaced, type LiveQueriesLimits } from "./limits.js";
-import { LiveQuery, type RunPorts, type QueryContext, type Unit } from "./live-query.js";
-import type { LiveRow } from "./live-rows.js";
+import { displaced, type LiveQueriesLimits, unknownQuery } from "./limits.js";
+import { LiveQuery } from "./live-query.js";
+import { createView, type LiveView, shortHash } from "./live-view.js";
+import { QueryCapacity } from "./query-capacity.js";
+import type { QueryContext, RunPorts } from "./query-context.js";
 import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
 
-export interface LiveQueriesParts extends RunPorts {
+export interface LiveQueriesOptions extends RunPorts {
   /** A read-only connection for this object alone. */
   readonly db: Database;
   readonly journal: Journal;
@@ -35,7 +42,7 @@ export interface LiveQueriesParts extends RunPorts {
   /** Is called after each whole run, when the changes sent so far add up to the query's result in one snapshot. */
   readonly onExact?: (id: string) => void;
   /** Is called when a query becomes dormant, so that any run in progress can be cancelled. */
-  readonly onRested?: (id: string) => void;
+  readonly onDormant?: (id: string) => void;
 }
 
 export interface QueryChanges {
@@ -46,20 +53,6 @@ export interface QueryChanges {
   readonly run: number | undefined;
 }
 
-/** The state of a query between two changes. It is valid only during the callback that receives it. */
-export interface LiveView {
-  readonly id: string;
-  /** The same on every node for the same text and parameters. */
-  readonly hash: string;
-  readonly columns: readonly string[];
-  readonly changeId: number;
-  readonly rows: () => readonly LiveRow[];
-  /**
-   * Returns the lines of the changes after this id. Throws `subscription-unknown` if some of them have been dropped.
-   */
-  readonly changesAfter: (changeId: number) => string;
-}
-
 export interface QueryFacts {
   readonly id: string;
   readonly hash: string;
@@ -68,54 +61,40 @@ export interface QueryFacts {
   readonly keyedMs: number;
 }
 
-const HASH_DIGITS = 16;
-/** `isCrowded` is true once the queries use more than this fraction of a total limit. */
-const CROWDED_SHARE = 0.5;
-
 export class LiveQueries {
   /** Tracks which callers use each query id, so that the limits can be shared fairly. */
   readonly callers = new FairShares<string>();
-  readonly #parts: LiveQueriesParts;
-  readonly #context: QueryContext;
+  readonly #options: LiveQueriesOptions;
+  /** What each query gets to use of this object. */
+  readonly #context: QueryContext<LiveQuery>;
   readonly #queries = new Map<string, LiveQuery>();
+  /** The same queries, by the hash of their text and parameters instead of their id. */
   readonly #byIdentity = new Map<string, LiveQuery>();
-  /** The sizes of the queries that `makeDormant` has put aside, oldest first. */
-  readonly #dormantBytes = new Map<string, number>();
+  /** Chooses the queries to close when a limit is reached. */
+  readonly #capacity: QueryCapacity;
+  /** The journal identifies queries by a running number. */
   #lastNumber = 0;
 
-  constructor(parts: LiveQueriesParts) {
-    const { db, journal, nowMs } = parts;
-    this.#parts = parts;
-    const deadline = {
-      untilMs: 0,
-      check(): void {
-        if (nowMs() > this.untilMs) throw new AppError("sql-deadline", "the query has used up its time");
-      },
-    };
+  constructor(options: LiveQueriesOptions) {
+    const { db, journal, limits, nowMs } = options;
+    this.#options = options;
+    this.#capacity = new QueryCapacity(this.#queries, this.callers, limits);
+    const deadline = new Deadline(nowMs);
     addLiveFunctions(db, () => deadline.check());
-    const schemaVersion = db.prepare("PRAGMA schema_version").pluck();
-    let seenVersion = schemaVersion.get();
     this.#context = {
-      ...parts,
+      ...options,
       index: new QueryIndex(db),
       collecting: new Set(),
-      totals: { rows: 0, matches: 0, bytes: 0 },
+      totals: this.#capacity.totals,
       deadline,
-      inOneSnapshot: db.transaction((work: () => void) => {
-        const version = schemaVersion.get();
-        if (version !== seenVersion) this.onNewSchema();
-        seenVersion = version;
-        work();
-      }),
+      inOneSnapshot: schemaCheckingTransaction(db, () => this.onNewSchema()),
       publish: (query, run) => this.#publish([query], run),
-      onExact: (id) => parts.onExact?.(id),
+      onExact: (id) => options.onExact?.(id),
       end: (query, error) => this.#end(query, error),
-      fairSize: (query, unit) => {
-        const others = this.#sizes(unit).filter((it) => it.query !== query);
-        return fairSize(others, this.callers.payerOf(query.id) ?? "", this.#totalMax(unit));
-      },
+      fairSize: (query, unit) => this.#capacity.fairSize(query, unit),
       makeRoom: () => this.#makeRoom(),
     };
+    // The queries that were open before the restart come back as dormant.
     for (const stored of journal.found.splice(0)) this.#add(stored);
   }
 
@@ -127,13 +106,7 @@ export class LiveQueries {
 
   /** True if a new query might reach one of the limits that all queries share. */
   get isCrowded(): boolean {
-    const { totals, limits } = this.#context;
-    const usedFractions = [
-      totals.rows / limits.rowsTotalMax,
-      totals.bytes / limits.bytesTotalMax,
-      totals.matches / limits.matchesTotalMax,
-    ];
-    return this.#queries.size >= limits.queriesMax || Math.max(...usedFractions) > CROWDED_SHARE;
+    return this.#capacity.isCrowded;
   }
 
   /**
@@ -146,8 +119,8 @@ export class LiveQueries {
   }
 
   list(): QueryFacts[] {
-    return [...this.#queries.values()].map(({ id, identity, spec, keyedMs }) => {
-      return { id, hash: identity.slice(0, HASH_DIGITS), sql: spec.sql, keyedMs };
+    return [...this.#queries.values()].map(({ id, identity, spec, tracker }) => {
+      return { id, hash: shortHash(identity), sql: spec.sql, keyedMs: tracker.keyedMs };
     });
   }
 
@@ -161,60 +134,42 @@ export class LiveQueries {
     return this.#byIdentity.get(identityOf(spec))?.id;
   }
 
-  /**
-   * Like `find`, but creates the query if necessary. It does not run until `join` is called. `share` identifies the
-   * caller. Throws `too-many`.
-   */
-  open(spec: QuerySpec, share = ""): string {
+  /** Like `find`, but creates the query if necessary. It does not run until `join` is called. Throws `too-many`. */
+  open(spec: QuerySpec, caller = ""): string {
     const existing = this.find(spec);
     if (existing !== undefined) return existing;
-    if (this.#queries.size >= this.#parts.limits.queriesMax) {
-      // A dormant query is closed first, because it has no clients. One without `columns` is spared, since it is new
-      // and has yet to run. Otherwise, the caller with the most queries loses one.
-      const dormantQuery = [...this.#queries.values()].find(
-        ({ isDormant, columns }) => isDormant && columns !== undefined,
-      );
-      const loser = dormantQuery ?? this.#queries.get(this.callers.itemToEvictFor(share) ?? "");
-      if (loser === undefined) throw tooManyQueries(this.#queries.size);
-      this.#end(loser, loser === dormantQuery ? unknownQuery(loser.id) : displaced("queries"));
-    }
-    const id = this.#parts.newId();
-    const changeId = this.#parts.newFirstChangeId();
+    const eviction = this.#capacity.evictionForNewQuery(caller);
+    if (eviction !== undefined) this.#end(eviction.query, eviction.error);
+    const id = this.#options.newId();
+    const changeId = this.#options.newFirstChangeId();
     this.#add({ id, number: this.#lastNumber + 1, spec, columns: undefined, changeId, lastRowId: 0 });
     return id;
   }
 
   /**
-   * Calls `take` between two changes of the query, so that a client misses none and gets none twice. Throws what `take` throws,
-   * `subscription-unknown`, and the error of a run that fails meanwhile.
+   * Calls `take` between two changes of the query, so that a client misses none and gets none twice. Throws what
+   * `take` throws, `subscription-unknown`, and the error of a run that fails meanwhile.
    */
   async join<T>(id: string, needsRows: boolean, take: (view: LiveView) => T): Promise<T> {
     const query = this.#queries.get(id);
     if (query === undefined) throw unknownQuery(id);
-    this.#dormantBytes.delete(id);
+    this.#capacity.removeDormant(id);
     return new Promise((resolve, onFailure) => {
       // `begin` runs `take` synchronously. It is async only so that an exception becomes a rejection.
-      const begin = async (): Promise<T> => take(this.#viewOf(query));
+      const begin = async (): Promise<T> => take(createView(query, this.#options.journal));
       query.whenReady(needsRows, { onReady: () => resolve(begin()), onFailure });
     });
   }
 
   /** Applies changed keys to the queries that they concern, in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
-    const { collecting, index, limits, nowMs } = this.#context;
+    const { collecting, limits, nowMs } = this.#context;
     // Queries that are in a whole run save the keys for later. Only the current queries are updated below.
     for (const query of collecting) query.collect(changes);
     const changesByQuery = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
-      for (const { table, keys } of changes) {
-        for (const key of keys) {
-          const change = { table, keys: [key] };
-          for (const query of index.concernedBy(table, key)) {
-            if (changesByQuery.has(query)) changesByQuery.get(query)?.push(change);
-            else if (query.isCurrent) changesByQuery.set(query, [change]);
-          }
-        }
-      }
+      for (const tableKeys of changes) this.#assignToQueries(tableKeys, changesByQuery);
+      // If the batch takes too long, the remaining queries get whole runs, which do not block this thread.
       const untilMs = nowMs() + limits.batchMs;
       for (const [query, queryChanges] of changesByQuery) {
         if (nowMs() > untilMs) query.runAgain();
@@ -224,16 +179,28 @@ export class LiveQueries {
     this.#publish([...changesByQuery.keys()]);
   }
 
-  /** Runs the queries of a table again, because its changed keys are not known. */
+  /** Adds each key to the changes of the current queries that its row may affect. */
+  #assignToQueries({ table, keys }: TableKeys, changesByQuery: Map<LiveQuery, TableKeys[]>): void {
+    for (const key of keys) {
+      const change = { table, keys: [key] };
+      for (const query of this.#context.index.concernedBy(table, key)) {
+        const queryChanges = changesByQuery.get(query);
+        if (queryChanges !== undefined) queryChanges.push(change);
+        else if (query.isCurrent) changesByQuery.set(query, [change]);
+      }
+    }
+  }
+
+  /** Runs the queries of a table again, because it has too many changed keys to list. */
   onUnknownChanges(table: string): void {
     for (const query of this.#awake()) if (query.reads(table) || !query.isCurrent) query.runAgain();
   }
 
   /** A schema change can drop or recreate tables without reporting their keys, and outdates every plan. */
   onNewSchema(): void {
-    this.#parts.db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema.
+    this.#options.db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema.
     for (const query of this.#awake()) {
-      query.stopWatching();
+      query.tracker.stop();
       query.runAgain();
     }
   }
@@ -253,23 +220,18 @@ export class LiveQueries {
   makeDormant(id: string): void {
     const query = this.#queries.get(id);
     if (query === undefined || query.isDormant) return;
-    const { number, spec, columns, known } = query;
+    const { number, spec, columns, result } = query;
     // A dormant query is restored from the journal. That is impossible if it has had no result yet, or if the journal
     // has failed and lost its rows.
-    if (columns === undefined || !this.#parts.journal.isOriginal) return this.close(id);
+    if (columns === undefined || this.#options.journal.hasLostRows) return this.close(id);
     // The query is replaced by a copy that has the same counters, but no rows in memory.
-    const { changeId, lastRowId } = known.take();
-    this.#queries.delete(id); // New queries replace dormant ones in the order of this map.
+    const { changeId, lastRowId } = result.take();
+    this.#queries.delete(id); // Moves the id to the end of the map, so that older dormant queries are evicted first.
     query.close(unknownQuery(id));
     this.#add({ id, number, spec, columns, changeId, lastRowId });
-    this.#parts.onRested?.(id);
-    this.#dormantBytes.set(id, known.bytes + sizeOfSpec(spec));
-    let total = [...this.#dormantBytes.values()].reduce((sum, bytes) => sum + bytes, 0);
-    for (const [oldest, bytes] of this.#dormantBytes) {
-      if (total <= this.#parts.limits.restingBytesMax) break;
-      total -= bytes;
-      this.close(oldest);
-    }
+    this.#options.onDormant?.(id);
+    const idsToClose = this.#capacity.addDormant(id, result.bytes + sizeOfSpec(spec));
+    for (const oldId of idsToClose) this.close(oldId);
   }
 
   /** Closes a query that has had no result yet, and that no client can therefore resume. */
@@ -283,20 +245,11 @@ export class LiveQueries {
     if (query !== undefined) this.#end(query, unknownQuery(id));
   }
 
-  #totalMax(unit: Unit): number {
-    return this.#parts.limits[unit === "rows" ? "rowsTotalMax" : "bytesTotalMax"];
-  }
-
-  #sizes(unit: Unit): Sized<LiveQuery>[] {
-    return [...this.#queries.values()].map((query) => {
-      return { query, share: this.callers.payerOf(query.id) ?? "", size: query.counted[unit] };
-    });
-  }
-
+  /** Closes queries until the total rows and bytes are within their limits. */
   #makeRoom(): void {
     for (const unit of ["rows", "bytes"] as const) {
-      while (this.#context.totals[unit] > this.#totalMax(unit)) {
-        const loser = queryToEvict(this.#sizes(unit));
+      for (;;) {
+        const loser = this.#capacity.nextToEvict(unit);
         if (loser === undefined) break;
         this.#end(loser, displaced(unit));
       }
@@ -314,58 +267,44 @@ export class LiveQueries {
     this.#byIdentity.set(query.identity, query);
   }
 
-  #viewOf({ id, number, identity, columns, known }: LiveQuery): LiveView {
-    const { changeId } = known;
-    const changesAfter = (from: number): string => {
-      const lines = this.#parts.journal.changesBetween(number, from, changeId);
-      if (lines !== undefined) return lines;
-      const why = from > changeId ? `it is only at change ${changeId}` : `its changes right after ${from} are gone`;
-      throw new AppError("subscription-unknown", `live query ${id} cannot continue after change ${from}: ${why}`, {
-        hint: "Start over: subscribe again without from.",
-      });
-    };
-    const hash = identity.slice(0, HASH_DIGITS);
-    return { id, hash, columns: must(columns, "a first result"), changeId, rows: () => known.rows(), changesAfter };
-  }
-
   /**
    * Stores the queries' pending changes in the journal, and then hands them out. `run` numbers the whole run that
    * produced the changes, and is omitted after an update by key.
    */
   #publish(queries: readonly LiveQuery[], run?: number): void {
-    const taken = queries
-      .map(({ id, number, known }) => ({ id, number, changes: known.take() }))
+    const pending = queries
+      .map(({ id, number, result }) => ({ id, number, changes: result.take() }))
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
-    if (taken.length === 0) return;
-    this.#parts.journal.store(taken.map(({ number, changes }) => [number, changes]));
+    if (pending.length === 0) return;
+    this.#options.journal.store(pending.map(({ number, changes }) => [number, changes]));
     // The rows of a first result are stored, but have no change lines.
-    const withLines = taken
+    const withLines = pending
       .map(({ id, changes: { lines } }) => ({ id, lines, run }))
       .filter(({ lines }) => lines.length > 0);
-    if (withLines.length > 0) this.#parts.onChanges(withLines);
+    if (withLines.length > 0) this.#options.onChanges(withLines);
   }
 
   #end(query: LiveQuery, error: AppError): void {
     // The query has already ended, or its dormant copy has replaced it.
     if (this.#queries.get(query.id) !== query) return;
     this.#queries.delete(query.id);
-    this.#dormantBytes.delete(query.id);
+    this.#capacity.removeDormant(query.id);
     this.callers.delete(query.id);
     this.#byIdentity.delete(query.identity);
-    this.#parts.journal.forget(query.number);
+    this.#options.journal.forget(query.number);
     query.close(error);
-    this.#parts.onEnded(query.id, error);
+    this.#options.onEnded(query.id, error);
   }
 }
 
-export function unknownQuery(name: string): AppError {
-  return new AppError("subscription-unknown", `there is no live query ${name}`, {
-    hint: "It was closed, or belongs to another agent; subscribe again with the query itself.",
-  });
-}
-
-function tooManyQueries(count: number): AppError {
-  return new AppError("too-many", `${count} live queries are open already`, {
-    hint: "Close some, or share them: subscribers with the same text and parameters share one query.",
+/** Returns a function that runs `work` in a transaction, and first calls `onNewSchema` if the schema has changed. */
+function schemaCheckingTransaction(db: Database, onNewSchema: () => void): (work: () => void) => void {
+  const schemaVersion = db.prepare("PRAGMA schema_version").pluck();
+  let seenVersion = schemaVersion.get();
+  return db.transaction((work: () => void) => {
+    const version = schemaVersion.get();
+    if (version !== seenVersion) onNewSchema();
+    seenVersion = version;
+    work();
   });
 }

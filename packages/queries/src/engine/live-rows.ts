@@ -40,13 +40,16 @@ export interface Replacement {
   readonly isRanked: boolean;
 }
 
+const NO_RANK = null;
+
 export class LiveRows {
   #rows = new Map<string, LiveRow>();
   #bytes = 0;
   #changeId: number;
   #lastRowId: number;
-  #lines: string[] = [];
-  #touched = new Map<number, LiveRow | undefined>();
+  /** The change events and the changed rows that `take` has yet to hand out. */
+  #pendingLines: string[] = [];
+  #pendingRows = new Map<number, LiveRow | undefined>();
 
   constructor({ changeId, lastRowId }: Counters) {
     this.#changeId = changeId;
@@ -80,11 +83,11 @@ export class LiveRows {
   /** Sets a row's cells, or deletes the row if `cells` is undefined. The delete event repeats the row's last cells. */
   set(key: string, cells: string | undefined): void {
     const oldRow = this.#rows.get(key);
-    if (cells !== undefined) return void this.#put(oldRow, [key, cells], null, false);
+    if (cells !== undefined) return void this.#put(oldRow, [key, cells], NO_RANK, "emit");
     if (oldRow === undefined) return;
     this.#rows.delete(key);
     this.#bytes -= bytesOf(key, oldRow.cells);
-    this.#touched.set(oldRow.rowId, undefined);
+    this.#pendingRows.set(oldRow.rowId, undefined);
     this.#recordEvent("delete", oldRow);
   }
 
@@ -93,65 +96,73 @@ export class LiveRows {
    * let other queries run.
    */
   *replace(result: readonly KeyedCells[], { isFirst, isKeyless, isRanked }: Replacement): Generator<void> {
-    const staying = new Set<LiveRow | undefined>();
-    // `before[i]` is the existing row that `result[i]` replaces, if there is one.
-    const before: (LiveRow | undefined)[] = [];
+    const survivingRows = new Set<LiveRow | undefined>();
+    // `oldRows[i]` is the existing row that `result[i]` replaces, if there is one.
+    const oldRows: (LiveRow | undefined)[] = [];
     for (const [key] of result) {
-      before.push(this.#rows.get(key));
-      staying.add(before.at(-1));
+      const oldRow = this.#rows.get(key);
+      oldRows.push(oldRow);
+      survivingRows.add(oldRow);
       yield;
     }
-    const gone = new Set(this.rows().filter((row) => !staying.has(row)));
-    if (isKeyless) yield* pairUp(result, before, gone);
-    const ranks = isRanked ? ranksAfter(before.map((row) => row?.rank ?? undefined)) : [];
-    const sorted = new Map<string, LiveRow>();
+    const removedRows = new Set(this.rows().filter((row) => !survivingRows.has(row)));
+    if (isKeyless) yield* pairUp(result, oldRows, removedRows);
+
+    const events = isFirst ? "suppress" : "emit";
+    const ranks = isRanked ? ranksAfter(oldRows.map((row) => row?.rank ?? undefined)) : [];
+    const rowsInResultOrder = new Map<string, LiveRow>();
     for (const [i, keyedCells] of result.entries()) {
-      const row = this.#put(before[i], keyedCells, ranks[i] ?? null, isFirst);
-      sorted.set(row.key, row);
+      const row = this.#put(oldRows[i], keyedCells, ranks[i] ?? NO_RANK, events);
+      rowsInResultOrder.set(row.key, row);
       yield;
     }
-    for (const { key } of gone) yield this.set(key, undefined);
-    this.#rows = sorted;
+    for (const { key } of removedRows) yield this.set(key, undefined);
+    this.#rows = rowsInResultOrder;
   }
 
   take(): RowChanges {
-    const taken = { lines: this.#lines, rows: this.#touched, changeId: this.#changeId, lastRowId: this.#lastRowId };
-    this.#lines = [];
-    this.#touched = new Map();
+    const taken = { lines: this.#pendingLines, rows: this.#pendingRows, changeId: this.#changeId, lastRowId: this.#lastRowId };
+    this.#pendingLines = [];
+    this.#pendingRows = new Map();
     return taken;
   }
 
-  /** Inserts a row, or replaces `oldRow` and keeps its id. With `isSilent`, no change event is recorded. */
-  #put(oldRow: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, isSilent: boolean): LiveRow {
-    const looksSame = oldRow?.cells === cells && oldRow.rank === rank;
-    if (looksSame && oldRow.key === key) return oldRow;
-    if (oldRow !== undefined && oldRow.key !== key) this.#rows.delete(oldRow.key);
-    this.#bytes += bytesOf(key, cells) - (oldRow === undefined ? 0 : bytesOf(oldRow.key, oldRow.cells));
+  /** Inserts a row, or replaces `oldRow` and keeps its id. */
+  #put(oldRow: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, events: "emit" | "suppress"): LiveRow {
+    const isSameForClients = oldRow?.cells === cells && oldRow.rank === rank;
+    if (isSameForClients && oldRow.key === key) return oldRow;
+    if (oldRow !== undefined) {
+      this.#bytes -= bytesOf(oldRow.key, oldRow.cells);
+      if (oldRow.key !== key) this.#rows.delete(oldRow.key); // A keyless row has changed its cells.
+    }
+    this.#bytes += bytesOf(key, cells);
+    const rowId = oldRow?.rowId ?? ++this.#lastRowId;
     // If the key equals the cells, both fields refer to one string, so that the text is in memory only once.
-    const row = { rowId: oldRow?.rowId ?? ++this.#lastRowId, key: key === cells ? cells : key, cells, rank };
+    const row = { rowId, key: key === cells ? cells : key, cells, rank };
     this.#rows.set(row.key, row);
-    this.#touched.set(row.rowId, row);
-    if (!isSilent && !looksSame) this.#recordEvent(oldRow === undefined ? "insert" : "update", row);
+    this.#pendingRows.set(row.rowId, row);
+    if (events === "emit" && !isSameForClients) this.#recordEvent(oldRow === undefined ? "insert" : "update", row);
     return row;
   }
 
   #recordEvent(kind: "insert" | "update" | "delete", row: LiveRow): void {
-    this.#lines.push(`{"change":["${kind}",${row.rowId},${row.cells},${++this.#changeId}${rankText(row)}]}\n`);
+    this.#pendingLines.push(`{"change":["${kind}",${row.rowId},${row.cells},${++this.#changeId}${rankText(row)}]}\n`);
   }
 }
 
 /**
  * Pairs removed rows with added rows in a result without keys, so that clients see an update instead of a delete and an
- * insert. Two rows are paired if their first cells are equal, or if each is the only row of its result. A paired row is
- * moved from `gone` into `before`.
+ * insert. Two rows are paired if their first cells are equal, as in `["shop",2]` and `["shop",3]`, or if each is the
+ * only row of its result. A paired row is moved from `removedRows` into `oldRows`.
  */
-function* pairUp(result: readonly KeyedCells[], before: (LiveRow | undefined)[], gone: Set<LiveRow>): Generator<void> {
-  const nameOf = result.length === 1 && gone.size === 1 ? (): string => "" : firstCellOf;
-  const byName = new Map<string, LiveRow>();
-  for (const row of gone) yield void byName.set(nameOf(row.cells), row);
+function* pairUp(result: readonly KeyedCells[], oldRows: (LiveRow | undefined)[], removedRows: Set<LiveRow>): Generator<void> {
+  const isSingleRow = result.length === 1 && removedRows.size === 1;
+  const pairingKey = (cells: string): string => (isSingleRow ? "the only row" : firstCellOf(cells));
+  const removedByPairingKey = new Map<string, LiveRow>();
+  for (const row of removedRows) yield void removedByPairingKey.set(pairingKey(row.cells), row);
   for (const [i, [, cells]] of result.entries()) {
-    const row = before[i] === undefined ? byName.get(nameOf(cells)) : undefined;
-    if (row !== undefined && gone.delete(row)) before[i] = row;
+    const row = oldRows[i] === undefined ? removedByPairingKey.get(pairingKey(cells)) : undefined;
+    if (row !== undefined && removedRows.delete(row)) oldRows[i] = row;
     yield;
   }
 }

@@ -2,10 +2,16 @@
  * Assigns _ranks_ to the rows of a live query (a SQL subscription) with an ORDER BY. A rank is a number by which the
  * client sorts its rows. Every changed rank costs an event, so as many rows as possible keep theirs, and new or moved
  * rows get ranks in the gaps between them.
+ *
+ * For example, if the rows' ranks in their new order are `[10, new, 20, 5, 30]`, the longest ascending subsequence is
+ * 10, 20, 30. Those rows are the _anchors_, which keep their ranks, and the result is `[10, 15, 20, 25, 30]`.
  */
 
 /** The initial gap between neighbouring ranks, which leaves room for later rows. */
 const STEP = 1 << 20;
+/** Beyond this, ranks come close to numbers that are no longer exact. */
+const RANK_MAX = 2 ** 52;
+const NO_INDEX = -1;
 
 /**
  * Takes the rows' current ranks in their new order, with undefined for a new row, and returns their new, ascending
@@ -13,39 +19,55 @@ const STEP = 1 << 20;
  */
 export function ranksAfter(currentRanks: readonly (number | undefined)[]): number[] {
   const ranks: number[] = [];
-  // The row at `at` keeps its rank. The `count` rows before it are spread evenly between `low` and `high`. The last
-  // iteration has no `high`, and handles the rows after the last kept rank.
-  for (const at of [...longestAscending(currentRanks), currentRanks.length]) {
-    const count = at - ranks.length;
-    const high = currentRanks[at];
-    const low = ranks.at(-1) ?? (high === undefined ? 0 : high - (count + 1) * STEP);
-    const step = high === undefined ? STEP : Math.floor((high - low) / (count + 1));
-    // If a gap is used up, or the numbers become too large to be exact, all rows are renumbered.
-    if (step === 0 || Math.abs(low) > 2 ** 52) return currentRanks.map((_, i) => (i + 1) * STEP);
-    for (let i = 1; i <= count; i++) ranks.push(low + i * step);
-    if (high !== undefined) ranks.push(high);
+  // Each iteration ranks the rows before one anchor. The last has no anchor, and ranks the remaining rows.
+  for (const anchorIndex of [...longestAscending(currentRanks), currentRanks.length]) {
+    const rowsInGap = anchorIndex - ranks.length;
+    const anchorRank = currentRanks[anchorIndex];
+    const low = ranks.at(-1) ?? startOfFirstGap(anchorRank, rowsInGap);
+    const step = anchorRank === undefined ? STEP : Math.floor((anchorRank - low) / (rowsInGap + 1));
+    const isGapUsedUp = step === 0;
+    if (isGapUsedUp || Math.abs(low) > RANK_MAX) return currentRanks.map((_, i) => (i + 1) * STEP); // Renumbers all.
+    for (let i = 1; i <= rowsInGap; i++) ranks.push(low + i * step);
+    if (anchorRank !== undefined) ranks.push(anchorRank);
   }
   return ranks;
 }
 
+/** Nothing precedes the first gap, so it starts low enough to give each row a full step. */
+function startOfFirstGap(anchorRank: number | undefined, rowsInGap: number): number {
+  return anchorRank === undefined ? 0 : anchorRank - (rowsInGap + 1) * STEP;
+}
+
 /** Returns the indexes of a longest ascending subsequence, found by patience sorting. */
 function longestAscending(values: readonly (number | undefined)[]): number[] {
-  // `ends[n]` is the index of the smallest value that ends a subsequence of length n + 1. `previous` links each index
-  // to its predecessor in that subsequence, or holds -1.
+  // `ends[n]` is the index of the smallest value that ends an ascending subsequence of length n + 1.
   const ends: number[] = [];
-  const previous = new Int32Array(values.length);
-  for (const [at, value] of values.entries()) {
+  const predecessors = new Int32Array(values.length);
+  for (const [index, value] of values.entries()) {
     if (value === undefined) continue;
-    let [low, high] = [0, ends.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((values[ends[middle] ?? 0] ?? 0) < value) low = middle + 1;
-      else high = middle;
-    }
-    previous[at] = ends[low - 1] ?? -1;
-    ends[low] = at;
+    // The value extends the longest subsequence that ends below it.
+    const length = countEndsBelow(value, ends, values);
+    predecessors[index] = ends[length - 1] ?? NO_INDEX;
+    ends[length] = index;
   }
-  const places: number[] = [];
-  for (let at = ends.at(-1) ?? -1; at !== -1; at = previous[at] ?? -1) places.push(at);
-  return places.reverse();
+  const backwards: number[] = [];
+  let index = ends.at(-1) ?? NO_INDEX;
+  while (index !== NO_INDEX) {
+    backwards.push(index);
+    index = predecessors[index] ?? NO_INDEX;
+  }
+  return backwards.reverse();
+}
+
+/** A binary search, which works because the values at `ends` ascend. */
+function countEndsBelow(value: number, ends: readonly number[], values: readonly (number | undefined)[]): number {
+  let low = 0;
+  let high = ends.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const endValue = values[ends[middle] ?? 0] ?? 0;
+    if (endValue < value) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

@@ -45,17 +45,27 @@ export function addLiveFunctions(db: Database, onTick: () => void): void {
     return 1;
   });
   for (const [name, timePositions] of TIME_ARGUMENTS) {
-    const statementsByArgumentCount: PreparedStatement[] = [];
+    const callOriginal = originalFunction(name);
     db.function(name, { deterministic: true, varargs: true, safeIntegers: true }, (...values: unknown[]) => {
       if (timePositions.some((at) => meansNow(values[at] as SqlValue | undefined))) throw dependsOnTime(`${name}()`);
-      unmodifiedDb ??= new Database(":memory:").defaultSafeIntegers();
-      const original = (statementsByArgumentCount[values.length] ??= unmodifiedDb.prepare(
-        `SELECT ${name}(${values.map(() => "?").join()})`,
-      ));
-      return original.pluck().get(values);
+      return callOriginal(values);
     });
   }
   addJsonContains(db);
+}
+
+/** Returns a way to call SQLite's own version of a function, through a statement such as `SELECT date(?,?)`. */
+function originalFunction(name: string): (values: unknown[]) => unknown {
+  const statementsByArgumentCount: PreparedStatement[] = [];
+  return (values) => {
+    unmodifiedDb ??= new Database(":memory:").defaultSafeIntegers();
+    let statement = statementsByArgumentCount[values.length];
+    if (statement === undefined) {
+      statement = unmodifiedDb.prepare(`SELECT ${name}(${values.map(() => "?").join()})`);
+      statementsByArgumentCount[values.length] = statement;
+    }
+    return statement.pluck().get(values);
+  };
 }
 
 /** `corro_json_contains(part, whole)`, which queries written for Corrosion use. */

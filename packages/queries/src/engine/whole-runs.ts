@@ -15,13 +15,16 @@ import type { QuerySpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
 import { cellsText, keyText, typedCellsText } from "./value-text.js";
 
+/** The `matchesMax` of a query that will not be updated by key. */
+export const COLLECT_NO_MATCHES = 0;
+
 export interface RunRequest {
   readonly spec: QuerySpec;
   /** The plan of the last run, which is reused until the schema changes. */
   readonly planned: Planned | undefined;
   readonly rowsMax: number;
   readonly resultBytesMax: number;
-  /** The most matches to collect. It is 0 if the query will not be updated by key. */
+  /** The most matches to collect. */
   readonly matchesMax: number;
   readonly groupRowsMax: number;
 }
@@ -60,14 +63,17 @@ export class WholeRuns {
     addLiveFunctions(db, () => undefined);
   }
 
-  /** Throws `subscription-unsupported`, `sql-error` or `too-many`, and `subscription-unknown` if the schema no longer fits. */
+  /**
+   * Throws `subscription-unsupported`, `sql-error` or `too-many`, and `subscription-unknown` if the schema no longer
+   * fits.
+   */
   run(request: RunRequest): Run {
     try {
       return this.#db.transaction(() => {
         const planned = this.#plan(request);
-        const rows = this.#rows(planned.plan, request);
+        const rows = this.#readRows(planned.plan, request);
         const { keyed } = planned.plan;
-        const matches = keyed === undefined ? undefined : this.#matches(planned.plan, keyed, request);
+        const matches = keyed === undefined ? undefined : this.#collectMatches(planned.plan, keyed, request);
         return { planned, rows, isKeyed: matches !== undefined, matches: matches ?? [] };
       })();
     } catch (thrown) {
@@ -76,7 +82,8 @@ export class WholeRuns {
   }
 
   #plan({ spec, planned }: RunRequest): Planned {
-    this.#db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes the connection read a new schema, which compiling does not.
+    // Makes the connection read a new schema, which compiling does not.
+    this.#db.prepare("SELECT 1 FROM sqlite_schema").get();
     const schemaVersion = Number(this.#db.pragma("schema_version", { simple: true }));
     if (planned?.schemaVersion === schemaVersion) return planned;
     try {
@@ -87,8 +94,8 @@ export class WholeRuns {
     }
   }
 
-  #rows({ keyed, sql, bound, columns }: Plan, { spec, rowsMax, resultBytesMax }: RunRequest): KeyedCells[] {
-    const textOf = spec.form === "typed" ? typedCellsText : cellsText;
+  #readRows({ keyed, sql, bound, columns }: Plan, { spec, rowsMax, resultBytesMax }: RunRequest): KeyedCells[] {
+    const formatCells = spec.form === "typed" ? typedCellsText : cellsText;
     const rows: KeyedCells[] = [];
     const countsByKey = new Map<string, number>();
     // A row without a key of its own is identified by its cells. Duplicate rows get a running number.
@@ -99,13 +106,15 @@ export class WholeRuns {
     };
     let bytes = 0;
     for (const row of this.#iterate(keyed?.rowsSql ?? sql, bound)) {
-      const cells = textOf(row.slice(0, columns.length));
+      const cells = formatCells(row.slice(0, columns.length));
       if (rows.length === rowsMax) throw tooLarge(rowsMax, "rows");
+      // After the query's own columns, `rowsSql` selects what identifies the row: its match, or its GROUP BY values.
       let key: string;
       if (keyed?.unit === "row") key = matchText(keyed, row, columns.length);
       else if (keyed?.unit === "group") key = unique(keyText(row.slice(columns.length)));
       else key = unique(cells);
-      if ((bytes += bytesOf(key, cells)) > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
+      bytes += bytesOf(key, cells);
+      if (bytes > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
       rows.push([key, cells]);
     }
     return rows;
@@ -114,8 +123,8 @@ export class WholeRuns {
   /**
    * Collects the matches. Returns undefined if there are too many, or if the query is too costly to be updated by key.
    */
-  #matches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunRequest): string[] | undefined {
-    if (matchesMax === 0 || !isCheap) return undefined;
+  #collectMatches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunRequest): string[] | undefined {
+    if (matchesMax === COLLECT_NO_MATCHES || !isCheap) return undefined;
     // Without this statement, the keys of the result rows already are the matches.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
@@ -123,8 +132,10 @@ export class WholeRuns {
     try {
       for (const row of this.#iterate(keyed.matchesSql, bound)) {
         const match = matchText(keyed, row, 0);
-        if (matches.push(match) > matchesMax) return undefined;
+        matches.push(match);
+        if (matches.length > matchesMax) return undefined;
         if (keyed.unit === "row") continue;
+        // An update rereads a whole group, so the group must be small, and its values valid UTF-8 for the lookup.
         const group = groupOf(match);
         const size = (groupSizes.get(group) ?? 0) + 1;
         if (size > groupRowsMax || isGarbled(group)) return undefined;

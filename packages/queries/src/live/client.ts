@@ -8,11 +8,10 @@
  * This is a class instead of a generator function, because a generator that is awaiting a promise ignores `return()`
  * until the promise settles, and most clients disconnect during such a wait.
  */
+import { LineQueue, type QueueLimits } from "./line-queue.js";
 import type { LiveFailure } from "./protocol.js";
 
-export interface ClientBounds {
-  readonly clientLinesMax: number;
-  readonly clientBytesMax: number;
+export interface ClientBounds extends QueueLimits {
   readonly keepAliveMs: number;
 }
 
@@ -21,7 +20,7 @@ export interface RowsChunk {
   readonly isLast: boolean;
 }
 
-export interface ClientParts {
+export interface ClientOptions {
   /** The lines to send first. */
   readonly head: string;
   /**
@@ -45,35 +44,30 @@ const KEEP_ALIVE = " ";
 export class LiveClient implements AsyncGenerator<string, void, void> {
   /** Whether the client has asked for `mark` lines, which say when its rows are consistent; see `marks.ts`. */
   readonly isMarked: boolean;
-  readonly #bounds: ClientBounds;
+  readonly #queue: LineQueue;
   readonly #onGone: () => void;
   readonly #hasBareErrors: boolean;
   readonly #keepAlive: NodeJS.Timeout;
   /** Undefined once no rows remain to be fetched. */
-  #fetchRows: ClientParts["fetchRows"];
-  #waiting: string[] = [];
-  #waitingLines = 0;
-  #waitingBytes = 0;
-  /**
-   * The one full rerun whose queued changes are exempt from the limits. It is reset when the client empties the queue.
-   */
-  #uncountedRun: number | undefined;
+  #fetchRows: ClientOptions["fetchRows"];
+  /** Once this is true, nothing more is queued, but the queued lines can still be read. */
   #isOver = false;
   /** Resumes the `next` that is waiting for lines. It is set only during such a wait, when the stream is idle. */
   #wake: (() => void) | undefined;
   /** The result of the latest `next`. Each call is chained to it, so that concurrent calls get their lines in order. */
   #lastRead: Promise<string | undefined> = Promise.resolve(undefined);
-  #head: string;
+  #unsentHead: string;
 
-  constructor(bounds: ClientBounds, { head, fetchRows, hasBareErrors, isMarked = false, onGone }: ClientParts) {
+  constructor(bounds: ClientBounds, { head, fetchRows, hasBareErrors, isMarked = false, onGone }: ClientOptions) {
     this.isMarked = isMarked;
-    this.#bounds = bounds;
+    this.#queue = new LineQueue(bounds);
     this.#onGone = onGone;
     this.#hasBareErrors = hasBareErrors;
     this.#fetchRows = fetchRows;
-    this.#head = head;
+    this.#unsentHead = head;
     this.#keepAlive = setInterval(() => {
-      if (this.#wake !== undefined) this.push(KEEP_ALIVE, 0, 0);
+      const isIdle = this.#wake !== undefined;
+      if (isIdle) this.push(KEEP_ALIVE, 0, 0);
     }, bounds.keepAliveMs);
   }
 
@@ -83,26 +77,17 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   /**
-   * Queues change lines. If too many are queued, they are dropped, and the stream ends with an error. The changes from
-   * one full rerun of the query, numbered `run`, do not count: they arrive faster than any client can read, and the
-   * query's own limits bound them.
+   * Queues lines, whose `count` and `bytes` are charged to the queue's limits. If the queue is full, the stream ends
+   * with an error. `run` is the number of the query's full rerun that has produced the lines, if any.
    */
   push(lines: string, count: number, bytes: number, run?: number): void {
     if (this.#isOver) return;
-    this.#uncountedRun ??= run;
-    if (run === undefined || run !== this.#uncountedRun) {
-      const { clientLinesMax, clientBytesMax } = this.#bounds;
-      const isFull = this.#waitingLines + count > clientLinesMax || this.#waitingBytes + bytes > clientBytesMax;
-      // The first batch is always accepted, even if it exceeds the limits on its own.
-      if (isFull && this.#waitingLines > 0) {
-        const message = `lagged: ${this.#waitingLines} changes are already waiting for this client; subscribe again and read faster`;
-        this.#forgetAll();
-        return this.fail({ code: "too-many", message });
-      }
-      this.#waitingLines += count;
-      this.#waitingBytes += bytes;
+    if (!this.#queue.tryAdd(lines, count, bytes, run)) {
+      const queued = this.#queue.countedLines;
+      const message = `lagged: ${queued} changes are already waiting for this client; subscribe again and read faster`;
+      this.#dropUnsent();
+      return this.fail({ code: "too-many", message });
     }
-    this.#waiting.push(lines);
     this.#keepAlive.refresh();
     this.#wakeUp();
   }
@@ -113,11 +98,10 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
    */
   fail({ code, message, hint }: Pick<LiveFailure, "code" | "message"> & { readonly hint?: string | undefined }): void {
     if (this.#isOver) return;
-    if (this.hasRows) this.#forgetAll();
-    this.#waiting.push(
-      `${JSON.stringify(this.#hasBareErrors ? { error: message } : { error: message, code, hint })}\n`,
-    );
-    this.#leave();
+    if (this.hasRows) this.#dropUnsent();
+    const errorLine = this.#hasBareErrors ? { error: message } : { error: message, code, hint };
+    this.#queue.addUncounted(`${JSON.stringify(errorLine)}\n`);
+    this.#end();
   }
 
   async next(): Promise<IteratorResult<string, void>> {
@@ -128,8 +112,8 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
 
   /** Ends the stream, and a waiting `next` with it. */
   return(): Promise<IteratorResult<string, void>> {
-    this.#forgetAll();
-    this.#leave();
+    this.#dropUnsent();
+    this.#end();
     return Promise.resolve({ done: true, value: undefined });
   }
 
@@ -149,14 +133,14 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   /** Waits for the next lines to send. Returns undefined at the end of the stream. */
   async #take(): Promise<string | undefined> {
     for (;;) {
-      if (this.#head !== "") {
-        const head = this.#head;
-        this.#head = "";
+      if (this.#unsentHead !== "") {
+        const head = this.#unsentHead;
+        this.#unsentHead = "";
         return head;
       }
       const rows = await this.#takeRows();
       if (rows !== undefined) return rows;
-      if (this.#waiting.length > 0) return this.#takeWaiting();
+      if (!this.#queue.isEmpty) return this.#queue.takeAll();
       if (this.#isOver) return undefined;
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }
@@ -169,22 +153,13 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     return chunk?.lines;
   }
 
-  #takeWaiting(): string {
-    const lines = this.#waiting.join("");
-    this.#waiting = [];
-    this.#uncountedRun = undefined;
-    this.#waitingLines = 0;
-    this.#waitingBytes = 0;
-    return lines;
-  }
-
-  #forgetAll(): void {
-    this.#head = "";
-    this.#waiting = [];
+  #dropUnsent(): void {
+    this.#unsentHead = "";
+    this.#queue.clear();
     this.#fetchRows = undefined;
   }
 
-  #leave(): void {
+  #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
     clearInterval(this.#keepAlive);

@@ -1,19 +1,19 @@
 /**
  * The main thread's entry point to live queries, which are subscriptions that stream every change of a SELECT's result.
- * The API opens subscriptions here, and the daemon reports every changed row. The queries themselves are evaluated in a
- * separate thread. This class keeps the clients, their queued lines and the queued keys, each with a limit, and sends
- * the _marks_ that tell a client when its rows are consistent.
+ * The queries are evaluated in a separate thread, and this class connects their clients to it:
  *
- *   onChanged ──► ChangedKeys ──► thread: updates the queries ──► journal ──► lines ──► each client of the query
- *                                    └─► child processes, which run queries in full
+ * 1. The API calls `open`. The client takes one of a limited number of slots, and the thread attaches it to its query.
+ * 2. The client's stream fetches the current rows from the thread, in chunks.
+ * 3. The daemon reports every changed row to `onChanged`. The thread answers with the change lines of each affected
+ *    query, which are queued for all of that query's clients.
+ * 4. If a client has asked for them, its lines are followed by a _mark_, a line that says that its rows are consistent.
  */
 import { AppError, type ChangedRow, FairShares } from "@patina/base";
-import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { assertShortSql } from "@patina/database/threads";
 import { monotonicMs } from "@patina/system";
-import { ChangedKeys } from "../engine/changed-keys.js";
 import { displaced } from "../engine/limits.js";
 import { type LiveParams } from "../engine/live-parameters.js";
+import { ChangeDispatcher } from "./change-dispatcher.js";
 import { LiveClient, type RowsChunk } from "./client.js";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import { MarkWaiters } from "./marks.js";
@@ -58,29 +58,23 @@ export class LiveQueriesHost {
   readonly #onWarning: HostOptions["onWarning"];
   readonly #thread: LiveThread;
   readonly #clientsByQuery = new Map<string, Set<LiveClient>>();
-  readonly #changed: ChangedKeys;
+  /** Sends the keys of changed rows to the thread, as long as it needs them. */
+  readonly #dispatcher: ChangeDispatcher;
   readonly #marks = new MarkWaiters();
-  #markTimer: NodeJS.Timeout | undefined;
-  #hasNewSchema = false;
-  /** False while the thread is known to have only dormant queries. */
-  #wantsChanges = false;
-  #lastClientNumber = 0;
-  /** The number of clients, including those that are still joining. */
-  #clientCount = 0;
   readonly #slots = new FairShares<ClientSlot>();
-  /** True while a batch of keys is scheduled, or is waiting for the thread's reply. */
-  #isDispatching = false;
+  /** The thread knows each client by a running number. */
+  #lastClientNumber = 0;
   #isClosed = false;
 
-  /** `path` is an existing database file. The journal is kept beside it. */
+  /** `path` is an existing database file. The journal, from which clients resume, is kept beside it. */
   constructor(path: string, { config = defaultLiveQueriesConfig, firstChangeId, onWarning }: HostOptions = {}) {
     this.#config = config;
     this.#onWarning = onWarning;
-    this.#changed = new ChangedKeys(config.keysPendingMax);
     this.#thread = new LiveThread(
       { path, config, firstChangeId },
-      { onNews: (news) => this.#onNews(news), onLost: (error) => this.#endAll(error) },
+      { onEvent: (event) => this.#onEvent(event), onLost: (error) => this.#endAll(error) },
     );
+    this.#dispatcher = new ChangeDispatcher(config, this.#thread, this.#marks, monotonicMs);
   }
 
   /**
@@ -88,12 +82,7 @@ export class LiveQueriesHost {
    * no commit is unreported.
    */
   onChanged(rows: readonly ChangedRow[]): void {
-    if (!this.#wantsChanges) return;
-    for (const { table, key } of rows) {
-      this.#changed.add(table, key);
-      this.#hasNewSchema ||= table === SCHEMAS_TABLE_NAME;
-    }
-    this.#dispatchSoon();
+    this.#dispatcher.add(rows);
   }
 
   /**
@@ -107,7 +96,10 @@ export class LiveQueriesHost {
     return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : nativeForm }, options, signal);
   }
 
-  /** Joins a live query by its id. Throws `subscription-unknown` when the query, or its changes since `from`, no longer exist. */
+  /**
+   * Joins a live query by its id. Throws `subscription-unknown` when the query, or its changes since `from`, no longer
+   * exist.
+   */
   async attach(id: string, options: LiveStreamOptions): Promise<LiveStream> {
     return this.#join(id, options);
   }
@@ -122,20 +114,18 @@ export class LiveQueriesHost {
   /** Ends the thread and every stream, each with an error line. The queries stay in the journal. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#wantsChanges = false;
-    clearTimeout(this.#markTimer);
+    this.#dispatcher.close();
     await this.#thread.close(stopping());
   }
 
   async #join(query: LiveJoin["query"], options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopping();
-    const share = options.share ?? "";
-    this.#makeRoom(share);
-    this.#clientCount++;
-    this.#wantsChanges = true;
+    const caller = options.share ?? "";
+    this.#makeRoom(caller);
+    this.#dispatcher.onClientJoining();
     const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClientNumber };
-    const leave = (): void => this.#leave(request.client);
+    const leave = (): void => this.#sendLeave(request.client);
     signal?.addEventListener("abort", leave);
     return new Promise((resolve, reject) => {
       // Losing the slot while joining rejects the request. `#admit` later replaces `end`, so that it ends the stream.
@@ -145,12 +135,13 @@ export class LiveQueriesHost {
           reject(error);
         },
       };
-      this.#slots.hold(slot, share);
+      this.#slots.hold(slot, caller);
+      // The client is admitted within the callback, because the thread's next event may already be a change for it.
       this.#thread.ask(request, (reply) => {
         signal?.removeEventListener("abort", leave);
         if (reply.kind === "joined" && this.#slots.has(slot)) return resolve(this.#admit(request, reply, slot));
         // Either the join has failed, or the slot went to another caller, in which case `end` has already rejected.
-        this.#clientCount--;
+        this.#dispatcher.onClientGone();
         this.#slots.delete(slot);
         if (reply.kind === "failed") reject(errorOf(reply.failure));
       });
@@ -158,50 +149,51 @@ export class LiveQueriesHost {
   }
 
   /**
-   * At the limit, disconnects a client of the caller that has the most. Throws `too-many` if the new caller, `share`,
+   * At the limit, disconnects a client of the caller that has the most. Throws `too-many` if the new caller
    * already has its fair share.
    */
-  #makeRoom(share: string): void {
+  #makeRoom(caller: string): void {
     const { size } = this.#slots;
     if (size < this.#config.clientsMax) return;
-    const loser = this.#slots.itemToEvictFor(share);
+    const loser = this.#slots.itemToEvictFor(caller);
     if (loser === undefined)
       throw new AppError("too-many", `${size} clients already follow live queries`, { hint: "Use another agent." });
     this.#slots.delete(loser);
     loser.end(displaced("clients"));
   }
 
+  /** Creates the stream of a client that the thread has attached to its query. */
   #admit(
     { client: number, options }: LiveJoin,
     joined: Extract<LiveReply, { kind: "joined" }>,
     slot: ClientSlot,
   ): LiveStream {
     const { id, hash, lines: head, hasRows } = joined;
-    const siblings = this.#clientsByQuery.get(id) ?? new Set();
+    const queryClients = this.#clientsByQuery.get(id) ?? new Set();
     const client: LiveClient = new LiveClient(this.#config, {
       head,
       hasBareErrors: options.isCorrosion === true,
       isMarked: options.isMarked === true,
       fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
       onGone: () => {
-        this.#clientCount--;
+        this.#dispatcher.onClientGone();
         this.#slots.delete(slot);
-        siblings.delete(client);
+        queryClients.delete(client);
         this.#marks.forget(id, client);
-        if (siblings.size === 0) this.#clientsByQuery.delete(id);
-        this.#leave(number);
+        if (queryClients.size === 0) this.#clientsByQuery.delete(id);
+        this.#sendLeave(number);
       },
     });
     slot.end = (error) => client.fail(error);
-    this.#clientsByQuery.set(id, siblings.add(client));
+    this.#clientsByQuery.set(id, queryClients.add(client));
     if (client.isMarked) {
       this.#marks.add(id, client, monotonicMs());
-      this.#dispatchSoon();
+      this.#dispatcher.dispatchSoon(); // The thread's reply shows whether the first mark can be sent.
     }
     return { id, hash, lines: client };
   }
 
-  #leave(client: number): void {
+  #sendLeave(client: number): void {
     if (this.#thread.isRunning) this.#thread.ask({ kind: "leave", client }, () => undefined);
   }
 
@@ -213,71 +205,33 @@ export class LiveQueriesHost {
     return reply.kind === "rows" ? reply : undefined;
   }
 
-  #dispatchSoon(): void {
-    if (this.#isDispatching) return;
-    this.#isDispatching = true;
-    setImmediate(() => this.#dispatch()); // All changes of one event-loop turn go together.
-  }
-
-  /** Sends one batch of keys to the thread. Further keys accumulate until the thread has replied. */
-  #dispatch(): void {
-    if (!this.#wantsChanges) {
-      this.#changed.clear();
-      this.#isDispatching = false;
-      return;
+  #onEvent(event: LiveEvent): void {
+    switch (event.kind) {
+      case "changed":
+        return this.#deliverChanges(event);
+      case "exact": // The query has just been run in full, so its rows are consistent.
+        return this.#marks.send(event.id);
+      case "ended":
+        return this.#clientsByQuery.get(event.id)?.forEach((client) => client.fail(event.failure));
+      case "warning":
+        return this.#onWarning?.(event.text);
     }
-    const { keysPerRequestMax, threadSilentMs, markWithinMs } = this.#config;
-    const hasNewSchema = this.#hasNewSchema;
-    this.#hasNewSchema = false;
-    const batch = {
-      hasNewSchema,
-      overflown: this.#changed.takeOverflown(),
-      changes: this.#changed.take(keysPerRequestMax),
-    };
-    const overdue = this.#marks.waitingSince(monotonicMs() - markWithinMs);
-    this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch, overdue }, (reply) => {
-      // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
-      if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
-      // All queries are dormant and no client is joining, so changed keys need not be collected any more.
-      if (reply.kind === "applied" && !reply.isAwake && this.#clientCount === 0) this.#wantsChanges = false;
-      if (!this.#changed.isEmpty) return this.#dispatch();
-      this.#isDispatching = false;
-      // No keys are pending, so every query that is not in a full run is consistent now.
-      if (reply.kind === "applied") this.#marks.sendExcept(reply.running);
-      this.#askForMarks();
-    });
   }
 
-  /**
-   * Polls the thread while clients are waiting for a mark. After a full run, a query catches up without telling this
-   * thread, and there may be no further commit whose reply would reveal that.
-   */
-  #askForMarks(): void {
-    if (!this.#marks.hasWaiters || this.#isDispatching || this.#isClosed) return;
-    this.#markTimer ??= setTimeout(() => {
-      this.#markTimer = undefined;
-      if (this.#marks.hasWaiters) this.#dispatchSoon();
-    }, this.#config.markEveryMs);
-  }
-
-  #onNews(news: LiveEvent): void {
-    if (news.kind === "warning") return this.#onWarning?.(news.text);
-    // `exact` means that a full run has finished, after which the query's rows are consistent.
-    if (news.kind === "exact") return this.#marks.send(news.id);
-    if (news.kind === "ended") return this.#clientsByQuery.get(news.id)?.forEach((client) => client.fail(news.failure));
+  #deliverChanges({ queries }: Extract<LiveEvent, { kind: "changed" }>): void {
     const nowMs = monotonicMs();
-    for (const { id, lines, count, run } of news.queries) {
+    for (const { id, lines, count, run } of queries) {
       const bytes = Buffer.byteLength(lines);
       for (const client of this.#clientsByQuery.get(id) ?? []) {
         if (client.isMarked) this.#marks.add(id, client, nowMs);
         client.push(lines, count, bytes, run);
       }
     }
-    this.#askForMarks();
+    this.#dispatcher.pollForMarks();
   }
 
   #endAll(error: AppError): void {
-    this.#wantsChanges = false;
+    this.#dispatcher.onThreadLost();
     for (const clients of this.#clientsByQuery.values()) for (const client of clients) client.fail(error);
   }
 }

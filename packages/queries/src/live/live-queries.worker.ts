@@ -10,7 +10,8 @@ import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { newCounter, systemNow } from "@patina/system";
 import { Journal } from "../engine/journal.js";
-import { LiveQueries, unknownQuery } from "../engine/live-queries.js";
+import { unknownQuery } from "../engine/limits.js";
+import { LiveQueries } from "../engine/live-queries.js";
 import { Subscribers } from "./subscribers.js";
 import { JournalFile } from "./journal-file.js";
 import { failureOf, type FromThread, type LiveReply, type LiveRequest, type LiveThreadData } from "./protocol.js";
@@ -39,7 +40,7 @@ const live = new LiveQueries({
     });
   },
   onExact: (id) => send({ kind: "exact", id }),
-  onRested: (id) => runs.forget(id, unknownQuery(id)),
+  onDormant: (id) => runs.forget(id, unknownQuery(id)),
   onEnded: (id, error) => {
     runs.forget(id, error);
     subscribers.onEnded(id);

@@ -1,16 +1,21 @@
 /**
- * Tracks the clients of live queries (SQL subscriptions) inside the live-query thread. It attaches each client to its
- * query, and gives it either the current rows, or the changes that it missed while it was disconnected. Rows are sent
- * in chunks on request, so that a slow client delays no other. A query that has lost its last client first becomes
- * dormant, and is later closed.
+ * Attaches clients to live queries (SQL subscriptions), inside the live-query thread. A client names its query by SQL
+ * or by id, and begins in one of three ways:
+ *
+ * - A new client gets the columns, and then fetches the rows in chunks, so that a slow client delays no other.
+ * - A client that reconnects with `from`, the id of its last change, gets only the changes that it missed.
+ * - If those changes have been dropped, a client that allows it (`mayReset`) gets a `reset` line, and starts over.
  */
 import { asAppError, messageOf, must } from "@patina/base";
 import { refuseSecrets } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
-import { type LiveQueries, type LiveView, unknownQuery } from "../engine/live-queries.js";
+import { unknownQuery } from "../engine/limits.js";
+import type { LiveQueries } from "../engine/live-queries.js";
 import { type LiveRow, liveRowLine } from "../engine/live-rows.js";
+import type { LiveView } from "../engine/live-view.js";
 import type { LiveQueriesConfig } from "./config.js";
 import type { LiveJoin, LiveReply } from "./protocol.js";
+import { NO_CALLER, QueryRetention } from "./query-retention.js";
 
 /** Rows that a client has not fetched yet, as of the time it joined. */
 interface Cursor {
@@ -19,13 +24,10 @@ interface Cursor {
   readonly lastLine: string;
 }
 
-interface Use {
-  clients: number;
-  /** The caller against whom the query's runs are counted, which is the last caller that joined. */
-  readonly share: string;
-  /** The timers that make the query dormant and close it. They run only while it has no clients. */
-  timers: readonly NodeJS.Timeout[];
-}
+type Reply = (reply: LiveReply) => void;
+
+/** The `from` of a client that is not resuming. */
+const FROM_START = 0;
 
 /** A chunk ends at this many characters, however few rows it has. */
 const CHUNK_CHARS = 1 << 20;
@@ -34,36 +36,42 @@ export class Subscribers {
   readonly #live: LiveQueries;
   readonly #config: LiveQueriesConfig;
   /** The query and the caller of each client, by the client's number. */
-  readonly #queryOf = new Map<number, { readonly id: string; readonly share: string }>();
+  readonly #clients = new Map<number, { readonly id: string; readonly caller: string }>();
   readonly #cursors = new Map<number, Cursor>();
-  readonly #uses = new Map<string, Use>();
+  /** Keeps each query while it has clients, and for a while afterwards. */
+  readonly #retention: QueryRetention;
 
   constructor(live: LiveQueries, config: LiveQueriesConfig) {
     this.#live = live;
     this.#config = config;
-    for (const { id } of live.list()) this.#uses.set(id, { clients: 0, share: "", timers: this.#endLater(id) });
+    this.#retention = new QueryRetention(live, config);
   }
 
   /** Attaches a client to a query, or throws. `reply` is called between two changes, so that the client misses none. */
-  async join(request: LiveJoin, reply: (reply: LiveReply) => void, isRetry = false): Promise<void> {
-    const { from = 0, mayReset = false, skipRows } = request.options;
+  async join(request: LiveJoin, reply: Reply, attempt: "first" | "retry" = "first"): Promise<void> {
+    const { from = FROM_START, mayReset = false, skipRows, share: caller = NO_CALLER } = request.options;
     const beganMs = systemNow().monotonicMs;
-    // Only a client that sent the SQL, rather than a query's id, can create the query. It must also be willing to start
-    // from the beginning, which `from` = 0 stands for.
-    const mayOpen = (from === 0 || mayReset) && typeof request.query !== "string";
-    const id = this.#enter(request, mayOpen);
+    const hasSentSql = typeof request.query !== "string";
+    const acceptsFreshStart = from === FROM_START || mayReset;
+    const mayCreate = hasSentSql && acceptsFreshStart;
+    const id = this.#findQuery(request, caller, mayCreate);
+    this.#clients.set(request.client, { id, caller });
+    this.#retention.addClient(id, caller);
     try {
-      // `reset` is undefined if the client has resumed. Otherwise it is the text to send before starting from the
-      // beginning.
-      const reset = from === 0 ? "" : await this.#live.join(id, false, (view) => resume(view, from, mayReset, reply));
-      if (reset === undefined) return;
-      await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, reset, beganMs)));
+      let resetLine = "";
+      if (from !== FROM_START) {
+        const needsRows = false;
+        const outcome = await this.#live.join(id, needsRows, (view) => resume(view, from, mayReset, reply));
+        if (outcome === "resumed") return;
+        resetLine = outcome.resetLine;
+      }
+      await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, resetLine, beganMs)));
     } catch (thrown) {
-      const hasLeft = !this.#queryOf.has(request.client);
+      const isStillWaiting = this.#clients.has(request.client);
       this.leave(request.client);
+      if (!isStillWaiting || attempt === "retry") throw thrown;
       // The existing query belonged to an older schema, and has ended. The retry opens a new one.
-      if (mayOpen && !isRetry && !hasLeft && asAppError(thrown).code === "subscription-unknown")
-        return this.join(request, reply, true);
+      if (mayCreate && asAppError(thrown).code === "subscription-unknown") return this.join(request, reply, "retry");
       throw thrown;
     }
   }
@@ -82,42 +90,34 @@ export class Subscribers {
   }
 
   leave(client: number): void {
-    const { id = "", share = "" } = this.#queryOf.get(client) ?? {};
-    this.#live.callers.release(id, share);
-    const use = this.#uses.get(id);
-    this.#queryOf.delete(client);
+    const joined = this.#clients.get(client);
+    this.#clients.delete(client);
     this.#cursors.delete(client);
-    if (use === undefined || --use.clients > 0) return;
-    use.timers = this.#endLater(id);
-    // A query that has had no result yet cannot be resumed, so it is closed at once.
-    this.#live.closeIfNew(id);
+    if (joined !== undefined) this.#retention.removeClient(joined.id, joined.caller);
   }
 
+  /** The caller against whom a query's full runs are counted. */
   shareOf(id: string): string {
-    return this.#uses.get(id)?.share ?? "";
+    return this.#retention.lastCaller(id);
   }
 
   onEnded(id: string): void {
-    this.#uses.get(id)?.timers.forEach(clearTimeout);
-    this.#uses.delete(id);
+    this.#retention.forget(id);
   }
 
-  /** Counts the client, so that its query is kept, and returns the query's id. */
-  #enter({ query, client, options }: LiveJoin, mayOpen: boolean): string {
-    // Near the shared limits, free the memory of queries without clients. If `query` is a string, it is a query's id.
-    if (this.#live.isCrowded) this.#makeIdleQueriesDormant(typeof query === "string" ? query : this.#live.find(query));
-    if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
-    if (options.mayReadSecrets !== true) refuseSecrets(typeof query === "string" ? this.#live.sqlOf(query) : query.sql);
-    const share = options.share ?? "";
-    let id: string | undefined;
-    if (typeof query === "string") id = query;
-    else id = mayOpen ? this.#live.open(query, share) : this.#live.find(query);
+  /** Returns the id of the requested query. Throws if there is none, or if the client may not read its tables. */
+  #findQuery({ query, options }: LiveJoin, caller: string, mayCreate: boolean): string {
+    const isId = typeof query === "string";
+    // Near the limits that all queries share, free the memory of other queries that have no clients.
+    if (this.#live.isCrowded) this.#retention.makeUnusedDormant(isId ? query : this.#live.find(query));
+    if (isId) {
+      if (!this.#retention.has(query)) throw unknownQuery(query);
+      if (options.mayReadSecrets !== true) refuseSecrets(this.#live.sqlOf(query));
+      return query;
+    }
+    if (options.mayReadSecrets !== true) refuseSecrets(query.sql);
+    const id = mayCreate ? this.#live.open(query, caller) : this.#live.find(query);
     if (id === undefined) throw unknownQuery("with this text and these parameters");
-    const use = this.#uses.get(id);
-    use?.timers.forEach(clearTimeout);
-    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, share, timers: [] });
-    this.#queryOf.set(client, { id, share });
-    this.#live.callers.hold(id, share);
     return id;
   }
 
@@ -125,43 +125,27 @@ export class Subscribers {
    * Starts a client from the beginning. It gets the columns now, and then fetches the rows and the `eoq` (end of query)
    * line.
    */
-  #begin(view: LiveView, { options, client }: LiveJoin, reset: string, beganMs: number): LiveReply {
+  #begin(view: LiveView, { options, client }: LiveJoin, resetLine: string, beganMs: number): LiveReply {
     const { id, hash, columns, changeId } = view;
     const time = (systemNow().monotonicMs - beganMs) / 1000;
-    const head = `${reset}${JSON.stringify({ columns })}\n`;
+    const head = `${resetLine}${JSON.stringify({ columns })}\n`;
     const lastLine = `${JSON.stringify({ eoq: { time, change_id: changeId } })}\n`;
     if (options.skipRows) {
+      // Corrosion's clients then expect nothing but changes.
       return { kind: "joined", id, hash, lines: options.isCorrosion === true ? "" : head + lastLine, hasRows: false };
     }
     this.#cursors.set(client, { rows: view.rows(), at: 0, lastLine });
     return { kind: "joined", id, hash, lines: head, hasRows: true };
   }
-
-  #makeIdleQueriesDormant(exceptId: string | undefined): void {
-    for (const [id, { clients }] of this.#uses) if (clients === 0 && id !== exceptId) this.#live.makeDormant(id);
-  }
-
-  #endLater(id: string): NodeJS.Timeout[] {
-    const { awakeMs, idleMs } = this.#config;
-    return [setTimeout(() => this.#live.makeDormant(id), awakeMs), setTimeout(() => this.#live.close(id), idleMs)];
-  }
 }
 
-/**
- * Sends only the changes that the client missed, and returns undefined. If they have been dropped, it returns the
- * `reset` line, or throws if the client does not accept a reset.
- */
-function resume(
-  view: LiveView,
-  from: number,
-  mayReset: boolean,
-  reply: (reply: LiveReply) => void,
-): string | undefined {
+/** Sends the changes that the client missed. If they have been dropped, it throws unless the client accepts a reset. */
+function resume(view: LiveView, from: number, mayReset: boolean, reply: Reply): "resumed" | { resetLine: string } {
   try {
     reply({ kind: "joined", id: view.id, hash: view.hash, lines: view.changesAfter(from), hasRows: false });
-    return undefined;
+    return "resumed";
   } catch (thrown) {
     if (!mayReset) throw thrown;
-    return `${JSON.stringify({ reset: { reason: messageOf(thrown) } })}\n`;
+    return { resetLine: `${JSON.stringify({ reset: { reason: messageOf(thrown) } })}\n` };
   }
 }

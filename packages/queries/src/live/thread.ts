@@ -15,7 +15,7 @@ import {
 } from "./protocol.js";
 
 export interface LiveThreadListener {
-  readonly onNews: (news: LiveEvent) => void;
+  readonly onEvent: (event: LiveEvent) => void;
   /** Called when the thread is gone, before its open requests fail. */
   readonly onLost: (error: AppError) => void;
 }
@@ -29,7 +29,7 @@ export class LiveThread {
   readonly #pending = new Map<number, (reply: LiveReply) => void>();
   #lastRequestNumber = 0;
   /** Set by `close`, to the error for pending requests. The thread's exit is then expected, and causes no warning. */
-  #closing: AppError | undefined;
+  #closeError: AppError | undefined;
   #worker: Worker | undefined;
 
   constructor(data: LiveThreadData, listener: LiveThreadListener) {
@@ -56,7 +56,9 @@ export class LiveThread {
     // This is the number that `ask` is about to give the request.
     const number = this.#lastRequestNumber + 1;
     // Node runs timers before it reads messages, so after a stall the reply may already have arrived.
-    const check = (): void => (this.#pending.has(number) ? this.fail(`it was silent for ${withinMs} ms`) : undefined);
+    const check = (): void => {
+      if (this.#pending.has(number)) this.fail(`it was silent for ${withinMs} ms`);
+    };
     const timer = setTimeout(() => setImmediate(check), withinMs);
     this.ask(request, (reply) => {
       clearTimeout(timer);
@@ -66,20 +68,21 @@ export class LiveThread {
 
   fail(why: string): void {
     if (!this.isRunning) return;
-    if (this.#closing !== undefined) return void this.#terminate(this.#closing);
+    if (this.#closeError !== undefined) return void this.#terminate(this.#closeError);
     const text = `the live queries' thread failed: ${why}`;
-    this.#listener.onNews({ kind: "warning", text });
+    this.#listener.onEvent({ kind: "warning", text });
     void this.#terminate(new AppError("internal", text, { hint: "Subscribe again." }));
   }
 
   async close(error: AppError): Promise<void> {
-    this.#closing = error;
+    this.#closeError = error;
     if (this.isRunning) await new Promise((resolve) => this.askWithin(STOP_WITHIN_MS, { kind: "stop" }, resolve));
     await this.#terminate(error);
   }
 
   #spawn(): Worker {
     const worker = new Worker(new URL("./live-queries.worker.js", import.meta.url), { workerData: this.#data });
+    // A terminated worker can still emit events, which must not affect the worker that has replaced it.
     const isCurrent = (): boolean => worker === this.#worker;
     worker.on("message", (message: FromThread) => (isCurrent() ? this.#onMessage(message) : undefined));
     worker.on("error", (thrown) => (isCurrent() ? this.fail(messageOf(thrown)) : undefined));
@@ -88,7 +91,7 @@ export class LiveThread {
   }
 
   #onMessage(message: FromThread): void {
-    if (message.kind !== "reply") return this.#listener.onNews(message);
+    if (message.kind !== "reply") return this.#listener.onEvent(message);
     const onReply = this.#pending.get(message.to);
     this.#pending.delete(message.to);
     onReply?.(message.reply);

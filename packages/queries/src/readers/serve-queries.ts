@@ -46,10 +46,10 @@ export function serveQueries(dialect: Dialect): void {
         // An empty rehearsal loads the code for writes, so that the first real one need not wait for it.
         if (request.settings.isForWrites) await connection.perform({ kind: "rehearse", statements: [] });
         process.send?.({ kind: "ready" } satisfies ReaderReply);
-      } else if (request.kind === "cancel") connection?.cancel();
+      } else if (request.kind === "cancel") connection?.endRead();
       else process.send?.(await must(connection, "an open database").perform(request));
     } catch (thrown) {
-      connection?.cancel();
+      connection?.endRead();
       const { code, message, hint, details } = errorOf(thrown);
       process.send?.({ kind: "failed", code, message, hint, details } satisfies ReaderReply);
     }
@@ -69,59 +69,72 @@ class Connection {
   readonly #dialect: Dialect;
   readonly #db: Database;
   /** Makes the connection reload the schema. */
-  readonly #refresh: PreparedStatement;
+  readonly #reloadSchema: PreparedStatement;
   #running: Running | undefined;
-  #rehearsals: TrialRunner | undefined;
+  #trialRunner: TrialRunner | undefined;
 
   constructor(settings: ReaderSettings, dialect: Dialect) {
     this.#settings = settings;
     this.#dialect = dialect;
     this.#db = openMapped(settings.path);
-    this.#refresh = this.#db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1");
+    this.#reloadSchema = this.#db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1");
     dialect.open?.(this.#db);
   }
 
   async perform(request: Exclude<ReaderRequest, { kind: "open" | "cancel" }>): Promise<ReaderReply> {
-    if (request.kind === "next") return this.#next(must(this.#running, "a running query"));
+    if (request.kind === "next") return this.#nextBatch(must(this.#running, "a running query"));
     if (request.kind === "rehearse") {
-      this.#rehearsals ??= new (await import("@patina/database")).TrialRunner(this.#settings.path);
-      return { kind: "rehearsed", rehearsed: this.#rehearsals.run(request.statements) };
+      if (this.#trialRunner === undefined) {
+        const database = await import("@patina/database");
+        this.#trialRunner = new database.TrialRunner(this.#settings.path);
+      }
+      return { kind: "rehearsed", rehearsed: this.#trialRunner.run(request.statements) };
     }
-    // Compile and read in one snapshot. If the query were compiled with an older schema, its column names would not
-    // match the rows.
-    this.#db.exec("BEGIN");
-    this.#refresh.get();
+    this.#beginRead();
     if (request.kind === "plan") {
       // This is loaded on demand, because ordinary queries need only a small part of the package.
       const { planChange } = await import("@patina/database");
       const planned = planChange(this.#db, request.change);
-      this.cancel();
+      this.endRead();
       return { kind: "planned", planned };
     }
-    if (!request.mayReadSecrets) refuseSecrets(this.#dialect.translate?.(request.sql) ?? request.sql);
-    const { rows, ...heading } = this.#dialect.start(this.#db, request.sql, request.params);
+    return this.#startQuery(request);
+  }
+
+  /**
+   * Starts the snapshot in which a query is both compiled and read. If the query were compiled with an older schema,
+   * its column names would not match the rows.
+   */
+  #beginRead(): void {
+    this.#db.exec("BEGIN");
+    this.#reloadSchema.get();
+  }
+
+  #startQuery({ sql, params, mayReadSecrets }: Extract<ReaderRequest, { kind: "start" }>): ReaderReply {
+    if (!mayReadSecrets) refuseSecrets(this.#dialect.translate?.(sql) ?? sql);
+    const { rows, ...heading } = this.#dialect.start(this.#db, sql, params);
     this.#running = { rows, sent: 0 };
     return { kind: "started", ...heading };
   }
 
-  /** Stops the running query, if there is one, and ends the read transaction. It is also called after a success. */
-  cancel(): void {
+  /** Stops the running query, if there is one, and ends the read transaction. */
+  endRead(): void {
     this.#running?.rows.return?.();
     this.#running = undefined;
     if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
   }
 
-  #next(query: Running): ReaderReply {
+  #nextBatch(query: Running): ReaderReply {
     if (query.error !== undefined) throw query.error;
     let lines = "";
     try {
       for (let count = 0; count < this.#settings.batchRows && lines.length < BATCH_CHARS; count++) {
         const { done, value } = query.rows.next();
         if (done === true) {
-          this.cancel();
+          this.endRead();
           return { kind: "rows", lines, isLast: true };
         }
-        lines += this.#line(++query.sent, value as SqlValue[]);
+        lines += this.#formatRow(++query.sent, value as SqlValue[]);
       }
     } catch (thrown) {
       query.error = errorOf(thrown);
@@ -129,7 +142,7 @@ class Connection {
     return { kind: "rows", lines, isLast: false };
   }
 
-  #line(number: number, cells: SqlValue[]): string {
+  #formatRow(number: number, cells: SqlValue[]): string {
     const { rowsMax, rowBytesMax } = this.#settings;
     if (number > rowsMax) {
       throw new AppError("too-many", `the query has more than ${rowsMax} rows`, {

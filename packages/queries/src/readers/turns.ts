@@ -1,6 +1,6 @@
 /**
- * The queue of `ReaderPool`, which decides whose SQL gets a child process next. A _turn_ is the use of one process, and
- * `share` identifies a caller. Callers are served in rotation, and a caller with nothing running goes first, so that
+ * The queue of `ReaderPool`, which decides whose SQL gets a child process next. A _turn_ is the use of one process.
+ * Callers are served in rotation, and a caller with nothing running goes first, so that
  * one caller with many queries cannot keep the others waiting.
  */
 import { AppError } from "@patina/base";
@@ -28,49 +28,55 @@ export class Turns {
     this.#limits = limits;
   }
 
-  /** Calls `begin` when it is this work's turn, perhaps at once. The returned function ends the turn or the wait. Throws `too-many`. */
-  ask(share: string, begin: () => void): () => void {
-    const callerQueue = this.#waiting.get(share) ?? new Set();
+  /**
+   * Calls `begin` when it is this work's turn, perhaps at once. The returned function ends the turn or the wait. Throws
+   * `too-many`.
+   */
+  ask(caller: string, begin: () => void): () => void {
+    const callerQueue = this.#waiting.get(caller) ?? new Set();
     const totalWaiting = [...this.#waiting.values()].reduce((sum, { size }) => sum + size, 0);
     const { queriesQueuedMax } = this.#limits;
-    if (!this.#hasRoom(share) && (callerQueue.size >= queriesQueuedMax || totalWaiting >= 2 * queriesQueuedMax)) {
+    const isQueueFull = callerQueue.size >= queriesQueuedMax || totalWaiting >= 2 * queriesQueuedMax;
+    if (!this.#hasRoom(caller) && isQueueFull) {
       throw new AppError("too-many", `${totalWaiting} statements are already waiting`, { hint: "Retry more slowly." });
     }
-    this.#waiting.set(share, callerQueue.add(begin));
-    this.#serve();
+    this.#waiting.set(caller, callerQueue.add(begin));
+    this.#startWaitingWork();
     return () => {
       // Work that is no longer in the queue has begun, so its turn ends. Otherwise, only its wait is cancelled.
-      if (!callerQueue.delete(begin)) this.#end(share);
-      else if (callerQueue.size === 0) this.#waiting.delete(share);
+      if (!callerQueue.delete(begin)) this.#end(caller);
+      else if (callerQueue.size === 0) this.#waiting.delete(caller);
     };
   }
 
-  #end(share: string): void {
-    const left = (this.#runningTurns.get(share) ?? 0) - 1;
-    if (left > 0) this.#runningTurns.set(share, left);
-    else this.#runningTurns.delete(share);
-    const callerQueue = this.#waiting.get(share);
+  #end(caller: string): void {
+    const left = (this.#runningTurns.get(caller) ?? 0) - 1;
+    if (left > 0) this.#runningTurns.set(caller, left);
+    else this.#runningTurns.delete(caller);
+    const callerQueue = this.#waiting.get(caller);
     // Move the caller to the end of the rotation.
-    if (callerQueue !== undefined && this.#waiting.delete(share)) this.#waiting.set(share, callerQueue);
-    this.#serve();
+    if (callerQueue !== undefined && this.#waiting.delete(caller)) this.#waiting.set(caller, callerQueue);
+    this.#startWaitingWork();
   }
 
-  #hasRoom(share: string): boolean {
+  #hasRoom(caller: string): boolean {
     const { workers, spareWorkers } = this.#limits;
     const totalRunning = [...this.#runningTurns.values()].reduce((sum, count) => sum + count, 0);
-    return totalRunning < workers + (this.#runningTurns.has(share) ? 0 : spareWorkers);
+    return totalRunning < workers + (this.#runningTurns.has(caller) ? 0 : spareWorkers);
   }
 
   /** Starts waiting work for as long as there is room. Callers with nothing running go first. */
-  #serve(): void {
+  #startWaitingWork(): void {
     for (;;) {
-      const ready = [...this.#waiting].filter(([share]) => this.#hasRoom(share));
-      const [share, callerQueue] = ready.find(([it]) => !this.#runningTurns.has(it)) ?? ready[0] ?? [];
-      const [begin] = callerQueue ?? [];
-      if (share === undefined || callerQueue === undefined || begin === undefined) return;
+      const callersWithRoom = [...this.#waiting].filter(([caller]) => this.#hasRoom(caller));
+      const next = callersWithRoom.find(([caller]) => !this.#runningTurns.has(caller)) ?? callersWithRoom[0];
+      if (next === undefined) return;
+      const [caller, callerQueue] = next;
+      const [begin] = callerQueue;
+      if (begin === undefined) return;
       callerQueue.delete(begin);
-      if (callerQueue.size === 0) this.#waiting.delete(share);
-      this.#runningTurns.set(share, (this.#runningTurns.get(share) ?? 0) + 1);
+      if (callerQueue.size === 0) this.#waiting.delete(caller);
+      this.#runningTurns.set(caller, (this.#runningTurns.get(caller) ?? 0) + 1);
       begin();
     }
   }

@@ -28,6 +28,7 @@ class SocketChannel<Part> implements Channel {
    * respond.
    */
   #queuedRequests: LinkRequest[] = [];
+  /** `#send` and `#close` are replaced as the channel moves from the handshake to its WebSocket, or to polling. */
   #send: (request: LinkRequest) => void = (request) => void this.#queuedRequests.push(request);
   #close: (() => void) | undefined;
   #isClosed = false;
@@ -48,18 +49,12 @@ class SocketChannel<Part> implements Channel {
     this.#close?.();
   }
 
-  async #open(api: string, poll: () => Channel): Promise<void> {
+  async #open(api: string, startPolling: () => Channel): Promise<void> {
     const options = await socketOptions(api);
     if (this.#isClosed) return;
     const url = api.replace(/^http/, "ws").replace(/\/$/, "") + LINK_PATH;
     const socket = new WebSocket(url, { ...options, perMessageDeflate: false, maxPayload: MESSAGE_BYTES_MAX });
-    // Terminating a socket during its handshake emits an error, which still needs a listener.
-    const drop = (): void =>
-      socket
-        .removeAllListeners()
-        .on("error", () => undefined)
-        .terminate();
-    this.#close = drop;
+    this.#close = () => discard(socket);
     socket.on("error", (error) => this.#fail(`it does not answer: ${messageOf(error)}`));
     socket.on("close", () => this.#fail("it closed the connection"));
     socket.on("message", (data: Buffer) => this.#onMessage(data.toString()));
@@ -75,8 +70,8 @@ class SocketChannel<Part> implements Channel {
       const { statusCode = 0 } = response;
       if (statusCode !== FULL_STATUS)
         return void detailOf(response).then((why) => this.#fail(`it answered ${statusCode}${why}`));
-      drop();
-      const polling = poll();
+      discard(socket);
+      const polling = startPolling();
       this.#close = () => polling.close();
       this.#startSending((request) => polling.send(request));
     });
@@ -105,6 +100,13 @@ class SocketChannel<Part> implements Channel {
     this.close();
     this.#events.onClosed(reason);
   }
+}
+
+function discard(socket: WebSocket): void {
+  socket.removeAllListeners();
+  // Terminating a socket during its handshake emits an error, which still needs a listener.
+  socket.on("error", () => undefined);
+  socket.terminate();
 }
 
 /** Reads the reason from an error response, such as a rejected certificate. */

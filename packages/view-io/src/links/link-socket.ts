@@ -59,9 +59,9 @@ class Inbox {
   chars = 0;
   readonly #reader: FeedReader;
   readonly #frames: Frames;
-  #texts: string[] = [];
+  #messages: string[] = [];
   /** Where the next line of the first text begins. */
-  #at = 0;
+  #lineStart = 0;
   /** Time that requests have taken since the last pause. Many short messages may arrive at once. */
   #workedMs = 0;
   #isPaused = false;
@@ -72,33 +72,38 @@ class Inbox {
   }
 
   add(text: string): void {
-    this.#texts.push(text);
+    this.#messages.push(text);
     this.chars += text.length;
-    if (!this.#isPaused) this.#work();
+    if (!this.#isPaused) this.#handleForOneSlice();
   }
 
   clear(): void {
-    this.#texts = [];
+    this.#messages = [];
   }
 
-  #work(): void {
+  #handleForOneSlice(): void {
     const beganMs = monotonicMs();
-    while (this.#texts.length > 0 && this.#workedMs + monotonicMs() - beganMs < SLICE_MS) this.#takeLine();
+    while (this.#messages.length > 0 && this.#workedMs + monotonicMs() - beganMs < SLICE_MS) this.#handleNextLine();
     this.#frames.flush();
     this.#workedMs += monotonicMs() - beganMs;
-    this.#isPaused = this.#texts.length > 0;
+    this.#isPaused = this.#messages.length > 0;
     if (!this.#isPaused) return;
     this.#workedMs = 0;
-    setImmediate(() => this.#work());
+    setImmediate(() => this.#handleForOneSlice());
   }
 
-  #takeLine(): void {
-    const [text = ""] = this.#texts;
-    const newlineAt = text.indexOf("\n", this.#at);
-    const request = requestIn(text.slice(this.#at, newlineAt === -1 ? undefined : newlineAt));
-    // After a message's last line, the index is -1, so the position returns to 0 for the next message.
-    this.#at = newlineAt + 1;
-    if (newlineAt === -1) this.chars -= this.#texts.shift()?.length ?? 0;
+  #handleNextLine(): void {
+    const [text = ""] = this.#messages;
+    const newlineAt = text.indexOf("\n", this.#lineStart);
+    const isLastLine = newlineAt === -1;
+    const request = requestIn(text.slice(this.#lineStart, isLastLine ? text.length : newlineAt));
+    if (isLastLine) {
+      this.#messages.shift();
+      this.chars -= text.length;
+      this.#lineStart = 0;
+    } else {
+      this.#lineStart = newlineAt + 1;
+    }
     if (request !== undefined) this.#reader.handle(request);
   }
 }

@@ -2,6 +2,10 @@
  * Reads apps from an agent's ordinary HTTP routes, and converts them to the form in which a link's WebSocket would
  * deliver them. `PollingChannel` uses these adapters when the agent accepts no more sockets. There is one for an agent
  * of a region, and one for a router.
+ *
+ * In a link's messages, a `part` is what the agent knows of one app. Its `class` is null if the region lacks the app,
+ * `left_out` is set if a limit has cut off some machines, and `generation` changes when the region is restored. An
+ * agent is `behind` while it is not ready, and a router is `blind` if its map of apps to regions is incomplete.
  */
 import { errorOf, PatinaClient } from "@patina/api";
 import { API, urlOf } from "@patina/contract";
@@ -29,6 +33,9 @@ interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "out" | "left
   readonly synced?: true;
 }
 
+/** The optional fields that a part copies unchanged from an HTTP response. */
+const COPIED_FIELDS = ["hosts", "moves", "out", "left_out"] as const;
+
 export function polledRegion(api: string): PolledAgent<RegionPart> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const instances = async (app: string, query: Record<string, string>): Promise<InstancesDocument> =>
@@ -42,41 +49,40 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
     async read(app, { wait, wait_ms: waitMs = 0 }) {
       const waiting = wait === undefined ? {} : { wait, wait_ms: String(waitMs) };
       const first = await instances(app, { limit: String(PAGE), ...waiting });
-      const document =
-        first.left_out === undefined
-          ? first
-          : await instances(app, { limit: String(defaultViewConfig.appMachinesMax) });
-      const { code, generation, class: cls, machines } = document;
+      const isTruncated = first.left_out !== undefined;
+      const document = isTruncated ? await instances(app, { limit: String(defaultViewConfig.appMachinesMax) }) : first;
+      const { code, generation, machines } = document;
       if (code === "app-absent") return { part: { generation, class: null, machines: [] }, waited: first.waited };
       if (code !== undefined) throw errorOf(document, `${api} answered ${code}`);
-      return {
-        part: {
-          generation,
-          class: cls,
-          machines,
-          ...pickDefined(document, ["hosts", "moves", "out", "left_out", "age_ms"]),
-        },
-        waited: first.waited,
-      };
+      const optionalFields = pickDefined(document, [...COPIED_FIELDS, "age_ms"]);
+      return { part: { generation, class: document.class, machines, ...optionalFields }, waited: first.waited };
     },
-    async *all(signal): AsyncGenerator<LinkReply<RegionPart> | undefined> {
-      let generation = 0;
-      for await (const line of client.events(API.followCatalog.path, {
-        timeoutMs: 0,
-        signal,
-      }) as AsyncIterable<CatalogLine>) {
-        const { app, instances: machines, synced } = line;
-        generation = line.generation ?? generation;
-        // The stream does not report an app's class. Routers take that from the index, so `serving` here only means
-        // that the region has the app.
-        const part = { generation, class: machines ? ("serving" as const) : null, machines: machines ?? [] };
-        if (app !== undefined)
-          yield { app, part: { ...part, ...pickDefined(line, ["hosts", "moves", "out", "left_out"]) } };
-        // `synced` means that every app has been sent once. Any other line only shows that the stream is alive.
-        else yield synced ? { whole: true } : undefined;
-      }
-    },
+    all: (signal) => streamCatalog(client, signal),
   };
+}
+
+/** Yields every app of a region, and then every change. */
+async function* streamCatalog(
+  client: PatinaClient,
+  signal: AbortSignal,
+): AsyncGenerator<LinkReply<RegionPart> | undefined> {
+  const lines = client.events(API.followCatalog.path, { timeoutMs: 0, signal }) as AsyncIterable<CatalogLine>;
+  let generation = 0;
+  for await (const line of lines) {
+    const { app, instances: machines, synced } = line;
+    generation = line.generation ?? generation;
+    if (app !== undefined) {
+      // The stream does not report an app's class. Routers take that from the index, so `serving` here only means
+      // that the region has the app.
+      const appClass = machines ? "serving" : null;
+      const optionalFields = pickDefined(line, COPIED_FIELDS);
+      yield { app, part: { generation, class: appClass, machines: machines ?? [], ...optionalFields } };
+    } else if (synced) {
+      yield { whole: true }; // Every app has been sent once.
+    } else {
+      yield undefined; // The line only shows that the stream is alive.
+    }
+  }
 }
 
 export function polledRouter(api: string): PolledAgent<FleetPart> {
@@ -112,8 +118,6 @@ async function readinessOf(client: PatinaClient): Promise<boolean> {
 }
 
 function pickDefined<T extends object, K extends keyof T>(document: T, keys: readonly K[]): Pick<T, K> {
-  return Object.fromEntries(keys.flatMap((key) => (document[key] === undefined ? [] : [[key, document[key]]]))) as Pick<
-    T,
-    K
-  >;
+  const definedKeys = keys.filter((key) => document[key] !== undefined);
+  return Object.fromEntries(definedKeys.map((key) => [key, document[key]])) as Pick<T, K>;
 }

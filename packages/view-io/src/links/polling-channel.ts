@@ -1,7 +1,14 @@
 /**
- * Emulates a link's WebSocket by polling, for an agent that accepts no more sockets. It takes the same requests, reads
- * the subscribed apps over HTTP in turn, and reports those that have changed. Changes arrive later than over a socket,
- * but the reported ages remain correct.
+ * Emulates a link's WebSocket with HTTP requests, for an agent that accepts no more sockets. A _link_ is the connection
+ * over which one agent subscribes to apps at another, and a _part_ is what that agent knows of one app. The requests:
+ *
+ *   { follow: "shop" }   reads the app now, and adds it to the polled apps; `drop` removes it
+ *   { ask: 7, apps }     reads the agent's status and these apps once, and replies with `{ answered: 7 }`
+ *   { all: true }        streams every app of a region
+ *   { without: "iad" }   leaves the subscriber's own region out of later reads
+ *
+ * There is no polling timer. The link regularly sends an `ask` as a ping, and each starts a round of polls, which
+ * reports the apps that have changed. Changes arrive later than over a socket, but the reported ages remain correct.
  */
 import { asAppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
@@ -28,6 +35,11 @@ interface Polled {
   text: string | undefined;
 }
 
+interface AllAppsStream {
+  readonly controller: AbortController;
+  lastLineMs: number;
+}
+
 /** The most concurrent HTTP requests for `ask` messages, and the same number again for polls. */
 const REQUESTS_MAX = 8;
 /** The most apps that are polled after each `ask`. The rest wait for the next one. */
@@ -42,13 +54,13 @@ const UNUSED_MAX_MS = 5000;
 export class PollingChannel<Part> implements Channel {
   readonly #agent: PolledAgent<Part>;
   readonly #events: ChannelEvents<Part>;
-  readonly #asking = pLimit(REQUESTS_MAX);
-  readonly #polling = pLimit(REQUESTS_MAX);
+  readonly #askLimiter = pLimit(REQUESTS_MAX);
+  readonly #pollLimiter = pLimit(REQUESTS_MAX);
   /** The app that was read longest ago comes first. */
-  readonly #followed = new Map<string, Polled>();
-  /** Set while all apps are subscribed. `over` aborts the stream, and `heardMs` is when it last delivered a line. */
-  #allAppsStream: { readonly over: AbortController; heardMs: number } | undefined;
-  #without: string | undefined;
+  readonly #polledApps = new Map<string, Polled>();
+  /** Set while all apps are subscribed. */
+  #allAppsStream: AllAppsStream | undefined;
+  #omittedRegion: string | undefined;
   #isClosed = false;
   readonly #idleTimer = setTimeout(
     () => this.#end("polling has stopped, so that a WebSocket can be tried again"),
@@ -65,18 +77,18 @@ export class PollingChannel<Part> implements Channel {
     // Other requests are ignored, because polling always returns whole rows and needs no acknowledgements.
     if ("ask" in request) this.#closeOnError(this.#answer(request));
     else if ("follow" in request) {
-      this.#followed.set(request.follow, { readMs: monotonicMs(), text: undefined });
-      this.#closeOnError(this.#polling(async () => this.#poll(request.follow)));
-    } else if ("drop" in request) this.#followed.delete(request.drop);
+      this.#polledApps.set(request.follow, { readMs: monotonicMs(), text: undefined });
+      this.#queuePoll(request.follow);
+    } else if ("drop" in request) this.#polledApps.delete(request.drop);
     else if ("all" in request) this.#followAll(request.all);
-    else if ("without" in request) this.#without = request.without;
+    else if ("without" in request) this.#omittedRegion = request.without;
   }
 
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#idleTimer);
-    this.#allAppsStream?.over.abort();
-    for (const limit of [this.#asking, this.#polling]) limit.clearQueue();
+    this.#allAppsStream?.controller.abort();
+    for (const limit of [this.#askLimiter, this.#pollLimiter]) limit.clearQueue();
   }
 
   #closeOnError(work: Promise<unknown>): void {
@@ -95,44 +107,58 @@ export class PollingChannel<Part> implements Channel {
 
   /** Answers an `ask` message, and then starts a round of polls unless one is still running. */
   async #answer({ ask, apps = [], ...wait }: Question): Promise<void> {
-    const reading = Promise.all(apps.map(async (app) => this.#asking(async () => this.#read(app, wait))));
+    const reading = Promise.all(apps.map(async (app) => this.#askLimiter(async () => this.#read(app, wait))));
     const [status, results] = await Promise.all([this.#agent.status(), reading]);
     const nowMs = monotonicMs();
-    const [oldest] = this.#followed.values();
-    const lagMs = Math.ceil(nowMs - Math.min(oldest?.readMs ?? nowMs, this.#allAppsStream?.heardMs ?? nowMs));
-    const waited = results.find((it) => it.waited !== undefined)?.waited;
     const replies = results.map(({ reply }) => reply);
-    this.#reply({
-      answered: ask,
-      ...status,
-      lag_ms: lagMs,
-      apps: replies,
-      ...(waited === undefined ? {} : { waited }),
-    });
-    if (this.#polling.activeCount + this.#polling.pendingCount > 0) return;
-    for (const [app, { readMs }] of this.#followed) {
-      if (nowMs - readMs < POLL_EVERY_MS || this.#polling.activeCount + this.#polling.pendingCount >= POLLED_MAX) break;
-      this.#closeOnError(this.#polling(async () => this.#poll(app)));
+    const answer = { answered: ask, ...status, lag_ms: this.#lagMs(nowMs), apps: replies };
+    // `waited` is reported only if the question asked the agent to wait for a particular write.
+    const waited = results.find((it) => it.waited !== undefined)?.waited;
+    this.#reply(waited === undefined ? answer : { ...answer, waited });
+    if (this.#unfinishedPolls === 0) this.#startPollRound(nowMs);
+  }
+
+  /** How far the subscribed apps may be behind the agent. */
+  #lagMs(nowMs: number): number {
+    const [leastRecentlyRead] = this.#polledApps.values();
+    const polledAtMs = leastRecentlyRead?.readMs ?? nowMs;
+    const streamedAtMs = this.#allAppsStream?.lastLineMs ?? nowMs;
+    return Math.ceil(nowMs - Math.min(polledAtMs, streamedAtMs));
+  }
+
+  get #unfinishedPolls(): number {
+    return this.#pollLimiter.activeCount + this.#pollLimiter.pendingCount;
+  }
+
+  #startPollRound(nowMs: number): void {
+    for (const [app, { readMs }] of this.#polledApps) {
+      const isRecent = nowMs - readMs < POLL_EVERY_MS;
+      if (isRecent || this.#unfinishedPolls >= POLLED_MAX) break;
+      this.#queuePoll(app);
     }
   }
 
+  #queuePoll(app: string): void {
+    this.#closeOnError(this.#pollLimiter(async () => this.#poll(app)));
+  }
+
   async #poll(app: string): Promise<void> {
-    const before = this.#followed.get(app);
+    const before = this.#polledApps.get(app);
     const readMs = monotonicMs();
     if (before === undefined) return;
     const { reply } = await this.#read(app, {});
-    if (this.#followed.get(app) !== before) return; // It was dropped meanwhile.
+    if (this.#polledApps.get(app) !== before) return; // It was dropped meanwhile.
     const text = JSON.stringify(reply);
     // Reinserting the app moves it to the end of the polling order.
-    this.#followed.delete(app);
-    this.#followed.set(app, { readMs, text });
+    this.#polledApps.delete(app);
+    this.#polledApps.set(app, { readMs, text });
     if (text !== before.text) this.#reply(reply);
   }
 
   /** Returns an error about one app as that app's failure, but throws if the agent is unreachable. */
   async #read(app: string, wait: PolledQuestion): Promise<{ reply: AppReply<Part>; waited?: boolean | undefined }> {
     try {
-      const { part, waited } = await this.#agent.read(app, { ...wait, without: this.#without });
+      const { part, waited } = await this.#agent.read(app, { ...wait, without: this.#omittedRegion });
       return { reply: { app, part }, waited };
     } catch (thrown) {
       const error = asAppError(thrown);
@@ -141,24 +167,27 @@ export class PollingChannel<Part> implements Channel {
     }
   }
 
-  #followAll(isAll: boolean): void {
-    this.#allAppsStream?.over.abort();
-    const stream = (this.#allAppsStream = isAll ? { over: new AbortController(), heardMs: monotonicMs() } : undefined);
-    if (stream === undefined) return;
-    const follow = async (): Promise<void> => {
-      for await (const reply of this.#agent.all?.(stream.over.signal) ?? []) {
-        stream.heardMs = monotonicMs();
-        // Skip the apps that are polled, because updates from two sources could arrive out of order.
-        const polled = reply !== undefined && "app" in reply ? this.#followed.get(reply.app) : undefined;
-        if (reply !== undefined && polled?.text === undefined) this.#reply(reply);
-      }
-      throw new Error("it ended its stream of all apps");
-    };
-    this.#closeOnError(
-      follow().catch((thrown: unknown) => {
-        // Ignore the error of a stream that has been stopped or replaced.
-        if (this.#allAppsStream === stream) throw thrown;
-      }),
-    );
+  #followAll(isWanted: boolean): void {
+    this.#allAppsStream?.controller.abort();
+    this.#allAppsStream = undefined;
+    if (!isWanted) return;
+    const stream = { controller: new AbortController(), lastLineMs: monotonicMs() };
+    this.#allAppsStream = stream;
+    const forwarding = this.#forwardAllApps(stream).catch((thrown: unknown) => {
+      // Ignore the error of a stream that has been stopped or replaced.
+      if (this.#allAppsStream === stream) throw thrown;
+    });
+    this.#closeOnError(forwarding);
+  }
+
+  async #forwardAllApps(stream: AllAppsStream): Promise<void> {
+    for await (const reply of this.#agent.all?.(stream.controller.signal) ?? []) {
+      stream.lastLineMs = monotonicMs();
+      if (reply === undefined) continue;
+      // Skip the apps that are polled, because updates from two sources could arrive out of order.
+      const isPolled = "app" in reply && this.#polledApps.get(reply.app)?.text !== undefined;
+      if (!isPolled) this.#reply(reply);
+    }
+    throw new Error("it ended its stream of all apps");
   }
 }

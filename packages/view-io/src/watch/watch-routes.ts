@@ -26,7 +26,7 @@ const SILENT_MAX_MS = 10_000;
 /** Each event is encoded once, so that slow watchers share one copy of it in memory. */
 const encoded = new WeakMap<WatchLine, Uint8Array>();
 
-function bytesOf(line: WatchLine): Uint8Array {
+function encodeOnce(line: WatchLine): Uint8Array {
   const bytes = encoded.get(line) ?? Buffer.from(`${line.text}\n`);
   encoded.set(line, bytes);
   return bytes;
@@ -39,7 +39,7 @@ export async function streamWatch(
   keepAliveMs = KEEP_ALIVE_MS,
 ): Promise<Response> {
   const openedMs = monotonicMs();
-  const hasAges = c.req.query("ages") === "true";
+  const wantsAges = c.req.query("ages") === "true";
   const watcher = await watches.open(
     app,
     c.req.query("from"),
@@ -49,25 +49,28 @@ export async function streamWatch(
   );
   c.header("content-type", "application/x-ndjson");
   c.header("patina-silent-max-ms", String(SILENT_MAX_MS));
-  if (hasAges) c.header("patina-ages", "true");
+  if (wantsAges) c.header("patina-ages", "true");
   const ageLine = (): string =>
     `${JSON.stringify({ ageMs: watcher.ageMs(), openMs: Math.floor(monotonicMs() - openedMs) })}\n`;
-  const signOfLife = (): string => (hasAges && watcher.ageMs() !== undefined ? ageLine() : " ");
+  const keepAliveText = (): string => (wantsAges && watcher.ageMs() !== undefined ? ageLine() : " ");
   return stream(c, async (out) => {
     out.onAbort(() => watcher.close());
     if (c.req.raw.signal.aborted) watcher.close(); // The client has left while the watch was opening.
     let isWriting = false;
-    const keepAlive = setInterval(() => (isWriting ? undefined : void write(signOfLife())), keepAliveMs);
     const write = async (piece: string | Uint8Array): Promise<void> => {
       isWriting = true;
       await out.write(piece);
       isWriting = false;
     };
+    const keepAlive = setInterval(() => {
+      if (!isWriting) void write(keepAliveText());
+    }, keepAliveMs);
     try {
       // Send the age at once, because a resumed watch may have no events to catch up on.
-      if (hasAges && watcher.ageMs() !== undefined) await write(ageLine());
+      if (wantsAges && watcher.ageMs() !== undefined) await write(ageLine());
       while (await watcher.ready()) {
-        const pieces = [...watcher.take().map(bytesOf), ...(hasAges ? [ageLine()] : [])];
+        const pieces: (string | Uint8Array)[] = watcher.take().map(encodeOnce);
+        if (wantsAges) pieces.push(ageLine());
         for (const piece of pieces) await write(piece);
       }
     } catch {

@@ -8,7 +8,8 @@ import { asAppError, AppError } from "@patina/base";
 import type { WatchLine } from "@patina/view";
 import { z } from "zod";
 import { watchQuestion } from "../list-question.js";
-import type { Watcher, Watches } from "./watches.js";
+import type { Watcher } from "./watcher.js";
+import type { Watches } from "./watches.js";
 
 /** The most apps that one socket may watch. */
 const APPS_PER_SOCKET_MAX = 500;
@@ -46,9 +47,9 @@ class WatchSocket {
   readonly #share: string;
   readonly #watchedApps = new Map<string, Following>();
   /** All watches that have not ended, including those of apps that the client no longer watches. */
-  #underWay = 0;
+  #unfinishedWatches = 0;
   /** The watches send one after the other, so that only one of them can overfill the socket. */
-  #turn: Promise<unknown> = Promise.resolve();
+  #lastSend: Promise<unknown> = Promise.resolve();
 
   constructor(watches: Watches, socket: ApiSocket, caller: Caller | undefined, share: string) {
     this.#share = share;
@@ -72,18 +73,18 @@ class WatchSocket {
   #watch(wanted: WatchRequest): void {
     const app = wanted.watch;
     if (this.#watchedApps.has(app)) return;
-    if (this.#watchedApps.size >= APPS_PER_SOCKET_MAX || this.#underWay >= WATCHES_PER_SOCKET_MAX) {
+    if (this.#watchedApps.size >= APPS_PER_SOCKET_MAX || this.#unfinishedWatches >= WATCHES_PER_SOCKET_MAX) {
       throw new AppError("too-many", `a client can watch at most ${APPS_PER_SOCKET_MAX} apps on one socket`, {
         hint: "Unwatch some, or open another socket.",
       });
     }
     const following: Following = { watcher: undefined };
     this.#watchedApps.set(app, following);
-    this.#underWay++;
-    void this.#follow(wanted, following)
+    this.#unfinishedWatches++;
+    void this.#streamEvents(wanted, following)
       .catch((thrown: unknown) => this.#refuse({ app, error: problemOf(asAppError(thrown)) }))
       .finally(() => {
-        this.#underWay--;
+        this.#unfinishedWatches--;
         if (this.#watchedApps.get(app) === following) this.#watchedApps.delete(app);
       });
   }
@@ -93,15 +94,15 @@ class WatchSocket {
     this.#watchedApps.delete(app);
   }
 
-  async #follow({ watch: app, from, query }: WatchRequest, following: Following): Promise<void> {
+  async #streamEvents({ watch: app, from, query }: WatchRequest, following: Following): Promise<void> {
     if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
     const watcher = await this.#watches.open(app, from, this.#share, watchQuestion(new URLSearchParams(query)));
     if (this.#watchedApps.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
     // Inserts the app's name as the first field of the event's JSON, without parsing it.
-    const textOf = ({ text }: WatchLine): string => `{"app":${JSON.stringify(app)},${text.slice(1)}`;
+    const withAppName = ({ text }: WatchLine): string => `{"app":${JSON.stringify(app)},${text.slice(1)}`;
     try {
-      while (await watcher.ready()) await this.#sendInTurn(() => watcher.take().map(textOf));
+      while (await watcher.ready()) await this.#sendInTurn(() => watcher.take().map(withAppName));
     } catch (thrown) {
       watcher.close();
       // `#refuse` would end the other watches too, if one of them has just filled the socket.
@@ -113,11 +114,11 @@ class WatchSocket {
    * Waits for earlier sends and for room in the socket. `texts` is called only then, so that no events are queued here.
    */
   async #sendInTurn(texts: () => readonly string[]): Promise<void> {
-    const sent = this.#turn.then(async () => {
+    const sent = this.#lastSend.then(async () => {
       await this.#socket.drained(BUFFERED_BYTES_MAX);
       for (const text of texts()) this.#socket.send(text);
     });
-    this.#turn = sent.catch(() => undefined);
+    this.#lastSend = sent.catch(() => undefined);
     await sent;
   }
 

@@ -2,7 +2,8 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type ServedRegion, serveRegion } from "../testing/served-region.js";
-import { type defaultWatchLimits, type Watcher, Watches } from "./watches.js";
+import type { Watcher } from "./watcher.js";
+import { type defaultWatchLimits, Watches } from "./watches.js";
 
 let region: ServedRegion;
 let watches: Watches;

@@ -1,25 +1,31 @@
 /**
- * Updates the result of one live query (a SQL subscription) incrementally: given the keys of changed rows, it rereads
- * only the affected result rows, with the statements from `keyed-plan.ts`. A _source_ is a table in the query's FROM
- * clause, and a _match_ is one combination of source rows that the query joins, written as their keys. The class
- * remembers all matches, so that it knows which result rows a changed row used to contribute to. Rows are read in their
- * current state, so a key that is reported late or twice does no harm.
+ * Updates the result of one live query (a SQL subscription) from the keys of changed rows, without running it in full.
+ * A _source_ is a table in the query's FROM clause. A _match_ is one combination of source rows that the query joins,
+ * written as their keys. Suppose that host 2 changes under a query of `tasks JOIN hosts`:
+ *
+ * 1. Look up the remembered matches that contained host 2, and read those that contain it now.
+ * 2. Recompute the part of the result that depends on them. The plan's `unit` says what that is: with `row`, each match
+ *    is one result row; with `group`, the GROUP BY groups of these matches; with `query`, everything, so the caller
+ *    has to run the query in full.
+ * 3. Remember the new matches instead of the old ones.
+ *
+ * Rows are read in their current state, so a key that is reported late or twice does no harm.
  */
-import { must, sizeOfValue, type SqlValue } from "@patina/base";
-import type { Database, PreparedStatement } from "@patina/sqlite";
+import { must, type SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "../changed-keys.js";
-import { tooLarge } from "../limits.js";
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
 import { groupOf, isGarbled, keysOf, matchText } from "../plan/match.js";
 import type { Plan } from "../plan/plan.js";
-import { keyText, keyValues } from "../value-text.js";
-import { MultiMap } from "./multi-map.js";
-import type { QueryIndex, TableUse } from "./query-index.js";
+import { keyText } from "../value-text.js";
+import { KeyReader } from "./key-reader.js";
+import { MatchSet, type Source } from "./match-set.js";
+import type { QueryIndex } from "./query-index.js";
 
 /** Maps the key of a result row to its new cells, or to undefined if the row is not in the result. */
 export type RowUpdates = Map<string, string | undefined>;
 
-export interface IncrementsParts<Query> {
+export interface IncrementsOptions<Query> {
   readonly db: Database;
   readonly index: QueryIndex<Query>;
   readonly query: Query;
@@ -29,80 +35,103 @@ export interface IncrementsParts<Query> {
   readonly onStep: () => void;
 }
 
-/**
- * The most that one update may read, for example when a changed row joins with many others. Beyond this, the query runs
- * in full in a child process.
- */
-const READ_BYTES_MAX = 16 << 20;
-
-/** A source, with the current matches indexed by the key of its row. */
-type Source<Query> = KeyedSource & TableUse<Query> & { readonly matches: MultiMap<string> };
+const NOT_IN_RESULT = undefined;
 
 export class Increments<Query> {
-  readonly #parts: IncrementsParts<Query>;
-  readonly #keyed: KeyedPlan;
-  readonly #sources: readonly Source<Query>[];
-  /** The matches of each group, keyed by the group's GROUP BY values. */
-  readonly #byGroup = new MultiMap<string>();
-  readonly #statements = new Map<string, PreparedStatement>();
-  /** The bound parameters. The key parameters (`k0`, `k1`, …) are overwritten for each statement. */
-  readonly #bound: Record<string, SqlValue>;
-  #size = 0;
-  #readBytes = 0;
+  readonly #plan: KeyedPlan;
+  readonly #matches: MatchSet<Query>;
+  readonly #reader: KeyReader;
+  /** The number of the query's own columns. The plan's statements select each row's match after them. */
+  readonly #columnCount: number;
+  readonly #cellsText: (cells: readonly SqlValue[]) => string;
 
-  constructor(parts: IncrementsParts<Query>) {
-    this.#parts = parts;
-    this.#keyed = must(parts.plan.keyed, "a keyed plan");
-    this.#bound = { ...parts.plan.bound };
-    this.#sources = this.#keyed.sources.map((it) => ({ ...it, query: parts.query, matches: new MultiMap() }));
-    for (const source of this.#sources) parts.index.add(source);
+  constructor({ db, index, query, plan, cellsText, onStep }: IncrementsOptions<Query>) {
+    this.#plan = must(plan.keyed, "a keyed plan");
+    this.#matches = new MatchSet(this.#plan, index, query);
+    this.#reader = new KeyReader(db, plan.bound, onStep);
+    this.#columnCount = plan.columns.length;
+    this.#cellsText = cellsText;
   }
 
   /** The number of matches. */
   get size(): number {
-    return this.#size;
+    return this.#matches.size;
   }
 
-  /** Remembers a match. A match has one key for each source, in the order of `#sources`. */
+  /** Remembers a match that the last full run has found. */
   add(match: string): void {
-    const keys = keysOf(match);
-    this.#size++;
-    if (this.#keyed.unit === "group") this.#byGroup.add(groupOf(match), match);
-    for (const [i, source] of this.#sources.entries()) {
-      source.matches.add(keys[i] ?? "", match);
-      this.#parts.index.hold(source, keys[i] ?? "");
-    }
+    this.#matches.add(match);
   }
 
   close(): void {
-    for (const source of this.#sources) this.#parts.index.remove(source, source.matches.keys());
+    this.#matches.close();
+  }
+
+  /** Returns the changed result rows. After it has asked for a run or thrown, this object must not be used again. */
+  update(changes: readonly TableKeys[]): RowUpdates | "needs-whole-run" {
+    const { unit, group: groupStatements } = this.#plan;
+    const updates: RowUpdates = new Map();
+    this.#reader.beginUpdate();
+    for (const [source, keys] of this.#keysToReread(changes)) {
+      for (const key of keys) this.#reread(source, key, updates);
+      if (unit === "query" && updates.size > 0) return "needs-whole-run";
+    }
+    if (groupStatements === undefined) return updates;
+
+    // So far, `updates` only lists the affected groups, by their GROUP BY values. Now compute their rows.
+    for (const group of updates.keys()) {
+      // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
+      if (isGarbled(group)) return "needs-whole-run";
+      this.#syncGroupMatches(group, this.#readMatches(groupStatements, group), updates);
+    }
+    for (const group of updates.keys()) {
+      for (const row of this.#reader.read(groupStatements.rowsSql, group)) updates.set(group, this.#formatCells(row));
+    }
+    return updates;
+  }
+
+  #keysToReread(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
+    const keysBySource = new Map(this.#matches.sources.map((source) => [source, new Set<string>()]));
+    const [firstSourceKeys] = keysBySource.values();
+    for (const [source, sourceKeys] of keysBySource) {
+      const changedKeys = changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []));
+      if (!source.isOptional) {
+        for (const key of changedKeys) sourceKeys.add(key);
+        continue;
+      }
+      // The source is on the right side of a LEFT JOIN. In `tasks LEFT JOIN hosts`, deleting a host leaves its tasks in
+      // the result with NULLs, which reading by the host's key would not find. Its tasks are therefore reread instead.
+      for (const key of changedKeys) {
+        const oldAndNewMatches = [...source.matches.get(key), ...this.#readMatches(source, key)];
+        for (const match of oldAndNewMatches) firstSourceKeys?.add(firstSourceKey(match));
+      }
+    }
+    return keysBySource;
   }
 
   /**
-   * Returns the result rows that these keys have changed, or undefined if the query must run in full. After it has
-   * returned undefined or thrown, this object must not be used again.
+   * Rereads the matches that contain this key. Each affected row or group is first entered into `updates` as
+   * `NOT_IN_RESULT`, which is overwritten if it turns out to exist.
    */
-  update(changes: readonly TableKeys[]): RowUpdates | undefined {
-    const { unit, group } = this.#keyed;
-    const updates: RowUpdates = new Map();
-    this.#readBytes = 0;
-    for (const [source, keys] of this.#keysToRead(changes)) {
-      for (const key of keys) this.#readAgain(source, key, updates);
-      // The unit `query` means that no part of the result can be recomputed alone, so any relevant change needs a full
-      // run.
-      if (unit === "query" && updates.size > 0) return undefined;
+  #reread(source: Source<Query>, key: string, updates: RowUpdates): void {
+    const oldMatches = new Set(source.matches.get(key));
+    const newMatches = new Set(this.#readMatches(source, key));
+    // A source has `rowsSql` only with the unit `row`.
+    if (source.rowsSql === undefined) {
+      for (const match of [...oldMatches, ...newMatches]) updates.set(groupOf(match), NOT_IN_RESULT);
+    } else {
+      for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
+      for (const row of this.#reader.read(source.rowsSql, key)) {
+        const match = matchText(this.#plan, row, this.#columnCount);
+        newMatches.add(match);
+        updates.set(match, this.#formatCells(row));
+      }
     }
-    if (group === undefined) return updates;
-    // In a query with groups, `updates` is keyed by the GROUP BY values (`terms`) of the groups to recompute.
-    for (const terms of updates.keys()) {
-      // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
-      if (isGarbled(terms)) return undefined;
-      this.#syncGroupMatches(terms, this.#readMatches(group, terms), updates);
+    for (const match of newMatches) {
+      const wasRemembered = oldMatches.delete(match);
+      if (!wasRemembered) this.#matches.add(match);
     }
-    for (const terms of updates.keys()) {
-      for (const row of this.#read(group.rowsSql, terms)) updates.set(terms, this.#cellsOf(row));
-    }
-    return updates;
+    for (const vanishedMatch of oldMatches) this.#matches.remove(vanishedMatch);
   }
 
   /**
@@ -111,86 +140,25 @@ export class Increments<Query> {
    * its report, nothing would show that this group has to be recomputed.
    */
   #syncGroupMatches(group: string, matchesInDatabase: readonly string[], updates: RowUpdates): void {
-    // Find the matches that are only remembered or only in the database, and reread their rows of the first source.
-    const differing = new Set(this.#byGroup.get(group));
-    for (const match of matchesInDatabase) if (!differing.delete(match)) differing.add(match);
-    const keys = new Set([...differing].map((match) => keysOf(match)[0] ?? ""));
-    for (const key of keys) this.#readAgain(must(this.#sources[0], "a source"), key, updates);
-  }
-
-  /**
-   * Returns the keys to reread for each source. A row on the right side of a LEFT JOIN (an optional source) decides
-   * whether the rows that it joins with get NULLs, so those partner rows of the first source are reread instead.
-   */
-  #keysToRead(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
-    const toRead = new Map(this.#sources.map((source) => [source, new Set<string>()]));
-    const [firstSourceKeys] = toRead.values();
-    for (const [source, sourceKeys] of toRead) {
-      for (const key of changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []))) {
-        const matches = source.isOptional ? [...source.matches.get(key), ...this.#readMatches(source, key)] : [];
-        for (const match of matches) firstSourceKeys?.add(keysOf(match)[0] ?? "");
-        if (!source.isOptional) sourceKeys.add(key);
-      }
+    const differing = new Set(this.#matches.inGroup(group));
+    for (const match of matchesInDatabase) {
+      const isOnBothSides = differing.delete(match);
+      if (!isOnBothSides) differing.add(match);
     }
-    return toRead;
+    const keys = new Set([...differing].map(firstSourceKey));
+    for (const key of keys) this.#reread(must(this.#matches.sources[0], "a source"), key, updates);
   }
 
-  /**
-   * Rereads the matches that contain this key, and puts their result rows into `updates`. Groups are only entered
-   * there, and are recomputed by the caller.
-   */
-  #readAgain(source: Source<Query>, key: string, updates: RowUpdates): void {
-    const oldMatches = new Set(source.matches.get(key));
-    const newMatches = new Set(this.#readMatches(source, key));
-    // A source has `rowsSql` only if each match is its own result row. The old rows are then marked as deleted, and
-    // those that still exist are overwritten with their cells.
-    if (source.rowsSql === undefined) {
-      for (const match of [...oldMatches, ...newMatches]) updates.set(groupOf(match), undefined);
-    } else {
-      for (const match of oldMatches) updates.set(match, undefined);
-      for (const row of this.#read(source.rowsSql, key)) {
-        const match = matchText(this.#keyed, row, this.#parts.plan.columns.length);
-        newMatches.add(match);
-        updates.set(match, this.#cellsOf(row));
-      }
-    }
-    // After this loop, `oldMatches` holds only the matches that no longer exist.
-    for (const match of newMatches) if (!oldMatches.delete(match)) this.add(match);
-    for (const match of oldMatches) this.#remove(match);
-  }
-
-  #remove(match: string): void {
-    const keys = keysOf(match);
-    this.#size--;
-    this.#byGroup.delete(groupOf(match), match);
-    for (const [i, source] of this.#sources.entries()) {
-      const key = keys[i] ?? "";
-      source.matches.delete(key, match);
-      if (!source.matches.has(key)) this.#parts.index.release(source, key);
-    }
-  }
-
-  /** Reads the matches for a key. Without `matchesSql` it returns none, because they are read with the result rows. */
   #readMatches({ matchesSql }: Pick<KeyedSource, "matchesSql">, key: string): string[] {
-    return matchesSql === undefined ? [] : this.#read(matchesSql, key).map((row) => matchText(this.#keyed, row, 0));
+    if (matchesSql === undefined) return []; // This plan reads its matches together with the result rows.
+    return this.#reader.read(matchesSql, key).map((row) => matchText(this.#plan, row, 0));
   }
 
-  #read(sql: string, key: string): SqlValue[][] {
-    this.#parts.onStep();
-    let statement = this.#statements.get(sql);
-    if (statement === undefined)
-      this.#statements.set(sql, (statement = this.#parts.db.prepare(sql).raw().safeIntegers()));
-    for (const [i, value] of keyValues(key).entries()) this.#bound[`k${i}`] = value;
-    const rows: SqlValue[][] = [];
-    for (const row of statement.iterate(this.#bound) as IterableIterator<SqlValue[]>) {
-      for (const cell of row) this.#readBytes += sizeOfValue(cell);
-      if (this.#readBytes > READ_BYTES_MAX) throw tooLarge(READ_BYTES_MAX, "bytes");
-      rows.push(row);
-    }
-    return rows;
+  #formatCells(row: readonly SqlValue[]): string {
+    return this.#cellsText(row.slice(0, this.#columnCount));
   }
+}
 
-  #cellsOf(row: readonly SqlValue[]): string {
-    return this.#parts.cellsText(row.slice(0, this.#parts.plan.columns.length));
-  }
+function firstSourceKey(match: string): string {
+  return keysOf(match)[0] ?? "";
 }

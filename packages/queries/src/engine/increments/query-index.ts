@@ -2,6 +2,9 @@
  * Finds the live queries (SQL subscriptions) that a changed row may affect, without testing every query. Queries are
  * indexed by their _equalities_, which are conditions such as `app = 'shop'`. A row affects the queries that used the
  * row before the change, those whose equalities it satisfies now, and those that read its table without any equality.
+ *
+ * For example, all queries of `machines WHERE app = ?` share one _probe_, `SELECT app FROM machines WHERE id = ?`,
+ * which runs once per changed row. Its result, `shop`, is the _bucket_ under which the queries for that app are filed.
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
@@ -19,11 +22,9 @@ export interface TableUse<Query> {
   readonly equalities: Equalities | undefined;
 }
 
-/**
- * One statement that reads a changed row, shared by all uses whose equalities are on the same columns. The row's values
- * in those columns form a _bucket_, which leads to the matching uses.
- */
+/** Is shared by all uses whose equalities are on the same columns. */
 interface Probe<Query> {
+  /** Is compiled when the first row changes. */
   statement: PreparedStatement | undefined;
   readonly byBucket: MultiMap<TableUse<Query>>;
 }
@@ -32,7 +33,7 @@ interface TableIndex<Query> {
   /** The uses without equalities, which every change of the table may affect. */
   readonly unfiltered: Set<TableUse<Query>>;
   /** Maps a row's key to the uses that currently include that row. */
-  readonly holders: MultiMap<TableUse<Query>>;
+  readonly usesByRowKey: MultiMap<TableUse<Query>>;
   /** The probes, keyed by their SQL text. */
   readonly probes: Map<string, Probe<Query>>;
 }
@@ -54,10 +55,10 @@ export class QueryIndex<Query> {
     for (const bucket of use.equalities.buckets) probe.byBucket.add(bucket, use);
   }
 
-  remove(use: TableUse<Query>, heldKeys: Iterable<string>): void {
-    const { unfiltered, probes, holders } = this.#indexOfTable(use.table);
+  remove(use: TableUse<Query>, usedRowKeys: Iterable<string>): void {
+    const { unfiltered, probes, usesByRowKey } = this.#indexOfTable(use.table);
     if (use.equalities === undefined) return void unfiltered.delete(use);
-    for (const key of heldKeys) holders.delete(key, use);
+    for (const key of usedRowKeys) usesByRowKey.delete(key, use);
     const sql = probeSql(use, use.equalities);
     for (const bucket of use.equalities.buckets) probes.get(sql)?.byBucket.delete(bucket, use);
     if (probes.get(sql)?.byBucket.isEmpty === true) probes.delete(sql);
@@ -65,21 +66,21 @@ export class QueryIndex<Query> {
 
   /** Records that the query now uses the row with this key, so that it is told when the row stops matching. */
   hold(use: TableUse<Query>, key: string): void {
-    if (use.equalities !== undefined) this.#indexOfTable(use.table).holders.add(key, use);
+    if (use.equalities !== undefined) this.#indexOfTable(use.table).usesByRowKey.add(key, use);
   }
 
   release(use: TableUse<Query>, key: string): void {
-    this.#indexOfTable(use.table).holders.delete(key, use);
+    this.#indexOfTable(use.table).usesByRowKey.delete(key, use);
   }
 
   /** Returns the queries that a change of this row may affect. */
   concernedBy(table: string, key: readonly SqlValue[]): Set<Query> {
-    const { unfiltered, holders, probes } = this.#indexOfTable(table);
+    const { unfiltered, usesByRowKey, probes } = this.#indexOfTable(table);
     const queries = new Set<Query>();
     for (const { query } of unfiltered) queries.add(query);
-    for (const { query } of holders.get(keyText(key))) queries.add(query);
+    for (const { query } of usesByRowKey.get(keyText(key))) queries.add(query);
     for (const [sql, probe] of probes) {
-      for (const bucket of this.#bucketsOf(sql, probe, key))
+      for (const bucket of this.#readBuckets(sql, probe, key))
         for (const { query } of probe.byBucket.get(bucket)) queries.add(query);
     }
     return queries;
@@ -89,7 +90,7 @@ export class QueryIndex<Query> {
    * Returns the bucket of a changed row. If the read fails, it returns all buckets, and each query checks the row
    * itself.
    */
-  #bucketsOf(sql: string, probe: Probe<Query>, key: readonly SqlValue[]): Iterable<string> {
+  #readBuckets(sql: string, probe: Probe<Query>, key: readonly SqlValue[]): Iterable<string> {
     try {
       probe.statement ??= this.#db.prepare(sql).raw().safeIntegers();
       const row = probe.statement.get(key) as SqlValue[] | undefined;
@@ -100,7 +101,7 @@ export class QueryIndex<Query> {
   }
 
   #indexOfTable(table: string): TableIndex<Query> {
-    const index = this.#tables.get(table) ?? { unfiltered: new Set(), holders: new MultiMap(), probes: new Map() };
+    const index = this.#tables.get(table) ?? { unfiltered: new Set(), usesByRowKey: new MultiMap(), probes: new Map() };
     this.#tables.set(table, index);
     return index;
   }

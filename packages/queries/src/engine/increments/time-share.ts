@@ -24,7 +24,9 @@ export class TimeShare {
   begin(nowMs: number, keys: number): number {
     // The time since the last update pays off debt. The allowance can make the debt negative, which extends this
     // deadline, but unused allowance is not carried over.
-    this.#debtMs = Math.max(0, this.#debtMs - (nowMs - this.#sinceMs) * SHARE) - keys * FREE_PER_KEY_MS;
+    const paidOffMs = (nowMs - this.#sinceMs) * SHARE;
+    const allowanceMs = keys * FREE_PER_KEY_MS;
+    this.#debtMs = Math.max(0, this.#debtMs - paidOffMs) - allowanceMs;
     this.#sinceMs = nowMs;
     return nowMs + this.#sliceMs - this.#debtMs;
   }

@@ -3,6 +3,8 @@
  * `state IN ('a', 'b')`. Each allowed combination of values becomes a text key, a _bucket_, by which `QueryIndex` finds
  * the queries that a changed row may affect. A false match is harmless, because the query's own SQL then decides. A
  * missed match would lose a change, so values are compared more loosely here than in SQLite.
+ *
+ * For example, `app = 'Shop' AND state IN ('a', 'b')` has the two buckets (shop, a) and (shop, b).
  */
 import type { SqlValue } from "@patina/base";
 import { inside, isWord, itemsOf, type Token } from "@patina/database/threads";
@@ -49,19 +51,23 @@ export function equalitiesOf(
   constantOf: ConstantOf,
 ): Equalities | undefined {
   const valuesByColumn = new Map<string, SqlValue[]>();
-  for (const [name, items] of conjuncts.flatMap(interpretationsOf)) {
-    const found = columnOf(name, sources);
+  for (const { expression, allowed } of conjuncts.flatMap(interpretationsOf)) {
+    const found = columnOf(expression, sources);
     if (found?.source !== source) continue;
-    const values = items.map((item) => (item.length === 1 ? constantOf(item[0]) : undefined));
-    if (values.every((value) => hasSureBucket(value, found))) valuesByColumn.set(found.column.name, values);
+    const values = allowed.map((item) => (item.length === 1 ? constantOf(item[0]) : undefined));
+    if (values.every((value) => keepsBucketWhenConverted(value, found))) valuesByColumn.set(found.column.name, values);
   }
+  return combineValues(valuesByColumn);
+}
+
+/** Builds a bucket for every combination of the columns' allowed values, with the columns in alphabetical order. */
+function combineValues(valuesByColumn: ReadonlyMap<string, SqlValue[]>): Equalities | undefined {
   const columns: string[] = [];
-  let buckets = [""];
-  // Build every combination of the columns' allowed values, with the columns in alphabetical order.
+  let buckets = [bucketOf([])];
   for (const [column, values] of [...valuesByColumn].sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (buckets.length * values.length > BUCKETS_MAX) continue;
     columns.push(column);
-    buckets = buckets.flatMap((before) => values.map((value) => before + bucketOf([value])));
+    buckets = buckets.flatMap((prefix) => values.map((value) => prefix + bucketOf([value])));
   }
   return columns.length === 0 ? undefined : { columns, buckets: [...new Set(buckets)] };
 }
@@ -70,27 +76,28 @@ export function equalitiesOf(
  * Returns the ways to interpret a condition as an expression and its allowed values. For `a = b`, either side may be
  * the column.
  */
-function interpretationsOf(tokens: Tokens): [Tokens, Tokens[]][] {
-  const at = tokens.findIndex((token) => token.text === "=" || isWord(token, "IN"));
-  if (at === -1) return [];
-  const left = tokens.slice(0, at);
-  // The operator `==` consists of two tokens.
-  const right = tokens.slice(tokens[at + 1]?.text === "=" ? at + 2 : at + 1);
-  if (tokens[at]?.text === "=")
+function interpretationsOf(tokens: Tokens): { expression: Tokens; allowed: Tokens[] }[] {
+  const operatorAt = tokens.findIndex((token) => token.text === "=" || isWord(token, "IN"));
+  if (operatorAt === -1) return [];
+  const operatorLength = tokens[operatorAt + 1]?.text === "=" ? 2 : 1; // `==` consists of two tokens.
+  const left = tokens.slice(0, operatorAt);
+  const right = tokens.slice(operatorAt + operatorLength);
+  if (tokens[operatorAt]?.text === "=") {
     return [
-      [left, [right]],
-      [right, [left]],
+      { expression: left, allowed: [right] },
+      { expression: right, allowed: [left] },
     ];
+  }
   // For IN, the right side must consist of one list and its two parentheses.
   const list = inside(right, 0);
-  return list.length === right.length - 2 ? [[left, itemsOf(list)]] : [];
+  return list.length === right.length - 2 ? [{ expression: left, allowed: itemsOf(list) }] : [];
 }
 
 /**
  * Whether a constant keeps its bucket when SQLite converts it to the column's affinity. Of the values that SQLite
  * converts, only integers are certain to. For example, the text '1.50' equals the number 1.5 in a numeric column.
  */
-function hasSureBucket(value: SqlValue | undefined, { column }: SourceColumn): value is SqlValue {
+function keepsBucketWhenConverted(value: SqlValue | undefined, { column }: SourceColumn): value is SqlValue {
   if (typeof value === "number") return column.affinity !== "text";
   if (typeof value !== "string") return value !== undefined;
   // Text is safe if its column does not convert it, if it is an integer, or if it does not even begin like a number.

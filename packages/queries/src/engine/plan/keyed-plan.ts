@@ -11,11 +11,11 @@
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
  */
-import { conjunctsOf, isWord, quoteName } from "@patina/database/threads";
-import { TICK } from "../sql-functions.js";
+import { conjunctsOf, isWord } from "@patina/database/threads";
 import { type ConstantOf, type Equalities, equalitiesOf } from "./equalities.js";
 import { groupTermsOf } from "./groups.js";
-import { type SelectParts, type Source, type Tokens } from "./select-parts.js";
+import { KeyedSql } from "./keyed-sql.js";
+import type { SelectParts, Tokens } from "./select-parts.js";
 
 export interface KeyedSource {
   readonly table: string;
@@ -23,6 +23,7 @@ export interface KeyedSource {
   readonly key: readonly string[];
   /** Whether the table is on the right side of a LEFT JOIN. */
   readonly isOptional: boolean;
+  /** Conditions such as `app = 'shop'`, by which changes of irrelevant rows are skipped. */
   readonly equalities: Equalities | undefined;
   /**
    * Like `rowsSql` and `matchesSql` of the plan, but limited to the row of this source whose key is in `@k0`, `@k1`, …
@@ -61,71 +62,57 @@ export interface PlanContext {
 }
 
 /** Returns the statements for updates by key, or undefined if they would save no work or cannot be built. */
-export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan | undefined {
-  const { textOf, compiles, constantOf } = context;
-  const { unit, terms } = unitOf(parts, context);
-  const where = parts.WHERE.length === 0 ? [] : [parts.WHERE];
-  const hasOptional = parts.sources.some(({ isOptional }) => isOptional);
-  // `where` restricts the result rows, and `filters` restricts the matches. They differ only with a LEFT JOIN.
-  const filters = hasOptional ? filtersBeforeLeftJoins(parts, context) : where;
-  if (filters === undefined) return undefined;
+export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan | undefined {
+  const { unit, terms } = chooseUnit(query, context);
+  const hasLeftJoin = query.sources.some(({ isOptional }) => isOptional);
+  const wholeWhere = query.WHERE.length === 0 ? [] : [query.WHERE];
+  const matchFilters = hasLeftJoin ? filtersBeforeLeftJoins(query, context) : wholeWhere;
+  if (matchFilters === undefined) return undefined;
+  // Without a filter, every change would cause a full run anyway, so tracking the matches would save nothing.
+  if (unit === "query" && matchFilters.length === 0) return undefined;
 
-  const clause = (words: string, tokens: Tokens): string => (tokens.length === 0 ? "" : ` ${words} ${textOf(tokens)}`);
-  const select = (
-    list: readonly string[],
-    userConditions: readonly Tokens[],
-    extraConditions: readonly string[],
-  ): string => {
-    const conditions = [...userConditions.map((tokens) => `(${textOf(tokens)})`), ...extraConditions];
-    return `SELECT ${list.join(", ")} FROM ${textOf(parts.FROM)}${conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`}`;
-  };
-  const keys = parts.sources.flatMap(keyColumnsOf);
-  const selectRows = (...extraConditions: string[]): string =>
-    select([textOf(parts.SELECT), ...(unit === "row" ? keys : terms)], where, extraConditions) +
-    clause("GROUP BY", parts.GROUP) +
-    clause("HAVING", parts.HAVING);
-  const selectMatches = (...extraConditions: string[]): string | undefined =>
-    unit === "row" && !hasOptional ? undefined : select([...keys, ...terms], filters, extraConditions);
-  // A join or a group can visit many rows. These conditions are always true, but throw once the update's time is up.
-  const deadlineChecks = parts.sources.map((source) => `${TICK}(${keyColumnsOf(source).join(", ")})`);
+  const builder = new KeyedSql(query, terms, context.textOf);
+  const isEachMatchAResultRow = unit === "row" && !hasLeftJoin;
+  const selectMatches = (conditions: readonly string[]): string | undefined =>
+    isEachMatchAResultRow ? undefined : builder.selectMatches(matchFilters, conditions);
 
-  const sources = parts.sources.map((source): KeyedSource => {
-    const keyConditions = [
-      ...keyColumnsOf(source).map((it, i) => `${it} = @k${i}`),
-      // With a single source, the key selects at most one row, which needs no deadline.
-      ...(deadlineChecks.length > 1 ? deadlineChecks : []),
-    ];
+  // The statements for the full result.
+  const rowsSql = unit === "query" ? context.sql : builder.selectAllRows(unit);
+  const matchesSql = selectMatches([]);
+
+  // The statements for one changed row of each table.
+  const sources = query.sources.map((source): KeyedSource => {
+    const conditions = builder.keyConditions(source);
     return {
       table: source.table.name,
       key: source.table.key,
       isOptional: source.isOptional,
-      equalities: equalitiesOf(source, filters.flatMap(conjunctsOf), parts.sources, constantOf),
-      rowsSql: unit === "row" ? selectRows(...keyConditions) : undefined,
-      matchesSql: selectMatches(...keyConditions),
+      equalities: equalitiesOf(source, matchFilters.flatMap(conjunctsOf), query.sources, context.constantOf),
+      rowsSql: unit === "row" ? builder.selectRows(unit, conditions) : undefined,
+      matchesSql: selectMatches(conditions),
     };
   });
-  // Without a filter, every change would cause a full run anyway, so tracking the matches would save nothing.
-  if (unit === "query" && filters.length === 0) return undefined;
-  const rowsSql = unit === "query" ? context.sql : selectRows() + clause("ORDER BY", parts.ORDER);
-  const groupConditions = [...terms.map((term, i) => `${term} IS @k${i}`), ...deadlineChecks];
-  const group =
-    unit === "group"
-      ? { rowsSql: selectRows(...groupConditions), matchesSql: selectMatches(...groupConditions) }
-      : undefined;
-  const plan = { unit, sources, rowsSql, matchesSql: selectMatches(), group };
+
+  // The statements for one group.
+  let group: KeyedPlan["group"];
+  if (unit === "group") {
+    const conditions = builder.groupConditions();
+    group = { rowsSql: builder.selectRows(unit, conditions), matchesSql: selectMatches(conditions) };
+  }
+
   // The new statements may not compile, because a clause can refer to the alias of a result column that they omit.
-  return [rowsSql, plan.matchesSql, group?.rowsSql].every((sql) => sql === undefined || compiles(sql))
-    ? plan
-    : undefined;
+  const allCompile = [rowsSql, matchesSql, group?.rowsSql].every((sql) => sql === undefined || context.compiles(sql));
+  return allCompile ? { unit, sources, rowsSql, matchesSql, group } : undefined;
 }
 
 /** Chooses the smallest part of the result that can be recomputed alone. `terms` are the GROUP BY expressions. */
-function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; terms: string[] } {
-  const hasWindow = [...parts.SELECT, ...parts.ORDER].some((token) => isWord(token, "OVER"));
-  const needsAllRows = hasWindow || context.isRanked || parts.LIMIT.length > 0 || isWord(parts.SELECT[0], "DISTINCT");
+function chooseUnit(query: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; terms: string[] } {
+  const hasWindow = [...query.SELECT, ...query.ORDER].some((token) => isWord(token, "OVER"));
+  const needsAllRows = hasWindow || context.isRanked || query.LIMIT.length > 0 || isWord(query.SELECT[0], "DISTINCT");
   if (needsAllRows) return { unit: "query", terms: [] };
-  if (context.aggregates.length + parts.GROUP.length + parts.HAVING.length === 0) return { unit: "row", terms: [] };
-  const terms = groupTermsOf(parts, context.aggregates)?.map((term) => `(${context.textOf(term)})`);
+  const hasGroups = [context.aggregates, query.GROUP, query.HAVING].some(({ length }) => length > 0);
+  if (!hasGroups) return { unit: "row", terms: [] };
+  const terms = groupTermsOf(query, context.aggregates)?.map((term) => `(${context.textOf(term)})`);
   return terms === undefined ? { unit: "query", terms: [] } : { unit: "group", terms };
 }
 
@@ -134,13 +121,10 @@ function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["un
  * For example, under `WHERE h.id IS NULL`, a task enters the result when its host is deleted, so the match of that task
  * and host must be known although it was never in the result.
  */
-function filtersBeforeLeftJoins(parts: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
+function filtersBeforeLeftJoins(query: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
   // A condition qualifies if it compiles against the part of the FROM clause that precedes the first LEFT JOIN.
-  const inner = `SELECT 1 FROM ${textOf(parts.sources.findLast(({ isOptional }) => !isOptional)?.fromSoFar ?? [])}`;
+  const lastInnerSource = query.sources.findLast(({ isOptional }) => !isOptional);
+  const inner = `SELECT 1 FROM ${textOf(lastInnerSource?.fromSoFar ?? [])}`;
   if (!compiles(inner)) return undefined;
-  return conjunctsOf(parts.WHERE).filter((tokens) => compiles(`${inner} WHERE ${textOf(tokens)}`));
-}
-
-function keyColumnsOf({ alias, table }: Source): string[] {
-  return table.key.map((column) => `${quoteName(alias)}.${quoteName(column)}`);
+  return conjunctsOf(query.WHERE).filter((tokens) => compiles(`${inner} WHERE ${textOf(tokens)}`));
 }

@@ -11,7 +11,11 @@ import type { KeyedPlan } from "./keyed-plan.js";
 /** Reads the match that begins at column `start` of a row. */
 export function matchText({ sources, unit }: KeyedPlan, row: readonly SqlValue[], start: number): string {
   let at = start;
-  const lines = sources.map(({ key }) => keyText(row.slice(at, (at += key.length))));
+  const lines = sources.map(({ key: keyColumns }) => {
+    const keyValues = row.slice(at, at + keyColumns.length);
+    at += keyColumns.length;
+    return keyText(keyValues);
+  });
   if (unit !== "row") lines.push(keyText(row.slice(at)));
   return lines.join("\n");
 }

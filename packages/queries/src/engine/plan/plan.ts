@@ -58,38 +58,49 @@ const FILE_INFO_TABLES = /^(pragma_\w+|dbstat)$/i;
 /** Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
 export function planOf(db: Database, spec: QuerySpec): Plan {
   const tokens = selectTokens(spec.sql);
-  const described = db.prepare(spec.sql).columns();
+  const resultColumns = db.prepare(spec.sql).columns();
+
+  // Rename the parameters to `@p1`, `@p2`, …, so that they keep their values when clauses are rearranged.
   const parameters = numberParameters(tokens);
   const bound = bindParameters(parameters, spec.params);
-  const text = (tokenList: Tokens): string => textOf(spec.sql, tokenList, parameters);
-  const constantOf: ConstantOf = (token) => {
-    if (token?.kind === "parameter") return bound[`p${parameters.numberOf.get(token)}`];
-    if (token?.kind === "string") return token.value;
-    return token !== undefined && /^\d{1,18}$/.test(token.text) ? BigInt(token.text) : undefined;
-  };
-  const sql = text(tokens);
-  const { tables, readsEngine, hasVirtualTable, aggregates } = readProgram(db, sql, bound);
+  const toSql = (tokenList: Tokens): string => textOf(spec.sql, tokenList, parameters);
+  const constantOf: ConstantOf = (token) =>
+    token?.kind === "parameter" ? bound[`p${parameters.numberOf.get(token)}`] : literalValue(token);
+  const sql = toSql(tokens);
+
+  // Find out what the query reads, from SQLite's bytecode and from the text of the query and its views.
+  const { tables, readsInternalTables, hasVirtualTable, aggregates } = readProgram(db, sql, bound);
   const schema = parseSchema(String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get()));
-  const texts = withViews(tokens, schema.views);
-  for (const tokenList of texts) refuseNow(tokenList, constantOf);
+  const queryAndViews = withViews(tokens, schema.views);
+  for (const tokenList of queryAndViews) rejectCurrentTime(tokenList, constantOf);
+  const readsFileInfo = hasVirtualTable && queryAndViews.flat().some(({ value }) => FILE_INFO_TABLES.test(value));
+
+  // Only a simple query can be split into clauses, from which the statements for updates by key are built.
   const isSorted = tokens.some((token) => token.depth === 0 && isWord(token, "ORDER"));
-  const isRanked = isSorted && spec.form === "ranked";
-  const parts = selectParts(tokens, schema.tables);
-  const context = { sql, aggregates, isRanked, textOf: text, constantOf, compiles: (it: string) => compiles(db, it) };
+  const isRanked = isSorted && spec.form === "ranked"; // Clients get each row's position in the sort order.
+  const clauses = selectParts(tokens, schema.tables);
+  const context = { sql, aggregates, isRanked, textOf: toSql, constantOf, compiles: (it: string) => compiles(db, it) };
   return {
     sql,
     bound,
-    columns: described.map(({ name }) => name),
+    columns: resultColumns.map(({ name }) => name),
     tables,
-    isPolled: readsEngine || (hasVirtualTable && texts.flat().some(({ value }) => FILE_INFO_TABLES.test(value))),
+    isPolled: readsInternalTables || readsFileInfo,
     isSorted,
-    keyed: parts === undefined ? undefined : keyedPlanOf(parts, context),
+    keyed: clauses === undefined ? undefined : keyedPlanOf(clauses, context),
     isCheap: sql.length <= CHEAP_CHARS_MAX && isCheap(tokens, constantOf),
   };
 }
 
+/** The value of a string, or of an integer with up to 18 digits, which always fits into 64 bits. */
+function literalValue(token: Tokens[number] | undefined): SqlValue | undefined {
+  if (token === undefined) return undefined;
+  if (token.kind === "string") return token.value;
+  return /^\d{1,18}$/.test(token.text) ? BigInt(token.text) : undefined;
+}
+
 function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
-  const textIn = (token: Tokens[number] | undefined): string | undefined => {
+  const stringConstant = (token: Tokens[number] | undefined): string | undefined => {
     const value = constantOf(token);
     return typeof value === "string" ? value : undefined;
   };
@@ -98,7 +109,7 @@ function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
     0,
   );
   // `copiesOf` estimates how many copies of a value the query's expressions can make.
-  return parameterBytes <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), textIn) <= COPIES_MAX;
+  return parameterBytes <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), stringConstant) <= COPIES_MAX;
 }
 
 function selectTokens(sql: string): Tokens {
@@ -130,18 +141,20 @@ function withViews(tokens: Tokens, views: readonly { name: string; sql: string }
  * Rejects date functions that read the current time, such as `date('now')`. The functions also check this themselves,
  * but only once a row makes SQLite call them.
  */
-function refuseNow(tokens: Tokens, constantOf: ConstantOf): void {
+function rejectCurrentTime(tokens: Tokens, constantOf: ConstantOf): void {
   for (const [at, token] of tokens.entries()) {
     const name = nameOf(token)?.toLowerCase() ?? "";
     const timePositions = TIME_ARGUMENTS.get(name);
     if (timePositions === undefined || tokens[at + 1]?.text !== "(") continue;
-    // An argument that is not a constant becomes null, which passes. Only an omitted argument is undefined, which means
-    // now.
-    const argumentValues = itemsOf(inside(tokens, at + 1)).map((it) =>
-      it.length === 1 ? (constantOf(it[0]) ?? null) : null,
-    );
-    if (timePositions.some((place) => meansNow(argumentValues[place]))) throw dependsOnTime(`${name}()`);
+    const callArguments = itemsOf(inside(tokens, at + 1));
+    if (timePositions.some((position) => isNow(callArguments[position], constantOf))) throw dependsOnTime(`${name}()`);
   }
+}
+
+function isNow(argument: Tokens | undefined, constantOf: ConstantOf): boolean {
+  if (argument === undefined) return true; // `date()` means `date('now')`.
+  const constant = argument.length === 1 ? constantOf(argument[0]) : undefined;
+  return constant !== undefined && meansNow(constant);
 }
 
 function compiles(db: Database, sql: string): boolean {

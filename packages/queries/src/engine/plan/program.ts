@@ -11,7 +11,7 @@ export interface Program {
   /** Replicated tables, spelled as in the schema. */
   readonly tables: readonly string[];
   /** Whether the query also reads internal tables of Patina or SQLite, whose changes are not reported. */
-  readonly readsEngine: boolean;
+  readonly readsInternalTables: boolean;
   readonly hasVirtualTable: boolean;
   readonly aggregates: readonly string[];
 }
@@ -47,7 +47,7 @@ export function readProgram(db: Database, sql: string, bound: Readonly<Record<st
   const tables = opened.filter((name) => name.startsWith(ROWS_PREFIX)).map((name) => name.slice(ROWS_PREFIX.length));
   return {
     tables,
-    readsEngine: tables.length < opened.length,
+    readsInternalTables: tables.length < opened.length,
     hasVirtualTable: instructionsWith("VOpen").length > 0,
     aggregates: instructionsWith("AggStep", "AggFinal", "Count").map(functionNameOf),
   };

@@ -20,9 +20,10 @@ export interface Source {
 }
 
 const CLAUSES = ["SELECT", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT"] as const;
+type Clause = (typeof CLAUSES)[number];
 
 /** Each clause without its keywords; empty if the query lacks it. */
-export type SelectParts = Readonly<Record<(typeof CLAUSES)[number], Tokens>> & { readonly sources: readonly Source[] };
+export type SelectParts = Readonly<Record<Clause, Tokens>> & { readonly sources: readonly Source[] };
 
 const JOIN_WORDS = ["NATURAL", "LEFT", "RIGHT", "FULL", "INNER", "OUTER", "CROSS"];
 
@@ -31,11 +32,22 @@ const JOIN_WORDS = ["NATURAL", "LEFT", "RIGHT", "FULL", "INNER", "OUTER", "CROSS
  * left join.
  */
 export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectParts | undefined {
-  // An IN without parentheses names a table, which amounts to a subquery.
-  const isNested = (token: Token, i: number): boolean =>
-    (i > 0 && isWord(token, "SELECT", "VALUES")) || (isWord(token, "IN") && tokens[i + 1]?.text !== "(");
-  if (!isWord(tokens[0], "SELECT") || tokens.some(isNested)) return undefined;
-  const clauses: Record<(typeof CLAUSES)[number], Token[]> = {
+  if (!isWord(tokens[0], "SELECT") || hasSubquery(tokens)) return undefined;
+  const clauses = splitIntoClauses(tokens);
+  const sources = parseFrom(clauses.FROM, tables);
+  return sources === undefined ? undefined : { ...clauses, sources };
+}
+
+function hasSubquery(tokens: Tokens): boolean {
+  return tokens.some((token, i) => {
+    // An IN without parentheses names a table, which amounts to a subquery.
+    if (isWord(token, "IN")) return tokens[i + 1]?.text !== "(";
+    return i > 0 && isWord(token, "SELECT", "VALUES");
+  });
+}
+
+function splitIntoClauses(tokens: Tokens): Record<Clause, Tokens> {
+  const clauses: Record<Clause, Token[]> = {
     SELECT: [],
     FROM: [],
     WHERE: [],
@@ -52,12 +64,13 @@ export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectPar
     if (clause !== undefined) current = clauses[clause];
     else if (token.depth > 0 || !isWord(tokens[i - 1], "GROUP", "ORDER")) current.push(token);
   }
-  const sources = sourcesOf(clauses.FROM, tables);
-  return sources === undefined ? undefined : { ...clauses, sources };
+  return clauses;
 }
 
-function clauseAt(tokens: Tokens, at: number): (typeof CLAUSES)[number] | undefined {
-  const clause = tokens[at]?.depth === 0 ? CLAUSES.find((word) => isWord(tokens[at], word)) : undefined;
+/** The clause that this token starts, if any. */
+function clauseAt(tokens: Tokens, at: number): Clause | undefined {
+  if (tokens[at]?.depth !== 0) return undefined; // The token is inside parentheses.
+  const clause = CLAUSES.find((word) => isWord(tokens[at], word));
   // This FROM belongs to the operator IS DISTINCT FROM.
   if (clause === "FROM" && isWord(tokens[at - 1], "DISTINCT")) return undefined;
   // WINDOW can also be a column's name. It starts a clause only in the form `WINDOW name AS (`.
@@ -65,28 +78,43 @@ function clauseAt(tokens: Tokens, at: number): (typeof CLAUSES)[number] | undefi
   return isColumn ? undefined : clause;
 }
 
-function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined {
+/**
+ * Splits the FROM clause at each comma and JOIN. `tasks t LEFT JOIN hosts h ON …` gives the pieces `tasks t LEFT` and
+ * `hosts h ON …`, so the words at the end of a piece say how the next table is joined.
+ */
+function parseFrom(from: Tokens, tables: readonly Table[]): Source[] | undefined {
   const sources: Source[] = [];
-  let isOptional = false;
+  let isLeftJoined = false;
   for (const piece of splitAt(from, (token) => token.text === "," || isWord(token, "JOIN"))) {
-    // A piece is one table with its alias and condition, followed from `end` on by the words of the next join, such as
-    // LEFT.
-    const end = piece.findLastIndex((token, i) => !isWord(token, ...JOIN_WORDS) || piece[i - 1]?.text === ".") + 1;
-    const [first, second, third] = piece.slice(0, end);
-    const table = tables.find(({ name }) => isNamed(first, name));
-    // Punctuation after the name indicates a schema prefix or a table-valued function. Neither is supported.
-    if (table === undefined || second?.kind === "punctuation") return undefined;
-    // An inner join after a left join is not supported.
-    if (!isOptional && sources.at(-1)?.isOptional === true) return undefined;
-    const aliasToken = isWord(second, "AS") ? third : second;
-    const alias = isWord(second, "ON", "USING", "INDEXED", "NOT") ? undefined : nameOf(aliasToken);
-    const fromSoFar = from.filter(({ start }) => start <= (piece[end - 1]?.start ?? 0));
-    sources.push({ table, alias: alias ?? table.name, isOptional, fromSoFar });
-    const nextJoinWords = piece.slice(end);
+    const { tableTokens, nextJoinWords } = splitOffJoinWords(piece);
+    const namedTable = parseTableAndAlias(tableTokens, tables);
+    const isInnerAfterLeft = !isLeftJoined && sources.at(-1)?.isOptional === true;
+    if (namedTable === undefined || isInnerAfterLeft) return undefined;
+    const lastTokenStart = tableTokens.at(-1)?.start ?? 0;
+    const fromSoFar = from.filter(({ start }) => start <= lastTokenStart);
+    sources.push({ ...namedTable, isOptional: isLeftJoined, fromSoFar });
     if (nextJoinWords.some((token) => isWord(token, "RIGHT", "FULL"))) return undefined;
-    isOptional = nextJoinWords.some((token) => isWord(token, "LEFT"));
+    isLeftJoined = nextJoinWords.some((token) => isWord(token, "LEFT"));
   }
   return sources.length === 0 ? undefined : sources;
+}
+
+function splitOffJoinWords(piece: Tokens): { tableTokens: Tokens; nextJoinWords: Tokens } {
+  // After a dot, as in `t.left`, the word is a column's name.
+  const isJoinWord = (token: Token, i: number): boolean => isWord(token, ...JOIN_WORDS) && piece[i - 1]?.text !== ".";
+  const end = piece.findLastIndex((token, i) => !isJoinWord(token, i)) + 1;
+  return { tableTokens: piece.slice(0, end), nextJoinWords: piece.slice(end) };
+}
+
+/** Reads `hosts`, `hosts h` or `hosts AS h`, and ignores what follows. */
+function parseTableAndAlias(tokens: Tokens, tables: readonly Table[]): Pick<Source, "table" | "alias"> | undefined {
+  const [nameToken, afterName, afterAs] = tokens;
+  const table = tables.find(({ name }) => isNamed(nameToken, name));
+  // Punctuation after the name indicates a schema prefix or a table-valued function. Neither is supported.
+  if (table === undefined || afterName?.kind === "punctuation") return undefined;
+  if (isWord(afterName, "ON", "USING", "INDEXED", "NOT")) return { table, alias: table.name };
+  const aliasToken = isWord(afterName, "AS") ? afterAs : afterName;
+  return { table, alias: nameOf(aliasToken) ?? table.name };
 }
 
 /** Whether the token is this name. Like SQLite, it ignores the case of ASCII letters only. */
@@ -103,11 +131,13 @@ export interface SourceColumn {
 /** The column that `app` or `m.app` names; undefined for any other expression. */
 export function columnOf(tokens: Tokens, sources: readonly Source[]): SourceColumn | undefined {
   const isQualified = tokens.length === 3 && tokens[1]?.text === ".";
-  if (!isQualified && (tokens.length !== 1 || tokens[0]?.kind === "string" || isWord(tokens[0], "NULL")))
-    return undefined;
+  const isLiteral = tokens[0]?.kind === "string" || isWord(tokens[0], "NULL");
+  const isBareName = tokens.length === 1 && !isLiteral;
+  if (!isQualified && !isBareName) return undefined;
   for (const source of sources) {
+    if (isQualified && !isNamed(tokens[0], source.alias)) continue;
     const column = source.table.columns.find(({ name }) => isNamed(tokens.at(-1), name));
-    if (column !== undefined && (!isQualified || isNamed(tokens[0], source.alias))) return { source, column };
+    if (column !== undefined) return { source, column };
   }
   return undefined;
 }

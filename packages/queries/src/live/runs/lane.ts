@@ -1,6 +1,6 @@
 /**
  * A semaphore that is fair to callers, with which `RunPool` limits how many live queries run at the same time. A lane
- * has a fixed number of slots, and a queue for each caller, identified by `share`. Callers take turns, so that one with
+ * has a fixed number of slots, and a queue for each caller. Callers take turns, so that one with
  * many queries does not hold up the others.
  */
 export class Lane {
@@ -18,34 +18,34 @@ export class Lane {
     return this.#waiting.size > 0;
   }
 
-  tryEnter(share: string): boolean {
+  tryEnter(caller: string): boolean {
     if (this.#holders.length === this.#slots) return false;
-    this.#holders.push(share);
+    this.#holders.push(caller);
     return true;
   }
 
-  async enter(share: string): Promise<void> {
-    if (this.tryEnter(share)) return;
-    const callerQueue = this.#waiting.get(share) ?? [];
-    this.#waiting.set(share, callerQueue);
+  async enter(caller: string): Promise<void> {
+    if (this.tryEnter(caller)) return;
+    const callerQueue = this.#waiting.get(caller) ?? [];
+    this.#waiting.set(caller, callerQueue);
     await new Promise<void>((resolve) => callerQueue.push(resolve));
   }
 
   /** Releases a slot, and passes it on, preferably to a caller that has none. */
-  leave(share: string): void {
-    this.#holders.splice(this.#holders.indexOf(share), 1);
-    this.#moveToEnd(share);
-    const shares = [...this.#waiting.keys()];
-    const next = shares.find((it) => !this.#holders.includes(it)) ?? shares[0];
+  leave(caller: string): void {
+    this.#holders.splice(this.#holders.indexOf(caller), 1);
+    this.#moveToEnd(caller);
+    const callers = [...this.#waiting.keys()];
+    const next = callers.find((it) => !this.#holders.includes(it)) ?? callers[0];
     if (next === undefined) return;
     this.#holders.push(next);
     this.#waiting.get(next)?.shift()?.();
     this.#moveToEnd(next);
   }
 
-  #moveToEnd(share: string): void {
-    const callerQueue = this.#waiting.get(share) ?? [];
-    this.#waiting.delete(share);
-    if (callerQueue.length > 0) this.#waiting.set(share, callerQueue);
+  #moveToEnd(caller: string): void {
+    const callerQueue = this.#waiting.get(caller) ?? [];
+    this.#waiting.delete(caller);
+    if (callerQueue.length > 0) this.#waiting.set(caller, callerQueue);
   }
 }

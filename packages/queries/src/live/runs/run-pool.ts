@@ -1,7 +1,14 @@
 /**
- * Schedules the full runs of live queries (SQL subscriptions), and manages the child processes that execute them. New,
- * quick and slow queries wait in separate queues (_lanes_), so that a quick query never waits behind a slow one. Each
- * query has at most one run at a time, and pauses between two runs.
+ * Schedules the full runs of live queries (SQL subscriptions) in child processes. So that a quick query never waits
+ * behind a slow one, there are three queues (_lanes_), each with a few slots: `first`, `quick` and `slow`. A run:
+ *
+ * 1. waits until the pause after the query's previous run is over;
+ * 2. waits for a slot in its lane, which is `first` for a new query;
+ * 3. executes in a process. If it takes longer than `makeRoomMs`, it moves to the slow lane. If that lane is full and
+ *    others are waiting for its slot, it is killed, and retried in the slow lane;
+ * 4. decides, by the processor time that it used, the lane and the pause of the query's next run.
+ *
+ * Each query has at most one run at a time.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { type AppError, asAppError } from "@patina/base";
@@ -9,23 +16,24 @@ import { systemNow } from "@patina/system";
 import type { Run, RunRequest } from "../../engine/whole-runs.js";
 import type { LiveQueriesConfig } from "../config.js";
 import { Lane } from "./lane.js";
-import { RunProcess } from "./run-process.js";
+import type { RunProcess } from "./run-process.js";
+import { RunProcesses } from "./run-processes.js";
 import { WalPause } from "./wal-pause.js";
 
 /** What the pool remembers about one query from its earlier runs. */
-interface History {
+interface QueryState {
   /** When the query's first run was requested. */
   readonly sinceMs: number;
   /** The lane in which the query's next attempt waits. */
   lane: Lane;
   /** The next run must not start before this time. */
-  restsUntilMs: number;
+  pausedUntilMs: number;
   cpuMs: number;
   /** Whether the query cannot be updated incrementally, so that the next change of its rows needs another run. */
-  needsProcess: boolean;
+  rerunsOnEveryChange: boolean;
   process: RunProcess | undefined;
   /** The reason for cancelling the run, once the query has ended or become dormant. */
-  forgotten?: AppError;
+  cancelReason?: AppError;
 }
 
 /** Three attempts allow a run to be killed once to free its lane, and once from outside. */
@@ -34,18 +42,17 @@ const ATTEMPTS_MAX = 3;
 const REST_PER_CPU = 2;
 
 export class RunPool {
-  readonly #path: string;
   readonly #config: LiveQueriesConfig;
   readonly #lanes: Readonly<Record<keyof LiveQueriesConfig["runsMax"], Lane>>;
-  readonly #histories = new Map<string, History>();
-  readonly #processes = new Set<RunProcess>();
-  /** The idle processes, each with the timer that stops it. The most recently used process comes last. */
-  readonly #idle = new Map<RunProcess, NodeJS.Timeout>();
+  readonly #queries = new Map<string, QueryState>();
+  readonly #processes: RunProcesses;
+  /** Delays runs while SQLite's write-ahead log is too long, because the log can only restart without readers. */
   readonly #walPause: WalPause;
   #isClosed = false;
 
   constructor(path: string, config: LiveQueriesConfig) {
-    this.#path = path;
+    const needsStandby = (): boolean => [...this.#queries.values()].some((query) => query.rerunsOnEveryChange);
+    this.#processes = new RunProcesses(path, config, needsStandby);
     this.#config = config;
     this.#walPause = new WalPause(path, config);
     const { first, quick, slow } = config.runsMax;
@@ -53,28 +60,27 @@ export class RunPool {
   }
 
   /**
-   * Runs a query when its turn comes; `share` identifies its caller. After `close`, the promise never settles, because
-   * a rejection would delete the query from the journal, and its clients could not resume after the restart.
+   * Runs a query when its turn comes. After `close`, the promise never settles, because a rejection would delete the
+   * query from the journal, and its clients could not resume after the restart.
    */
-  async run(id: string, share: string, begin: () => RunRequest): Promise<Run> {
+  async run(id: string, caller: string, begin: () => RunRequest): Promise<Run> {
     const nowMs = systemNow().monotonicMs;
-    const fresh = {
+    const query = this.#queries.get(id) ?? {
       sinceMs: nowMs,
       lane: this.#lanes.first,
-      restsUntilMs: 0,
+      pausedUntilMs: 0,
       cpuMs: 0,
-      needsProcess: false,
+      rerunsOnEveryChange: false,
       process: undefined,
     };
-    const history = this.#histories.get(id) ?? fresh;
-    this.#histories.set(id, history);
-    if (history.restsUntilMs > nowMs) await delay(history.restsUntilMs - nowMs);
+    this.#queries.set(id, query);
+    if (query.pausedUntilMs > nowMs) await delay(query.pausedUntilMs - nowMs);
     for (let attempts = 1; ; attempts++) {
-      await history.lane.enter(share);
+      await query.lane.enter(caller);
       await this.#walPause.wait();
       if (this.#isClosed) return new Promise(() => undefined);
       try {
-        return await this.#attempt(history, share, begin);
+        return await this.#attempt(query, caller, begin);
       } catch (thrown) {
         // A process that was killed or has crashed fails with `internal`. After `close`, every error is ignored, and
         // the next iteration waits for ever.
@@ -86,8 +92,9 @@ export class RunPool {
 
   /** Returns a query's milliseconds of work per second, including `otherMs` that it has used outside this pool. */
   costOf(id: string, otherMs: number): number {
-    const history = this.#histories.get(id);
-    return history === undefined ? 0 : ((history.cpuMs + otherMs) * 1000) / (systemNow().monotonicMs - history.sinceMs);
+    const query = this.#queries.get(id);
+    if (query === undefined) return 0;
+    return ((query.cpuMs + otherMs) * 1000) / (systemNow().monotonicMs - query.sinceMs);
   }
 
   /**
@@ -95,88 +102,56 @@ export class RunPool {
    * for the next query.
    */
   forget(id: string, reason: AppError): void {
-    const history = this.#histories.get(id);
-    if (history === undefined) return;
-    history.forgotten = reason;
-    if (history.process?.isReady === true) history.process.kill(reason);
-    this.#histories.delete(id);
+    const query = this.#queries.get(id);
+    if (query === undefined) return;
+    query.cancelReason = reason;
+    if (query.process?.isReady === true) query.process.kill(reason);
+    this.#queries.delete(id);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const process of this.#processes) process.kill();
-    await Promise.all([...this.#processes].map(async ({ gone }) => gone));
+    await this.#processes.killAll();
   }
 
-  /** Makes one attempt. The caller must hold a slot in `history.lane`, which this method releases. */
-  async #attempt(history: History, share: string, begin: () => RunRequest): Promise<Run> {
-    const { quick, slow } = this.#lanes;
-    const { makeRoomMs, quickMs, runGapMs } = this.#config;
-    let occupiedLane = history.lane;
+  /** Makes one attempt. The caller must hold a slot in `query.lane`, which this method releases. */
+  async #attempt(query: QueryState, caller: string, begin: () => RunRequest): Promise<Run> {
+    const { slow } = this.#lanes;
+    let occupiedLane = query.lane;
     let timer: NodeJS.Timeout | undefined;
-    // A long run moves to the slow lane. If that lane is full and others are waiting, the run is killed, and retried
-    // there.
-    const makeRoom = (): void => {
+    const moveToSlowLane = (): void => {
       if (occupiedLane === slow) return;
-      history.lane = slow;
-      if (slow.tryEnter(share)) {
-        occupiedLane.leave(share);
+      query.lane = slow;
+      if (slow.tryEnter(caller)) {
+        occupiedLane.leave(caller);
         occupiedLane = slow;
-      } else if (occupiedLane.hasWaiters) history.process?.kill();
+      } else if (occupiedLane.hasWaiters) query.process?.kill();
     };
     try {
-      history.process = this.#take();
-      await history.process.ready();
-      if (history.forgotten !== undefined) throw history.forgotten;
-      timer = setInterval(makeRoom, makeRoomMs);
-      const run = await history.process.run(begin());
-      // A first run has a higher threshold, because it also plans the query, perhaps in a process that has just
-      // started.
-      history.lane = run.cpuMs > (occupiedLane === this.#lanes.first ? makeRoomMs : quickMs) ? slow : quick;
-      history.cpuMs += run.cpuMs;
-      history.restsUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
-      // With the unit `query`, keys only filter out irrelevant changes, and every other change needs a full run.
-      history.needsProcess = !run.isKeyed || run.planned.plan.keyed?.unit === "query";
+      query.process = this.#processes.acquire();
+      await query.process.ready();
+      if (query.cancelReason !== undefined) throw query.cancelReason;
+      timer = setInterval(moveToSlowLane, this.#config.makeRoomMs);
+      const run = await query.process.run(begin());
+      this.#planNextRun(query, run, occupiedLane);
       return run;
     } finally {
       clearInterval(timer);
-      if (history.process?.isAlive === true) this.#giveBack(history.process);
-      history.process = undefined;
-      occupiedLane.leave(share);
+      if (query.process?.isAlive === true) this.#processes.release(query.process);
+      query.process = undefined;
+      occupiedLane.leave(caller);
     }
   }
 
-  /** Returns the most recently used idle process, so that the others can time out, or starts a new one. */
-  #take(): RunProcess {
-    const warm = [...this.#idle.keys()].findLast(({ isAlive }) => isAlive);
-    if (warm !== undefined) {
-      this.#removeFromIdle(warm);
-      return warm;
-    }
-    const process = new RunProcess(this.#path, this.#config);
-    this.#processes.add(process);
-    void process.gone.then(() => {
-      this.#removeFromIdle(process);
-      this.#processes.delete(process);
-    });
-    return process;
-  }
-
-  #removeFromIdle(process: RunProcess): void {
-    clearInterval(this.#idle.get(process));
-    this.#idle.delete(process);
-  }
-
-  /**
-   * Makes a process idle, and kills it after a while. The last one is kept while any query needs a run for every
-   * change, because starting a process takes a tenth of a second.
-   */
-  #giveBack(process: RunProcess): void {
-    const endIfSpare = (): void => {
-      if (this.#idle.size === 1 && [...this.#histories.values()].some(({ needsProcess }) => needsProcess)) return;
-      this.#removeFromIdle(process);
-      process.kill();
-    };
-    this.#idle.set(process, setInterval(endIfSpare, this.#config.processIdleMs));
+  #planNextRun(query: QueryState, run: Run & { readonly cpuMs: number }, laneOfRun: Lane): void {
+    const { first, quick, slow } = this.#lanes;
+    const { makeRoomMs, quickMs, runGapMs } = this.#config;
+    // A first run has a higher threshold, because it also plans the query, perhaps in a process that has just started.
+    const slowAboveMs = laneOfRun === first ? makeRoomMs : quickMs;
+    query.lane = run.cpuMs > slowAboveMs ? slow : quick;
+    query.cpuMs += run.cpuMs;
+    query.pausedUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
+    // A plan with the unit `query`, such as one with a LIMIT, cannot recompute any part of its result alone.
+    query.rerunsOnEveryChange = !run.isKeyed || run.planned.plan.keyed?.unit === "query";
   }
 }

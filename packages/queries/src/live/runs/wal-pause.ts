@@ -14,6 +14,7 @@ const POLL_EVERY_MS = 50;
  * length, before they pause again.
  */
 const WORK_PER_PAUSE = 4;
+const NO_RECENT_PAUSE = -Infinity;
 
 type Limits = Pick<LiveQueriesConfig, "walBytesMax" | "walPauseMs">;
 
@@ -21,7 +22,7 @@ export class WalPause {
   readonly #path: string;
   readonly #limits: Limits;
   /** When the current or last pause ends. */
-  #untilMs = -Infinity;
+  #pauseEndMs = NO_RECENT_PAUSE;
 
   constructor(databasePath: string, limits: Limits) {
     this.#path = `${databasePath}-wal`;
@@ -34,10 +35,10 @@ export class WalPause {
     while ((statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0) > walBytesMax) {
       const nowMs = systemNow().monotonicMs;
       // Start a new pause only if the last one ended long enough ago. Until then, runs proceed despite the long log.
-      if (nowMs > this.#untilMs + walPauseMs * WORK_PER_PAUSE) this.#untilMs = nowMs + walPauseMs;
-      if (nowMs > this.#untilMs) return;
+      if (nowMs > this.#pauseEndMs + walPauseMs * WORK_PER_PAUSE) this.#pauseEndMs = nowMs + walPauseMs;
+      if (nowMs > this.#pauseEndMs) return;
       await delay(POLL_EVERY_MS);
     }
-    this.#untilMs = -Infinity;
+    this.#pauseEndMs = NO_RECENT_PAUSE;
   }
 }

@@ -1,0 +1,66 @@
+/**
+ * Remembers the _matches_ of one live query (a SQL subscription). A match is one combination of table rows that the
+ * query joins, written as their primary keys: in `tasks JOIN hosts`, task 7 on host 2 is a match. When host 2 is
+ * deleted, the database no longer shows what it was joined with, so `Increments` looks that up here.
+ *
+ * The set also tells the index of all queries which rows this query uses, so that changes of those rows reach it.
+ */
+import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
+import { groupOf, keysOf } from "../plan/match.js";
+import { MultiMap } from "./multi-map.js";
+import type { QueryIndex, TableUse } from "./query-index.js";
+
+/** A table in the query's FROM clause. `matches` maps the key of each of its rows to the matches that contain it. */
+export type Source<Query> = KeyedSource & TableUse<Query> & { readonly matches: MultiMap<string> };
+
+export class MatchSet<Query> {
+  /** A match has one key for each source, in this order. */
+  readonly sources: readonly Source<Query>[];
+  readonly #index: QueryIndex<Query>;
+  readonly #hasGroups: boolean;
+  /** The matches of each group, keyed by the group's GROUP BY values. */
+  readonly #byGroup = new MultiMap<string>();
+  #size = 0;
+
+  constructor(plan: KeyedPlan, index: QueryIndex<Query>, query: Query) {
+    this.#index = index;
+    this.#hasGroups = plan.unit === "group";
+    this.sources = plan.sources.map((source) => ({ ...source, query, matches: new MultiMap() }));
+    for (const source of this.sources) index.add(source);
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  inGroup(group: string): string[] {
+    return this.#byGroup.get(group);
+  }
+
+  add(match: string): void {
+    const keys = keysOf(match);
+    this.#size++;
+    if (this.#hasGroups) this.#byGroup.add(groupOf(match), match);
+    for (const [i, source] of this.sources.entries()) {
+      const key = keys[i] ?? "";
+      source.matches.add(key, match);
+      this.#index.hold(source, key);
+    }
+  }
+
+  remove(match: string): void {
+    const keys = keysOf(match);
+    this.#size--;
+    this.#byGroup.delete(groupOf(match), match);
+    for (const [i, source] of this.sources.entries()) {
+      const key = keys[i] ?? "";
+      source.matches.delete(key, match);
+      if (!source.matches.has(key)) this.#index.release(source, key);
+    }
+  }
+
+  /** Takes the query out of the index. */
+  close(): void {
+    for (const source of this.sources) this.#index.remove(source, source.matches.keys());
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * Sends the keys of changed rows from the main thread to the thread that updates live queries (SQL subscriptions), on
+ * behalf of `LiveQueriesHost`. Only one batch is in flight, and further keys accumulate until the thread has replied.
+ *
+ * The replies also decide when clients get a _mark_, the line which says that their rows are consistent. If no keys are
+ * queued when a reply arrives, the thread has applied every commit, so all queries that are not in a full run are
+ * consistent. While clients are still waiting for a mark, empty batches are sent to get further replies.
+ */
+import type { ChangedRow } from "@patina/base";
+import { SCHEMAS_TABLE_NAME } from "@patina/database";
+import { ChangedKeys } from "../engine/changed-keys.js";
+import type { LiveQueriesConfig } from "./config.js";
+import type { MarkWaiters } from "./marks.js";
+import type { LiveReply, LiveRequest } from "./protocol.js";
+import type { LiveThread } from "./thread.js";
+
+export class ChangeDispatcher {
+  readonly #config: LiveQueriesConfig;
+  readonly #thread: LiveThread;
+  readonly #marks: MarkWaiters;
+  readonly #nowMs: () => number;
+  readonly #queuedKeys: ChangedKeys;
+  #hasNewSchema = false;
+  /** The number of clients, including those that are still joining. */
+  #clientCount = 0;
+  /** False while the thread is known to update no query. Changes are then ignored. */
+  #wantsChanges = false;
+  /** True while a batch is scheduled, or is waiting for the thread's reply. */
+  #isDispatching = false;
+  #markTimer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(config: LiveQueriesConfig, thread: LiveThread, marks: MarkWaiters, nowMs: () => number) {
+    this.#config = config;
+    this.#thread = thread;
+    this.#marks = marks;
+    this.#nowMs = nowMs;
+    this.#queuedKeys = new ChangedKeys(config.keysPendingMax);
+  }
+
+  onClientJoining(): void {
+    this.#clientCount++;
+    this.#wantsChanges = true;
+  }
+
+  onClientGone(): void {
+    this.#clientCount--;
+  }
+
+  onThreadLost(): void {
+    this.#wantsChanges = false;
+  }
+
+  add(rows: readonly ChangedRow[]): void {
+    if (!this.#wantsChanges) return;
+    for (const { table, key } of rows) {
+      this.#queuedKeys.add(table, key);
+      if (table === SCHEMAS_TABLE_NAME) this.#hasNewSchema = true;
+    }
+    this.dispatchSoon();
+  }
+
+  dispatchSoon(): void {
+    if (this.#isDispatching) return;
+    this.#isDispatching = true;
+    setImmediate(() => this.#sendBatch()); // All changes of one event-loop iteration go together.
+  }
+
+  #sendBatch(): void {
+    if (!this.#wantsChanges) {
+      this.#queuedKeys.clear();
+      this.#isDispatching = false;
+      return;
+    }
+    const { keysPerRequestMax, threadSilentMs, markWithinMs } = this.#config;
+    const request: LiveRequest = {
+      kind: "changes",
+      hasNewSchema: this.#hasNewSchema,
+      overflown: this.#queuedKeys.takeOverflown(), // The tables with too many keys to list.
+      changes: this.#queuedKeys.take(keysPerRequestMax),
+      // Under constant writes, the queue is never empty. These queries get a full run, which always ends in a mark.
+      overdue: this.#marks.waitingSince(this.#nowMs() - markWithinMs),
+    };
+    this.#hasNewSchema = false;
+    this.#thread.askWithin(threadSilentMs, request, (reply) => this.#onReply(reply));
+  }
+
+  #onReply(reply: LiveReply): void {
+    // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
+    if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
+    const updatesNoQuery = reply.kind === "applied" && !reply.isAwake;
+    if (updatesNoQuery && this.#clientCount === 0) this.#wantsChanges = false;
+    if (!this.#queuedKeys.isEmpty) return this.#sendBatch();
+    this.#isDispatching = false;
+    if (reply.kind === "applied") this.#marks.sendExcept(reply.running);
+    this.pollForMarks();
+  }
+
+  /**
+   * Schedules an empty batch if clients are waiting for a mark. After a full run, a query catches up without telling
+   * the main thread, and there may be no further commit whose reply would reveal that.
+   */
+  pollForMarks(): void {
+    if (this.#isClosed || !this.#marks.hasWaiters) return;
+    const isBatchComing = this.#isDispatching || this.#markTimer !== undefined;
+    if (isBatchComing) return;
+    this.#markTimer = setTimeout(() => {
+      this.#markTimer = undefined;
+      if (this.#marks.hasWaiters) this.dispatchSoon();
+    }, this.#config.markEveryMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#wantsChanges = false;
+    clearTimeout(this.#markTimer);
+  }
+}

@@ -1,0 +1,48 @@
+/**
+ * One watch: the history of events for one app and one set of filters (a _question_), such as `shop` with `?tag=blue`.
+ * All clients with that question (its _watchers_) share it. When the app changes, `Watches` calls `markOutdated` at
+ * once, and `update` a little later, which appends the differences to the history.
+ *
+ * The watch also knows the _age_ of its endpoint list, which is the most by which the list can be out of date.
+ */
+import type { Viewpoint } from "@patina/placement";
+import { aged, type AppSnapshot, AppWatch, defaultWatchConfig } from "@patina/view";
+import type { WatchQuestion } from "../list-question.js";
+import type { OpenWatcher } from "./watcher.js";
+
+export class SharedWatch {
+  readonly history: AppWatch;
+  readonly watchers = new Set<OpenWatcher>();
+  /** The regions that count towards the list's age, or undefined for all. */
+  readonly #regions: readonly string[] | undefined;
+  /** The snapshot from which the latest update was built. */
+  #snapshot: AppSnapshot | undefined;
+  /** Set while a change of the app waits for its update: the time up to which the history has every change. */
+  #currentAtMs: number | undefined;
+
+  constructor(app: string, historyId: string, question: WatchQuestion) {
+    this.history = new AppWatch(app, historyId, defaultWatchConfig, question);
+    this.#regions = question.regions === "first" ? undefined : question.regions;
+  }
+
+  markOutdated(nowMs: number): void {
+    if (this.#currentAtMs !== undefined) return;
+    this.#currentAtMs = nowMs - (this.ageMs(nowMs) ?? 0);
+  }
+
+  update(snapshot: AppSnapshot, viewpoint: Viewpoint, nowMs: () => number): void {
+    const { placement, hasPartialMap, expectsNoOtherRegion, madeMs } = snapshot;
+    // Each region's age dates from when the snapshot was made, so the time since then is added.
+    const regions = placement.regions.map((region) => aged(region, nowMs() - madeMs));
+    this.history.update({ placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion }, viewpoint);
+    this.#snapshot = snapshot;
+    this.#currentAtMs = undefined;
+  }
+
+  /** Undefined before the first update. */
+  ageMs(nowMs: number): number | undefined {
+    if (this.#snapshot === undefined) return undefined;
+    if (this.#currentAtMs !== undefined) return Math.ceil(nowMs - this.#currentAtMs);
+    return this.#snapshot.ageMs(nowMs, this.#regions);
+  }
+}

@@ -1,7 +1,8 @@
 /** Reader and writer: documented encodings, round trips, and safety against malformed bytes. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
+import { ByteWriter } from "./byte-writer.js";
+import { ByteReader, MalformedError } from "./bytes.js";
 import { UTF8_UNIT_BYTES_MAX, utf8Read, utf8Write } from "./utf8.js";
 
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -1,12 +1,15 @@
 /**
- * A binary writer and reader, used to encode everything that agents exchange for replication: frames, datagrams and
- * changes. Integers are LEB128 varints unless the method names a fixed width.
+ * Reads the bytes that agents exchange for replication, as `ByteWriter` has encoded them. Unless the method names a
+ * fixed width, integers are LEB128 varints: seven bits per byte, the lowest first, with the top bit set if more bytes
+ * follow.
  *
  * The reader checks every length that it reads, and throws `MalformedError` if the length does not fit. Decoders of
  * external input catch that error, and reject the input without changing any state.
  */
-import { assert } from "./assert.js";
-import { UTF8_UNIT_BYTES_MAX, utf8Read, utf8Write } from "./utf8.js";
+import { VARINT_BYTES_MAX } from "./byte-writer.js";
+import { utf8Read } from "./utf8.js";
+
+const HEX = "0123456789abcdef";
 
 /** The bytes do not match the expected format. This is normal on a network, so callers count it and continue. */
 export class MalformedError extends Error {
@@ -16,141 +19,11 @@ export class MalformedError extends Error {
   }
 }
 
-/** Shorter arrays are copied faster byte by byte than with `set`. */
-const SET_BYTES_MIN = 24;
-const VARINT_BYTES_MAX = 8;
-
-export class ByteWriter {
-  #buffer: Uint8Array;
-  #view: DataView;
-  #length = 0;
-
-  constructor(capacity = 256) {
-    this.#buffer = new Uint8Array(capacity);
-    this.#view = new DataView(this.#buffer.buffer);
-  }
-
-  get length(): number {
-    return this.#length;
-  }
-
-  u8(value: number): this {
-    this.#reserve(1);
-    this.#buffer[this.#length++] = value;
-    return this;
-  }
-
-  u32(value: number): this {
-    this.#reserve(4);
-    this.#view.setUint32(this.#length, value);
-    this.#length += 4;
-    return this;
-  }
-
-  u64(value: bigint): this {
-    this.#reserve(8);
-    this.#view.setBigUint64(this.#length, value);
-    this.#length += 8;
-    return this;
-  }
-
-  i64(value: bigint): this {
-    this.#reserve(8);
-    this.#view.setBigInt64(this.#length, value);
-    this.#length += 8;
-    return this;
-  }
-
-  f64(value: number): this {
-    this.#reserve(8);
-    this.#view.setFloat64(this.#length, value);
-    this.#length += 8;
-    return this;
-  }
-
-  /** Writes a non-negative safe integer in 1 to 8 bytes. */
-  varint(value: number): this {
-    assert(Number.isSafeInteger(value) && value >= 0, "a varint is a non-negative safe integer");
-    this.#reserve(VARINT_BYTES_MAX);
-    let rest = value;
-    while (rest >= 0x80) {
-      this.#buffer[this.#length++] = (rest % 0x80) | 0x80;
-      rest = Math.floor(rest / 0x80);
-    }
-    this.#buffer[this.#length++] = rest;
-    return this;
-  }
-
-  /** Writes the bytes without a length, so the reader must know it. */
-  raw(bytes: Uint8Array): this {
-    const { length } = bytes;
-    this.#reserve(length);
-    if (length > SET_BYTES_MIN) this.#buffer.set(bytes, this.#length);
-    else for (let i = 0; i < length; i++) this.#buffer[this.#length + i] = bytes[i] as number;
-    this.#length += length;
-    return this;
-  }
-
-  /** Writes the length and the bytes. */
-  bytes(bytes: Uint8Array): this {
-    return this.varint(bytes.length).raw(bytes);
-  }
-
-  text(text: string): this {
-    this.#reserve(VARINT_BYTES_MAX + text.length * UTF8_UNIT_BYTES_MAX);
-    // The byte length comes before the text, but is known only after encoding. Leave room for the length that ASCII
-    // text would have, which is nearly always right, and move the text if its length needs more room.
-    const start = this.#length;
-    const room = varintBytes(text.length);
-    const length = utf8Write(text, this.#buffer, start + room);
-    const needed = varintBytes(length);
-    if (needed !== room) this.#buffer.copyWithin(start + needed, start + room, start + room + length);
-    this.varint(length);
-    this.#length += length;
-    return this;
-  }
-
-  /** Writes pairs of hex digits as bytes, without a length. */
-  hex(digits: string): this {
-    assert(digits.length % 2 === 0, "hex digits come in pairs");
-    this.#reserve(digits.length / 2);
-    for (let i = 0; i < digits.length; i += 2) {
-      this.#buffer[this.#length++] = (nibble(digits.charCodeAt(i)) << 4) | nibble(digits.charCodeAt(i + 1));
-    }
-    return this;
-  }
-
-  /** Returns a copy of the written bytes. */
-  done(): Uint8Array {
-    return this.#buffer.slice(0, this.#length);
-  }
-
-  /** Returns the written bytes without copying them. Valid only until the next write. */
-  view(): Uint8Array {
-    return this.#buffer.subarray(0, this.#length);
-  }
-
-  /** Empties the writer but keeps its buffer, so that hot paths need not allocate one. */
-  reset(): this {
-    this.#length = 0;
-    return this;
-  }
-
-  #reserve(count: number): void {
-    const needed = this.#length + count;
-    if (needed <= this.#buffer.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
-    grown.set(this.#buffer.subarray(0, this.#length));
-    this.#buffer = grown;
-    this.#view = new DataView(grown.buffer);
-  }
-}
-
 export class ByteReader {
   readonly #bytes: Uint8Array;
   /** Created on first use, because most readers decode row keys, which contain only text. */
   #view: DataView | undefined;
-  #at = 0;
+  #offset = 0;
 
   constructor(bytes: Uint8Array) {
     // View a Node `Buffer` as a plain `Uint8Array`. Callers use `slice` to copy bytes, and `Buffer.slice` does not
@@ -160,11 +33,11 @@ export class ByteReader {
   }
 
   get isAtEnd(): boolean {
-    return this.#at === this.#bytes.length;
+    return this.#offset === this.#bytes.length;
   }
 
   get remaining(): number {
-    return this.#bytes.length - this.#at;
+    return this.#bytes.length - this.#offset;
   }
 
   u8(): number {
@@ -172,19 +45,19 @@ export class ByteReader {
   }
 
   u32(): number {
-    return this.#numbers.getUint32(this.#advance(4));
+    return this.#dataView.getUint32(this.#advance(4));
   }
 
   u64(): bigint {
-    return this.#numbers.getBigUint64(this.#advance(8));
+    return this.#dataView.getBigUint64(this.#advance(8));
   }
 
   i64(): bigint {
-    return this.#numbers.getBigInt64(this.#advance(8));
+    return this.#dataView.getBigInt64(this.#advance(8));
   }
 
   f64(): number {
-    return this.#numbers.getFloat64(this.#advance(8));
+    return this.#dataView.getFloat64(this.#advance(8));
   }
 
   varint(): number {
@@ -237,31 +110,16 @@ export class ByteReader {
     return count;
   }
 
-  get #numbers(): DataView {
+  get #dataView(): DataView {
     const { buffer, byteOffset, byteLength } = this.#bytes;
     return (this.#view ??= new DataView(buffer, byteOffset, byteLength));
   }
 
   /** Consumes `count` bytes, and returns the offset at which they start. */
   #advance(count: number): number {
-    const start = this.#at;
+    const start = this.#offset;
     if (count > this.#bytes.length - start) throw new MalformedError("truncated");
-    this.#at = start + count;
+    this.#offset = start + count;
     return start;
   }
-}
-
-const HEX = "0123456789abcdef";
-
-function varintBytes(value: number): number {
-  let bytes = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
-  return bytes;
-}
-
-/** Converts the character code of a hex digit (`0`-`9`, `a`-`f`) to its value. */
-function nibble(code: number): number {
-  if (code >= 48 && code <= 57) return code - 48;
-  assert(code >= 97 && code <= 102, "hex digits are lower case");
-  return code - 87;
 }

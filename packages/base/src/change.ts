@@ -8,7 +8,8 @@
  */
 import type { Hlc } from "./hlc.js";
 import { type OriginId, ORIGIN_ID_LENGTH } from "./ids.js";
-import { type ByteReader, type ByteWriter, MalformedError } from "./bytes.js";
+import type { ByteWriter } from "./byte-writer.js";
+import { type ByteReader, MalformedError } from "./bytes.js";
 
 export interface Change {
   readonly origin: OriginId;

@@ -2,20 +2,12 @@
 import { FUZZ_TEST, searchOf } from "./testing/fuzz.js";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
+import { ByteWriter } from "./byte-writer.js";
+import { ByteReader, MalformedError } from "./bytes.js";
 import { type Change, changeBytes, HLC_MAX, readChange, VERSION_MAX, writeChange } from "./change.js";
-import {
-  heldVersions,
-  withVersions,
-  type Holding,
-  holdingsHash,
-  holds,
-  NO_HOLDING,
-  readHoldings,
-  readRanges,
-  writeHoldings,
-  writeRanges,
-} from "./holding.js";
+import { heldVersions, withVersions, type Holding, holds, NO_HOLDING } from "./holding.js";
+import { readHoldings, readRanges, writeHoldings, writeRanges } from "./holding-codec.js";
+import { holdingsHash } from "./holdings-hash.js";
 import type { OriginId } from "./ids.js";
 import { type Range, Ranges } from "./ranges.js";
 import { readValue, type SqlValue, valueToJson, writeValue } from "./value.js";

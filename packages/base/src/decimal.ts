@@ -10,9 +10,13 @@ interface Decimal {
   readonly exponent: number;
 }
 
+/**
+ * Captures the sign, whole part, fraction and power of ten in a number like `-12.50e3`. It needs at least one digit.
+ */
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 /** The maximum number of digits that `toPrecision` accepts. */
 const DIGITS_MAX = 100;
+const INT64_DIGITS_MAX = 19;
 
 /** Whether SQLite would read the text as a number. */
 export function isDecimal(text: string): boolean {
@@ -21,9 +25,11 @@ export function isDecimal(text: string): boolean {
 
 /** Parses a signed 64-bit integer, or returns undefined. `4.0` and `1e3` count as integers. */
 export function exactInteger(text: string): bigint | undefined {
-  const decimal = decimalOf(text);
-  // A negative exponent means a fraction, and a 64-bit integer has at most 19 digits.
-  if (decimal === undefined || decimal.exponent < 0 || decimal.digits.length + decimal.exponent > 19) return undefined;
+  const decimal = parseDecimal(text);
+  if (decimal === undefined) return undefined;
+  const hasFraction = decimal.exponent < 0;
+  const digitCount = decimal.digits.length + decimal.exponent;
+  if (hasFraction || digitCount > INT64_DIGITS_MAX) return undefined;
   const integer = BigInt(`${decimal.sign}0${decimal.digits}`) * 10n ** BigInt(decimal.exponent);
   return BigInt.asIntN(64, integer) === integer ? integer : undefined;
 }
@@ -34,12 +40,16 @@ export function exactInteger(text: string): bigint | undefined {
  */
 export function exactReal(text: string): number | undefined {
   const real = Number(text);
-  const digits = decimalOf(text)?.digits;
-  if (digits === undefined || digits.length > DIGITS_MAX || !Number.isFinite(real)) return undefined;
-  if (decimalOf(String(real))?.digits === digits) return real;
+  const digits = significantDigits(text);
+  if (digits === undefined || digits.length > DIGITS_MAX) return undefined;
+  if (!Number.isFinite(real)) return undefined;
+  const isShortestForm = significantDigits(String(real)) === digits;
+  if (isShortestForm) return real;
   // If the value lies exactly halfway between two last digits, some programs round down where JavaScript rounds up.
-  const isTie = decimalOf(real.toPrecision(DIGITS_MAX))?.digits === `${digits}5`;
-  return isTie || decimalOf(real.toPrecision(digits.length))?.digits === digits ? real : undefined;
+  const isTieRoundedDown = significantDigits(real.toPrecision(DIGITS_MAX)) === `${digits}5`;
+  if (isTieRoundedDown) return real;
+  const isCorrectlyRounded = significantDigits(real.toPrecision(digits.length)) === digits;
+  return isCorrectlyRounded ? real : undefined;
 }
 
 /**
@@ -51,13 +61,19 @@ export function plainNumber(text: string): bigint | number | undefined {
   return String(number) === text ? number : undefined;
 }
 
-function decimalOf(text: string): Decimal | undefined {
+function significantDigits(text: string): string | undefined {
+  return parseDecimal(text)?.digits;
+}
+
+/** For example, `012.50e3` is 12,500, so it has the digits `125` and the exponent 2. */
+function parseDecimal(text: string): Decimal | undefined {
   const [, sign, whole, fraction = "", power = "0"] = DECIMAL.exec(text) ?? [];
   if (whole === undefined) return undefined;
   const allDigits = (whole + fraction).replace(/^0+/, "");
   let end = allDigits.length;
   while (allDigits[end - 1] === "0") end--;
-  // Each fractional digit lowers the exponent by one, and each trailing zero that is dropped raises it by one.
-  const exponent = end === 0 ? 0 : Number(power) - fraction.length + allDigits.length - end;
+  const isZero = end === 0;
+  const trailingZeros = allDigits.length - end;
+  const exponent = isZero ? 0 : Number(power) - fraction.length + trailingZeros;
   return { sign: sign === "-" ? "-" : "", digits: allDigits.slice(0, end), exponent };
 }

@@ -2,7 +2,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeldTable } from "./held-versions.js";
-import { withVersions, type Holding, holdingsHash, NO_HOLDING } from "./holding.js";
+import { withVersions, type Holding, NO_HOLDING } from "./holding.js";
+import { holdingsHash } from "./holdings-hash.js";
 import { Ranges } from "./ranges.js";
 
 const originOf = (n: number): string => String(n >> 1).repeat(32) + String(n & 1).repeat(16);

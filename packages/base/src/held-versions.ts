@@ -4,11 +4,16 @@
  * this table, and replication reads it for every change and every comparison with a peer.
  *
  * A region remembers every origin that has ever written to it, which can be thousands. The hash and the list of changed
- * origins are therefore maintained incrementally, and only `all` may get slower as origins accumulate.
+ * origins are therefore maintained incrementally, and only `all` may get slower as origins accumulate:
+ *
+ * - Each change increases `revision`, and moves its origin to the front of a linked list. To find what has changed
+ *   since revision 40, walk the list from the front until an entry's revision is 40 or less.
+ * - The hash is a sum with one term per origin, in two 32-bit halves that wrap around (`>>> 0`). When it is requested,
+ *   the old terms of the changed origins are subtracted, and their new terms are added.
  */
-import { type Holding, holdingHash, type Holdings, hashText } from "./holding.js";
+import { type Holding, type Holdings, NO_HOLDING } from "./holding.js";
+import { hashText, holdingHash } from "./holdings-hash.js";
 import { type NodeId, type OriginId, originNode } from "./ids.js";
-import { Ranges } from "./ranges.js";
 
 /** The read-only view of a `HeldTable`. */
 export interface HeldVersions {
@@ -44,14 +49,15 @@ interface Entry {
 
 export class HeldTable implements HeldVersions {
   readonly #holdings = new Map<OriginId, Holding>();
+  /** An entry stays when its origin is removed, so that `changedSince` reports the removal. */
   readonly #entries = new Map<OriginId, Entry>();
-  readonly #byNode = new Map<NodeId, readonly OriginId[]>();
+  readonly #originsByNode = new Map<NodeId, readonly OriginId[]>();
   #newest: Entry | undefined;
   #revision = 0;
   #missingCount = 0;
   /** The two halves of the hash of all origins, and the revision at which they were last brought up to date. */
   #hashed = { revision: 0, high: 0, low: 0 };
-  #copy: Holdings | undefined;
+  #cachedCopy: Holdings | undefined;
 
   get size(): number {
     return this.#holdings.size;
@@ -70,18 +76,20 @@ export class HeldTable implements HeldVersions {
   }
 
   originsOf(node: NodeId): OriginId[] {
-    return (this.#byNode.get(node) ?? []).filter((origin) => this.#holdings.has(origin));
+    return (this.#originsByNode.get(node) ?? []).filter((origin) => this.#holdings.has(origin));
   }
 
   /** Replaces an origin's holding. `head` is the highest version, so a head of 0 removes the origin. */
   set(origin: OriginId, holding: Holding): void {
-    const before = this.#holdings.get(origin);
-    if (holding.head === (before?.head ?? 0) && holding.gaps.equals(before?.gaps ?? Ranges.empty)) return;
-    this.#missingCount += holding.gaps.size - (before?.gaps.size ?? 0);
-    if (holding.head === 0) this.#holdings.delete(origin);
+    const before = this.#holdings.get(origin) ?? NO_HOLDING;
+    if (holding.head === before.head && holding.gaps.equals(before.gaps)) return;
+    this.#missingCount += holding.gaps.size - before.gaps.size;
+    if (holding.head === NO_HOLDING.head) this.#holdings.delete(origin);
     else this.#holdings.set(origin, holding);
-    this.#copy = undefined;
-    this.#moveToFront(origin);
+    this.#cachedCopy = undefined;
+    const entry = this.#entries.get(origin) ?? this.#addEntry(origin);
+    entry.revision = ++this.#revision;
+    this.#moveToFront(entry);
   }
 
   changedSince(revision: number): OriginId[] {
@@ -95,14 +103,15 @@ export class HeldTable implements HeldVersions {
     let { high, low } = this.#rehash();
     for (const origin of without) {
       const entry = this.#entries.get(origin);
-      high = (high - (entry?.high ?? 0)) >>> 0;
-      low = (low - (entry?.low ?? 0)) >>> 0;
+      if (entry === undefined) continue;
+      high = (high - entry.high) >>> 0;
+      low = (low - entry.low) >>> 0;
     }
     return hashText(high, low);
   }
 
   all(): Holdings {
-    return (this.#copy ??= new Map(this.#holdings));
+    return (this.#cachedCopy ??= new Map(this.#holdings));
   }
 
   /** Updates the hash, which is a sum, by replacing the contributions of the origins that have changed. */
@@ -120,15 +129,18 @@ export class HeldTable implements HeldVersions {
     return this.#hashed;
   }
 
-  #moveToFront(origin: OriginId): void {
-    let entry = this.#entries.get(origin);
-    if (entry === undefined) {
-      entry = { origin, revision: 0, older: undefined, newer: undefined, high: 0, low: 0 };
-      this.#entries.set(origin, entry);
-      this.#byNode.set(originNode(origin), (this.#byNode.get(originNode(origin)) ?? []).concat(origin));
-    }
-    entry.revision = ++this.#revision;
+  #addEntry(origin: OriginId): Entry {
+    const entry: Entry = { origin, revision: 0, older: undefined, newer: undefined, high: 0, low: 0 };
+    this.#entries.set(origin, entry);
+    const node = originNode(origin);
+    const earlierOrigins = this.#originsByNode.get(node) ?? [];
+    this.#originsByNode.set(node, earlierOrigins.concat(origin));
+    return entry;
+  }
+
+  #moveToFront(entry: Entry): void {
     if (entry === this.#newest) return;
+    // Unlink the entry from its neighbours, and then link it in as the newest.
     if (entry.older !== undefined) entry.older.newer = entry.newer;
     if (entry.newer !== undefined) entry.newer.older = entry.older;
     entry.older = this.#newest;

@@ -3,6 +3,9 @@
  * divided into parts by the hash of the app name, and each part has a checksum. The region's publisher compares its
  * checksums with a router's, and reads only the parts that differ.
  *
+ * Checksums are kept for 2048 small parts, but can be compared in fewer, larger ones. With a `count` of 4, for example,
+ * part 1 combines the small parts 1, 5, 9 and so on. A checksum is a sum of row hashes, so parts combine by addition.
+ *
  * Publishers and routers must compute the same numbers even if they run different releases, so any change to the
  * calculation needs a new API route.
  */
@@ -38,7 +41,10 @@ export interface SummedRow {
 }
 
 export function isPartCount(count: number): boolean {
-  return Number.isInteger(count) && count >= 1 && count <= INDEX_PARTS_MAX && (count & (count - 1)) === 0;
+  if (!Number.isInteger(count)) return false;
+  const isInRange = count >= 1 && count <= INDEX_PARTS_MAX;
+  const isPowerOfTwo = (count & (count - 1)) === 0;
+  return isInRange && isPowerOfTwo;
 }
 
 /** The number of the app's part, when the rows are divided into `INDEX_PARTS_MAX` parts. */
@@ -61,12 +67,12 @@ export class PartSums {
 
   /** Adds a row to its part's checksum. With a `sign` of -1, removes a row that was added earlier. */
   add(app: string, row: SummedRow, sign: 1 | -1): void {
-    // The row's generation and class enter through the seed. Two 32-bit hashes of the name then make one of 48 bits.
-    const seed = Math.imul(row.generation * 2 + (row.class === "serving" ? 1 : 0), SPREAD);
-    const hash = hash32(app, seed) * 2 ** 16 + (hash32(app, ~seed) >>> 16);
     const part = partOf(app);
-    const chunk = (this.#chunks[Math.floor(part / PARTS_PER_CHUNK)] ??= zeros(PARTS_PER_CHUNK));
-    chunk[part % PARTS_PER_CHUNK] = wrapped((chunk[part % PARTS_PER_CHUNK] ?? 0) + sign * hash);
+    const chunkIndex = Math.floor(part / PARTS_PER_CHUNK);
+    const indexInChunk = part % PARTS_PER_CHUNK;
+    this.#chunks[chunkIndex] ??= zeros(PARTS_PER_CHUNK);
+    const chunk = this.#chunks[chunkIndex];
+    chunk[indexInChunk] = wrapped((chunk[indexInChunk] ?? 0) + sign * hashRow(app, row));
   }
 
   /** Combines the checksums of the smallest parts into those of `count` larger parts. */
@@ -80,6 +86,15 @@ export class PartSums {
     });
     return sums;
   }
+}
+
+/** A 48-bit hash, made of two hashes of the app's name. The row's generation and class enter through their seed. */
+function hashRow(app: string, row: SummedRow): number {
+  const servingBit = row.class === "serving" ? 1 : 0;
+  const seed = Math.imul(row.generation * 2 + servingBit, SPREAD);
+  const upper32Bits = hash32(app, seed);
+  const lower16Bits = hash32(app, ~seed) >>> 16;
+  return upper32Bits * 2 ** 16 + lower16Bits;
 }
 
 function zeros(length: number): number[] {

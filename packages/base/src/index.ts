@@ -7,7 +7,8 @@ export { APP_PATTERN, matchesApp } from "./app-patterns.js";
 export { AppError, asAppError, messageOf } from "./app-error.js";
 export { type ErrorCode, ERRORS, EXIT } from "./error-codes.js";
 export { assert, must, unreachable } from "./assert.js";
-export { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
+export { ByteWriter } from "./byte-writer.js";
+export { ByteReader, MalformedError } from "./bytes.js";
 export { type Change, changeBytes, HLC_MAX, readChange, readHlc, VERSION_MAX, writeChange } from "./change.js";
 export { exactInteger, exactReal, isDecimal, plainNumber } from "./decimal.js";
 export { hash32, rendezvous } from "./hash.js";
@@ -24,14 +25,15 @@ export {
   greatestHeads,
   coversHeads,
   type PurgeRecord,
-  holdingsWithin,
   type Heads,
   type Holding,
   type Holdings,
-  holdingsHash,
   holds,
   holdsUpTo,
   NO_HOLDING,
+} from "./holding.js";
+export {
+  holdingsWithin,
   parseHoldings,
   readHeads,
   readHoldings,
@@ -39,7 +41,8 @@ export {
   writeHeads,
   writeHoldings,
   writeRanges,
-} from "./holding.js";
+} from "./holding-codec.js";
+export { holdingsHash } from "./holdings-hash.js";
 export {
   type ClusterId,
   clusterTag,

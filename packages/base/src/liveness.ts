@@ -1,8 +1,8 @@
 /**
- * Decides which members of a cluster count as up, and which of them coordinates. Gossip gives each member one of four states,
- * and whether a state is good enough depends on the purpose. For example, a member that has missed one probe is `suspect`: it
- * should get no new work, but it is probably still running, so its rows must not be deleted. Callers name their purpose here
- * instead of comparing states themselves.
+ * Decides which members of a cluster count as up, and which of them coordinates. Gossip gives each member one of four
+ * states, and whether a state is good enough depends on the purpose. For example, a member that has missed one probe is
+ * `suspect`: it should get no new work, but it is probably still running, so its rows must not be deleted. Callers name
+ * their purpose here instead of comparing states themselves.
  */
 import type { NodeId } from "./ids.js";
 
@@ -14,11 +14,14 @@ const UP_STATES = {
   /** The member may still be running, so it is waited for, and keeps its name and rows. Most suspicions prove false. */
   presence: ["alive", "suspect"],
   /**
-   * The member is protected from eviction by an operator. A suspected member is not, because an eviction deletes no rows, and
-   * a member that was running after all simply joins again.
+   * The member is protected from eviction by an operator. A suspected member is not, because an eviction deletes no
+   * rows, and a member that was running after all simply joins again.
    */
   eviction: ["alive"],
-  /** The member cannot be accepting writes behind a network partition, because it either responds or has stopped cleanly. */
+  /**
+   * The member cannot be accepting writes behind a network partition, because it either responds or has stopped
+   * cleanly.
+   */
   completeness: ["alive", "left"],
 } as const satisfies Record<string, readonly MemberState[]>;
 
@@ -29,9 +32,9 @@ export function isUpFor(purpose: keyof typeof UP_STATES, state: string | undefin
 }
 
 /**
- * Chooses the agent that does work which a cluster needs only once, such as recording an outage: the responding member with
- * the lowest node id. There is no election, so each side of a network partition has its own coordinator. Work that would be
- * harmful on the smaller side must also check for a majority.
+ * Chooses the agent that does work which a cluster needs only once, such as recording an outage: the responding member
+ * with the lowest node id. There is no election, so each side of a network partition has its own coordinator. Work that
+ * would be harmful on the smaller side must also check for a majority.
  */
 export function coordinatorOf(self: NodeId, members: readonly { nodeId: NodeId; state: MemberState }[]): NodeId {
   const responding = members.filter(({ state }) => isUpFor("work", state));

@@ -69,21 +69,25 @@ export class Ranges {
     return Ranges.from([...this.#spans, ...other.#spans]);
   }
 
+  /** Cuts the spans of `other` out of this set. For example, `1-10` without `3-4,8` is `1-2,5-7,9-10`. */
   subtract(other: Ranges): Ranges {
     if (other.isEmpty || this.isEmpty) return this;
     const out: Range[] = [];
     const cuts = other.#spans;
-    let from = 0; // Both lists are sorted, so the cuts before this index cannot overlap any later span either.
+    // Both lists are sorted, so a cut that ends before one span cannot overlap any later span either.
+    let firstRelevantCut = 0;
     for (const span of this.#spans) {
+      // `low` to `high` is what remains of the span after the cuts so far.
       let low = span[0];
-      while (from < cuts.length && (cuts[from]?.[1] ?? 0) < low) from++;
-      for (let i = from; i < cuts.length; i++) {
+      const high = span[1];
+      while (endsBefore(cuts[firstRelevantCut], low)) firstRelevantCut++;
+      for (let i = firstRelevantCut; i < cuts.length; i++) {
         const [cutLow, cutHigh] = cuts[i] as Range;
-        if (cutLow > span[1]) break;
+        if (cutLow > high) break;
         if (cutLow > low) out.push([low, cutLow - 1]);
         low = cutHigh + 1;
       }
-      if (low <= span[1]) out.push([low, span[1]]);
+      if (low <= high) out.push([low, high]);
     }
     return out.length === 0 ? Ranges.empty : new Ranges(out);
   }
@@ -118,4 +122,8 @@ export class Ranges {
   toString(): string {
     return this.#spans.map(([low, high]) => (low === high ? `${low}` : `${low}-${high}`)).join(",");
   }
+}
+
+function endsBefore(span: Range | undefined, value: number): boolean {
+  return span !== undefined && span[1] < value;
 }

@@ -4,6 +4,7 @@
  */
 import { AppError } from "./app-error.js";
 import { durationMs } from "./duration.js";
+import { DAY_MS, parseTimeOfDay } from "./time-of-day.js";
 
 export interface TimeContext {
   readonly nowMs: number;
@@ -24,16 +25,24 @@ export interface ParsedTime {
 
 export const TIME_FORMS = "`10 minutes ago`, `09:15`, `yesterday 23:40`, `2026-03-01 12:00 UTC`, or Unix seconds";
 
-const DAY_MS = 86_400_000;
 /** Relative times further back than this are not accepted as dates. */
 const AGE_MS_MAX = 100_000 * DAY_MS;
-const UNIT_MS = new Map(
-  Object.entries({ sec: 1000, second: 1000, min: 60_000, minute: 60_000, hr: 3_600_000, hour: 3_600_000 }).concat(
-    Object.entries({ day: DAY_MS, week: 7 * DAY_MS }),
-  ),
-);
+const UNIT_MS = new Map([
+  ["sec", 1000],
+  ["second", 1000],
+  ["min", 60_000],
+  ["minute", 60_000],
+  ["hr", 3_600_000],
+  ["hour", 3_600_000],
+  ["day", DAY_MS],
+  ["week", 7 * DAY_MS],
+]);
+/** `10 minutes`, `1.5hrs` or `an hour`. The unit is captured without its plural `s`. */
+const COUNT_AND_UNIT = /^(\d+(?:\.\d+)? *|an? +)([a-z]+?)s?$/;
+const UNIX_SECONDS = /^@?\d{10}(\.\d+)?$/;
+const UNIX_MILLISECONDS = /^\d{13}$/;
+/** A leading `2026-03-01`, `today` or `yesterday`, with the `t` or the spaces that separate it from a time of day. */
 const DAY = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:$|t| +)/;
-const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)? *(am|pm)? *(z|utc|gmt)?(?:([+-])(\d\d?)(?::?([0-5]\d))?)?$/;
 /** The compact form that checkpoint ids use, such as `20260301t120000`. */
 const COMPACT = /^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)/;
 
@@ -43,20 +52,19 @@ const COMPACT = /^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)/;
  */
 export function readTime(typed: string, context: TimeContext): ParsedTime | undefined {
   const text = typed.trim().toLowerCase();
-  const ageMs = ageIn(text);
+  const ageMs = parseAge(text);
   if (ageMs !== undefined) return ageMs <= AGE_MS_MAX ? { atMs: Math.floor(context.nowMs - ageMs), ageMs } : undefined;
-  // Ten digits are Unix seconds, and thirteen are Unix milliseconds.
-  if (/^@?\d{10}(\.\d+)?$/.test(text)) return { atMs: Math.round(Number(text.replace("@", "")) * 1000) };
-  if (/^\d{13}$/.test(text)) return { atMs: Number(text) };
-  const atMs = calendarTime(typed, text.replace(COMPACT, "$1-$2-$3t$4:$5:$6"), context);
+  if (UNIX_SECONDS.test(text)) return { atMs: Math.round(Number(text.replace("@", "")) * 1000) };
+  if (UNIX_MILLISECONDS.test(text)) return { atMs: Number(text) };
+  const atMs = parseCalendarTime(typed, text.replace(COMPACT, "$1-$2-$3t$4:$5:$6"), context);
   return atMs === undefined ? undefined : { atMs };
 }
 
 /** Parses a relative time such as `now`, `an hour ago` or `1h30m` into milliseconds. */
-function ageIn(text: string): number | undefined {
+function parseAge(text: string): number | undefined {
   if (text === "now") return 0;
   const age = text.replace(/ +ago$/, "");
-  const [, count = "", unit = ""] = /^(\d+(?:\.\d+)? *|an? +)([a-z]+?)s?$/.exec(age) ?? [];
+  const [, count = "", unit = ""] = COUNT_AND_UNIT.exec(age) ?? [];
   const unitMs = UNIT_MS.get(unit);
   if (unitMs === undefined) return durationMs(age);
   const units = count.startsWith("a") ? 1 : Number(count);
@@ -64,14 +72,15 @@ function ageIn(text: string): number | undefined {
 }
 
 /** Parses a date, a time of day, or both. `text` is the normalised input, and `typed` is the original for messages. */
-function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeContext): number | undefined {
+function parseCalendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeContext): number | undefined {
   const [dayText = "", year, month, day, todayOrYesterday] = DAY.exec(text) ?? [];
-  const dateMs = year === undefined ? undefined : dayMs(year, Number(month), Number(day), dayText);
+  const dateMs = year === undefined ? undefined : utcMidnightMs(year, Number(month), Number(day), dayText);
   // A date without a time means midnight UTC, as in other ISO 8601 parsers.
   if (dateMs !== undefined && text === dayText) return dateMs;
-  const clock = clockIn(text.slice(dayText.length));
-  if (clock === undefined) return undefined;
-  const { ms, zoneMs } = clock;
+
+  const timeOfDay = parseTimeOfDay(text.slice(dayText.length));
+  if (timeOfDay === undefined) return undefined;
+  const { sinceMidnightMs, zoneMs } = timeOfDay;
   // A time zone in the text takes precedence over the user's own.
   const zoneAt = zoneMs === undefined ? zoneMsAt : (): number => zoneMs;
   if (zoneAt === undefined) {
@@ -79,21 +88,21 @@ function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeCont
       hint: "Add a time zone, as in `2026-11-22T20:13:45Z` for UTC, or `…+01:00`.",
     });
   }
-  // With daylight saving, the zone's offset depends on the result, so it is looked up twice. For the hour that repeats
-  // when the clocks go back, either occurrence may be chosen.
-  const timeOnDay = (midnightMs: number): number => midnightMs + ms - zoneAt(midnightMs + ms - zoneAt(midnightMs + ms));
-  if (dateMs !== undefined) return timeOnDay(dateMs);
-  const todayMs = Math.floor((nowMs + zoneAt(nowMs)) / DAY_MS) * DAY_MS;
+  if (dateMs !== undefined) return localToUnixMs(dateMs + sinceMidnightMs, zoneAt);
+
+  const localNowMs = nowMs + zoneAt(nowMs);
+  const localMidnightMs = Math.floor(localNowMs / DAY_MS) * DAY_MS;
+  const todayAtMs = localToUnixMs(localMidnightMs + sinceMidnightMs, zoneAt);
   // A time without a day means its most recent occurrence.
-  const isYesterday = todayOrYesterday === undefined ? timeOnDay(todayMs) > nowMs : todayOrYesterday === "yesterday";
-  return timeOnDay(isYesterday ? todayMs - DAY_MS : todayMs);
+  const isYesterday = todayOrYesterday === undefined ? todayAtMs > nowMs : todayOrYesterday === "yesterday";
+  return isYesterday ? localToUnixMs(localMidnightMs - DAY_MS + sinceMidnightMs, zoneAt) : todayAtMs;
 }
 
 /**
  * Returns midnight UTC of a date, and rejects dates that do not exist. `Date.UTC` alone would turn 30 February into a
  * day in March, and the user would get data from the wrong day.
  */
-function dayMs(year: string, month: number, day: number, text: string): number {
+function utcMidnightMs(year: string, month: number, day: number, text: string): number {
   const date = new Date(Date.UTC(Number(year), month - 1, day));
   if (date.getUTCMonth() === month - 1 && date.getUTCDate() === day) return date.getTime();
   throw new AppError("bad-request", `there is no day ${text.slice(0, 10)}`, {
@@ -101,17 +110,11 @@ function dayMs(year: string, month: number, day: number, text: string): number {
   });
 }
 
-/** Parses a time of day into the time since midnight, and the time zone's offset if the text has one. */
-function clockIn(text: string): { readonly ms: number; readonly zoneMs: number | undefined } | undefined {
-  const found = CLOCK.exec(text);
-  if (found === null) return undefined;
-  const [, hour, minute, second = 0, fraction = "", amOrPm, utc, sign, zoneHours, zoneMinutes = 0] = found;
-  const hours = amOrPm === undefined ? Number(hour) : (Number(hour) % 12) + (amOrPm === "pm" ? 12 : 0);
-  const ms = ((hours * 60 + Number(minute)) * 60 + Number(second)) * 1000 + Number(fraction.padEnd(3, "0").slice(0, 3));
-  const isValidTime =
-    ms <= DAY_MS && Number(minute) < 60 && Number(second) < 60 && (amOrPm === undefined || Number(hour) <= 12);
-  // No zone is more than 14 hours from UTC, so `19:33-19:40` must be a time range, not a time with an offset.
-  if (!isValidTime || Number(zoneHours ?? 0) > 14) return undefined;
-  if (sign === undefined) return { ms, zoneMs: utc === undefined ? undefined : 0 };
-  return { ms, zoneMs: (sign === "-" ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000 };
+/**
+ * Subtracts the zone's offset from a local time. With daylight saving, the offset depends on the result, so it is
+ * looked up twice. For the hour that repeats when the clocks go back, either occurrence may be chosen.
+ */
+function localToUnixMs(localMs: number, zoneAt: (atMs: number) => number): number {
+  const estimateMs = localMs - zoneAt(localMs);
+  return localMs - zoneAt(estimateMs);
 }

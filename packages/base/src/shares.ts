@@ -14,16 +14,16 @@ interface Entry {
 }
 
 export class FairShares<Item> {
-  readonly #held = new Map<Item, Entry>();
+  readonly #entries = new Map<Item, Entry>();
   /** The items that are charged to each client, oldest first. */
   readonly #itemsByPayer = new Map<string, Set<Item>>();
 
   get size(): number {
-    return this.#held.size;
+    return this.#entries.size;
   }
 
   has(item: Item): boolean {
-    return this.#held.has(item);
+    return this.#entries.has(item);
   }
 
   itemsOf(client: string): ReadonlySet<Item> {
@@ -32,19 +32,19 @@ export class FairShares<Item> {
 
   /** The client that the item is charged to. */
   payerOf(item: Item): string | undefined {
-    return this.#held.get(item)?.payer;
+    return this.#entries.get(item)?.payer;
   }
 
   hold(item: Item, client: string): void {
-    const entry = this.#held.get(item);
+    const entry = this.#entries.get(item);
     if (entry !== undefined) return void entry.holders.set(client, (entry.holders.get(client) ?? 0) + 1);
-    this.#held.set(item, { payer: client, holders: new Map([[client, 1]]) });
+    this.#entries.set(item, { payer: client, holders: new Map([[client, 1]]) });
     this.#charge(item, client);
   }
 
   /** Undoes one `hold`. */
   release(item: Item, client: string): void {
-    const entry = this.#held.get(item);
+    const entry = this.#entries.get(item);
     const times = entry?.holders.get(client);
     if (entry === undefined || times === undefined) return;
     if (times > 1) return void entry.holders.set(client, times - 1);
@@ -56,9 +56,9 @@ export class FairShares<Item> {
 
   /** Removes the item for all its holders. */
   delete(item: Item): void {
-    const entry = this.#held.get(item);
+    const entry = this.#entries.get(item);
     if (entry === undefined) return;
-    this.#held.delete(item);
+    this.#entries.delete(item);
     this.#discharge(item, entry.payer);
   }
 
@@ -71,16 +71,16 @@ export class FairShares<Item> {
    */
   itemToEvictFor(client: string): Item | undefined {
     for (;;) {
-      let largestShare = this.itemsOf(client);
+      const clientShare = this.itemsOf(client);
+      let largestShare = clientShare;
       for (const items of this.#itemsByPayer.values()) if (items.size > largestShare.size) largestShare = items;
+      if (!isUnfair(largestShare, clientShare)) return undefined;
+
       const [oldest] = largestShare;
-      const entry = oldest === undefined ? undefined : this.#held.get(oldest);
-      // If the largest share is only one item ahead of this client's, an eviction would merely swap their places.
-      if (oldest === undefined || entry === undefined || largestShare.size <= this.itemsOf(client).size + 1)
-        return undefined;
-      const smallerHolder = [...entry.holders.keys()].find(
-        (holder) => this.itemsOf(holder).size + 1 < largestShare.size,
-      );
+      if (oldest === undefined) return undefined;
+      const entry = this.#entries.get(oldest);
+      if (entry === undefined) return undefined;
+      const smallerHolder = [...entry.holders.keys()].find((holder) => isUnfair(largestShare, this.itemsOf(holder)));
       if (smallerHolder === undefined) return oldest;
       this.#changePayer(oldest, entry, smallerHolder);
     }
@@ -101,4 +101,9 @@ export class FairShares<Item> {
     items?.delete(item);
     if (items?.size === 0) this.#itemsByPayer.delete(client);
   }
+}
+
+/** A lead of one item is fair. With shares of 3 and 2, moving an item would merely swap the clients' places. */
+function isUnfair(larger: ReadonlySet<unknown>, smaller: ReadonlySet<unknown>): boolean {
+  return larger.size > smaller.size + 1;
 }

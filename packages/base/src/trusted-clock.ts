@@ -4,8 +4,12 @@
  * jumps, the agent continues from the previous time with its monotonic clock, and asks the other members for the time.
  * See ops/guide/inside/replication.md#clocks.
  *
+ * The agent's time starts out unconfirmed, and becomes confirmed when other agents agree with it. Until then, `read`
+ * may add a cap for timestamps (`safeWallMs`): the earliest time that any other evidence suggests.
+ *
  * Every clock in this file is stored as its offset from this process's monotonic clock, because an offset stays
- * constant as time passes.
+ * constant as time passes. For example, if the host's clock jumps an hour ahead, its offset grows by an hour, while the
+ * agent's own offset stays the same.
  */
 import type { Now } from "./now.js";
 
@@ -31,15 +35,16 @@ export interface ClockFault {
 
 /** Clocks that are at most this far apart agree. Peers delay a change from such a clock by at most this long. */
 const TOLERANCE_MS = 5000;
+const NO_CAP = Infinity;
 
 export class TrustedClock {
   readonly #toleranceMs: number;
   /** The time that the agent currently uses. */
   #offsetMs: number;
   #isConfirmed = false;
-  /**
-   * The time before the host's clock jumped. Until the time is confirmed, this and the next two fields cap timestamps.
-   */
+
+  // While the time is unconfirmed, each of these three clocks caps timestamps if it is set.
+  /** The time before the host's clock jumped, if the agent has followed the jump because it had nobody to ask. */
   #beforeJumpMs: number | undefined;
   /** The latest time that is known to have passed. See `limitTo`. */
   #knownOffsetMs: number | undefined;
@@ -58,15 +63,14 @@ export class TrustedClock {
   /** Returns the corrected time, given the host's uncorrected clocks. */
   read(host: Now): Now {
     const { monotonicMs } = host;
-    const now = this.#agree(offsetOf(host), this.#offsetMs)
-      ? host
-      : { monotonicMs, wallMs: Math.floor(monotonicMs + this.#offsetMs) };
+    const isHostClockRight = this.#agree(offsetOf(host), this.#offsetMs);
+    const now = isHostClockRight ? host : { monotonicMs, wallMs: Math.floor(monotonicMs + this.#offsetMs) };
     if (this.#isConfirmed) return now;
     // The time is unconfirmed, so only the earliest of the caps has certainly passed.
     const ceilingMs = Math.min(
-      this.#beforeJumpMs ?? Infinity,
-      this.#knownOffsetMs ?? Infinity,
-      this.#disputedOffsetMs ?? Infinity,
+      this.#beforeJumpMs ?? NO_CAP,
+      this.#knownOffsetMs ?? NO_CAP,
+      this.#disputedOffsetMs ?? NO_CAP,
     );
     const safeWallMs = Math.floor(monotonicMs + ceilingMs);
     return now.wallMs - safeWallMs <= this.#toleranceMs ? now : { ...now, safeWallMs };
@@ -115,17 +119,29 @@ export class TrustedClock {
     const candidates = [hostClock, this.#offsetMs, ...peerClocks];
     const winner = candidates.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
     if (winner !== undefined) return this.#trust(winner);
+
     // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
     // is not enough, because two clocks can be wrong in the same way.
     const steadyTime = this.#beforeJumpMs ?? this.#offsetMs;
     const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#trust(steadyTime);
-    // There is no majority of either kind. Keep a time that was confirmed earlier, or else adopt the earliest time that
-    // a peer has confirmed. Without either, cap timestamps at the earliest clock.
+
+    this.#decideWithoutMajority(reports, steadyTime);
+  }
+
+  /** `steadyTime` is this agent's time, without any unconfirmed jump of the host's clock. */
+  #decideWithoutMajority(reports: readonly ClockReport[], steadyTime: number): void {
     const confirmedPeerTimes = reports.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
-    if (this.#isConfirmed) this.#disputedOffsetMs = confirmedPeerTimes.find((it) => !this.#agree(it, steadyTime));
-    else if (confirmedPeerTimes.length > 0) this.#trust(Math.min(...confirmedPeerTimes));
-    else this.#disputedOffsetMs = Math.min(...peerClocks);
+    if (this.#isConfirmed) {
+      // Keep the time that was confirmed earlier, and only note a disagreement for `fault` to report.
+      this.#disputedOffsetMs = confirmedPeerTimes.find((it) => !this.#agree(it, steadyTime));
+    } else if (confirmedPeerTimes.length > 0) {
+      this.#trust(Math.min(...confirmedPeerTimes));
+    } else {
+      // Nobody has a confirmed time, so cap timestamps at the earliest peer's clock.
+      const peerClocks = reports.map(({ clockOffsetMs }) => clockOffsetMs);
+      this.#disputedOffsetMs = Math.min(...peerClocks);
+    }
   }
 
   /**

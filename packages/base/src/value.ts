@@ -3,7 +3,8 @@
  * `bigint` and reals are `number`, so that 1 and 1.0 stay distinct and 64-bit integers stay exact. This matters because
  * equal tables must have identical bytes on every node.
  */
-import { type ByteReader, type ByteWriter, MalformedError } from "./bytes.js";
+import type { ByteWriter } from "./byte-writer.js";
+import { type ByteReader, MalformedError } from "./bytes.js";
 
 export type SqlValue = null | bigint | number | string | Uint8Array;
 

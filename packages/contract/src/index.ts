@@ -7,24 +7,15 @@
 export { API, type Api, ROUTES_BY_TOPIC } from "./all-routes.js";
 export { openApiDocument } from "./openapi.js";
 export { type Level, LEVELS, type RouteRight } from "./rights.js";
-export {
-  type UrlParameters,
-  type Answer,
-  type Arguments,
-  type Body,
-  type GivenAnswer,
-  type Method,
-  NDJSON,
-  type PathOf,
-  type Route,
-  type Tier,
-  urlOf,
-} from "./route.js";
+export { type Method, NDJSON, type Route, type Tier } from "./route.js";
+export type { Answer, Arguments, Body, GivenAnswer, PathOf } from "./route-signature.js";
+export { type UrlParameters, urlOf } from "./route-url.js";
 export { APPS_PAGE_MAX, HISTORY_PAGE, INSTANCES_PAGE } from "./routes/apps.js";
 export { QUARANTINE_PAGE } from "./routes/cluster.js";
 export { EVENTS_PAGE, OPERATION_HEADER, type ReportedAction } from "./routes/events.js";
 export { REWRITE_ROWS_MAX } from "./routes/recovery.js";
 export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
 export { TIMELINE_PAGE } from "./routes/timeline.js";
-export { DRAIN_WAIT_MS_MAX, MOVED_TABLE } from "./routes/workers.js";
+export { DRAIN_WAIT_MS_MAX } from "./routes/workers.js";
+export { MOVED_TABLE } from "./shapes/move.js";
 export { EMPTIED_APPS_MAX, HEALTH_FILTERS, HEALTH_PAGE_MAX, UNHEALTHY_APPS_MAX } from "./routes/health.js";

@@ -22,8 +22,8 @@ export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
   const paths: Record<string, Json> = {};
   for (const route of routes) {
     // OpenAPI writes the path parameter `:name` as `{name}`.
-    const item = (paths[route.path.replaceAll(/:(\w+)/g, "{$1}")] ??= {});
-    item[route.method.toLowerCase()] = operationOf(route, tier, schemas);
+    const path = route.path.replaceAll(/:(\w+)/g, "{$1}");
+    paths[path] = { ...paths[path], [route.method.toLowerCase()]: operationOf(route, tier, schemas) };
   }
   return {
     openapi: "3.1.0",
@@ -48,23 +48,25 @@ function operationOf(route: Route, tier: Tier, namedSchemas: Json): Json {
     return { name: parameter, in: "path", required: true, schema: { type: "string" } };
   });
   const parameters = [...pathParameters, ...parametersIn("query", query), ...parametersIn("header", headers)];
+  const content: Json = {};
+  if (body !== undefined) content[JSON_TYPE] = { schema: jsonSchemaOf(body, "input", namedSchemas) };
   // `takes` is a media type other than JSON that the request's body can have.
-  const content = {
-    ...(body && { [JSON_TYPE]: { schema: jsonSchemaOf(body, "input", namedSchemas) } }),
-    ...(takes !== undefined && { [takes]: { schema: { type: "string" } } }),
-  };
-  return {
+  if (takes !== undefined) content[takes] = { schema: { type: "string" } };
+
+  const operation: Json = {
     operationId: name,
     summary,
     security: right === "public" ? [] : [{ token: [right] }, { certificate: [right] }],
     "x-patina-right": right,
-    ...(route.guestsAt === tier && { "x-patina-guests": true }),
-    ...(route.isRepeatable && { "x-patina-repeatable": true }),
-    ...(route.isEndless && { "x-patina-endless": true }),
-    ...(parameters.length > 0 && { parameters }),
-    ...(Object.keys(content).length > 0 && { requestBody: { required: true, content } }),
-    responses: responsesOf(route, namedSchemas),
   };
+  // Guests are agents of other clusters, which may call some routes at one tier (regional or global).
+  if (route.guestsAt === tier) operation["x-patina-guests"] = true;
+  if (route.isRepeatable) operation["x-patina-repeatable"] = true;
+  if (route.isEndless === true) operation["x-patina-endless"] = true;
+  if (parameters.length > 0) operation["parameters"] = parameters;
+  if (Object.keys(content).length > 0) operation["requestBody"] = { required: true, content };
+  operation["responses"] = responsesOf(route, namedSchemas);
+  return operation;
 }
 
 function parametersIn(place: string, parameters: Readonly<Record<string, Parameter>> = {}): Json[] {
@@ -81,11 +83,10 @@ function parametersIn(place: string, parameters: Readonly<Record<string, Paramet
  * (`gives`). `answers` lists further statuses, which can come with either the normal body or an error.
  */
 function responsesOf({ answer, lines, gives, status, answers = {} }: Route, namedSchemas: Json): Json {
-  const content = {
-    ...(answer && { [JSON_TYPE]: { schema: jsonSchemaOf(answer, "output", namedSchemas) } }),
-    ...(lines && { [NDJSON]: { schema: jsonSchemaOf(lines, "output", namedSchemas) } }),
-    ...(gives !== undefined && { [gives]: { schema: { type: "string" } } }),
-  };
+  const content: Json = {};
+  if (answer !== undefined) content[JSON_TYPE] = { schema: jsonSchemaOf(answer, "output", namedSchemas) };
+  if (lines !== undefined) content[NDJSON] = { schema: jsonSchemaOf(lines, "output", namedSchemas) };
+  if (gives !== undefined) content[gives] = { schema: { type: "string" } };
   const errorContent = { "application/problem+json": { schema: jsonSchemaOf(problem, "output", namedSchemas) } };
   const otherResponses = Object.entries(answers).map(([other, description]): [string, Json] => [
     other,
@@ -119,6 +120,7 @@ function jsonSchemaOf(schema: Schema, io: "input" | "output", namedSchemas: Json
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
     },
   });
+  // zod refers to named schemas under `$defs`, but an OpenAPI document keeps them under `components`.
   const { items, $defs } = JSON.parse(JSON.stringify(list).replaceAll("#/$defs/", "#/components/schemas/")) as Json;
   Object.assign(namedSchemas, $defs);
   return items;

@@ -2,11 +2,11 @@
  * Defines how a route of the HTTP API is declared. The files in `routes/` pass their declarations to `declare`. The
  * server's checks, the types of handlers and clients, and the OpenAPI document are all derived from them, so they
  * cannot disagree. In these types, an _answer_ is the body of a successful response.
+ *
+ *   declare({ getWorker: { at: "GET /v1/workers/:name", summary: "Shows a worker.", right: "read", answer: worker } })
  */
-import { AppError } from "@patina/base";
-import type { z } from "zod";
 import type { RouteRight } from "./rights.js";
-import type { Given, Schema, Shape } from "./schema.js";
+import type { Schema } from "./schema.js";
 
 export type Method = "GET" | "POST" | "PUT" | "DELETE";
 export type Tier = "regional" | "global";
@@ -96,58 +96,4 @@ export function declare<const T extends Readonly<Record<string, Declaration>>>(
     return [name, { isRepeatable: true, ...declaration, name, method, path }];
   });
   return Object.fromEntries(routes) as { [Name in keyof T]: T[Name] & RouteIdentity };
-}
-
-export type PathOf<R extends Route> = R["at"] extends `${Method} ${infer Path}` ? Path : string;
-
-/** The names of a path's parameters, such as `"app"` for `/v1/apps/:app/watch`. */
-type NamesIn<Path> = Path extends `${string}:${infer Name}/${infer Rest}`
-  ? Name | NamesIn<Rest>
-  : Path extends `${string}:${infer Name}`
-    ? Name
-    : never;
-
-/** The response body that a client receives. */
-export type Answer<R extends Route> = R extends { readonly answer: infer S extends Schema } ? Shape<S> : never;
-
-/** The response body that a handler returns. */
-export type GivenAnswer<R extends Route> = R extends { readonly answer: Schema<infer T> } ? Given<z.output<T>> : never;
-
-/** The validated request body that a handler receives. */
-export type Body<R extends Route> = R extends { readonly body: Schema<infer T> } ? z.output<T> : never;
-
-type QueryValue = string | number | boolean | undefined;
-
-/** The path parameters, query and body that a client passes to call the route. */
-export type Arguments<R extends Route> = ([NamesIn<PathOf<R>>] extends [never]
-  ? { readonly path?: never }
-  : { readonly path: Readonly<Record<NamesIn<PathOf<R>>, string | number>> }) &
-  (R extends { readonly query: infer Query }
-    ? { readonly query?: { readonly [Name in keyof Query]?: QueryValue } }
-    : { readonly query?: never }) &
-  (R extends { readonly body: Schema<infer T> } ? { readonly body: Given<z.input<T>> } : { readonly body?: never });
-
-export interface UrlParameters {
-  readonly path?: Readonly<Record<string, string | number>> | undefined;
-  readonly query?: Readonly<Record<string, QueryValue>> | undefined;
-}
-
-/** The path and query of a request. Parameters that are undefined are left out. Throws `bad-request`. */
-export function urlOf(route: Pick<Route, "path">, { path = {}, query = {} }: UrlParameters = {}): string {
-  const filled = route.path.replaceAll(/:(\w+)/g, (_, name: string) => segmentOf(name, String(path[name] ?? "")));
-  const given = Object.entries(query).flatMap(([name, value]): [string, string][] =>
-    value === undefined ? [] : [[name, String(value)]],
-  );
-  return given.length === 0 ? filled : `${filled}?${new URLSearchParams(given).toString()}`;
-}
-
-/**
- * Encodes a path parameter. An empty value, `.` and `..` are rejected, because they would send the request to another
- * route.
- */
-function segmentOf(name: string, value: string): string {
-  if (value !== "" && value !== "." && value !== "..") return encodeURIComponent(value);
-  throw new AppError("bad-request", `the ${name} cannot be ${JSON.stringify(value)}, since no URL can name that`, {
-    hint: "Check the name.",
-  });
 }

@@ -38,26 +38,23 @@ export const ABSENCE_MS = {
   rowsKept: 3 * DAY_MS,
 } as const;
 
-export function absenceOf(orders: Orders, node: string): AbsenceRecord | undefined {
-  return orders[`absence/${node}`]?.detail;
-}
-
-export function areAutoRemoved(orders: Orders, nodes: readonly string[]): boolean {
-  return nodes.length > 0 && nodes.every((node) => absenceOf(orders, node)?.isRemoved === true);
-}
-
-/** Whether an operator or the region has removed each of these nodes. */
-export function areAllRemoved(orders: Orders, nodes: readonly string[]): boolean {
-  return nodes.every((node) => removedNodes(orders).includes(node) || areAutoRemoved(orders, [node]));
+/** Times one uninterrupted loss of contact with a host. */
+interface AbsenceTimer {
+  /** When this agent lost contact. */
+  readonly sinceMs: number;
+  /** The total in the record that this agent saw last. */
+  readonly recordedMs: number;
+  /**
+   * When the absence would have begun if this agent had observed all of it. For an agent that starts at 12:00 and finds
+   * a record of two hours, this is 10:00.
+   */
+  readonly beganMs: number;
 }
 
 export class AbsenceTracker {
+  /** The region's generation, which increases with each restore from a backup. */
   readonly #generation: number;
-  /**
-   * For each host, `recordedMs` is the total in the record that this agent saw last. `beganMs` is when the absence
-   * would have begun if this agent had observed all of it.
-   */
-  #counts = new Map<string, { readonly sinceMs: number; readonly recordedMs: number; readonly beganMs: number }>();
+  #timers = new Map<string, AbsenceTimer>();
 
   constructor(generation: number) {
     this.#generation = generation;
@@ -75,23 +72,20 @@ export class AbsenceTracker {
     nowMs: number,
     isUndivided: () => boolean,
   ): [T, AbsenceRecord][] {
-    const previousCounts = this.#counts;
-    this.#counts = new Map();
-    return missed.flatMap((host): [T, AbsenceRecord][] => {
-      const { id, sinceMs, record } = host;
+    const previousTimers = this.#timers;
+    this.#timers = new Map();
+    const writes: [T, AbsenceRecord][] = [];
+    for (const host of missed) {
       // The host's rows have already been dropped, and no restore has brought them back.
-      if (record?.droppedIn === this.#generation) return [];
-      // The previous count applies only if it is about the same loss of contact.
-      const previousCount = previousCounts.get(id)?.sinceMs === sinceMs ? previousCounts.get(id) : undefined;
-      const recordedMs = record?.awayMs ?? 0;
-      // If the record has been cleared since the last call, the count starts again. Otherwise, the longer of the
-      // observed and the recorded absence counts.
-      const wasCleared = record === undefined && (previousCount?.recordedMs ?? 0) > 0;
-      const beganMs = wasCleared ? nowMs : Math.min(previousCount?.beganMs ?? sinceMs, nowMs - recordedMs);
-      this.#counts.set(id, { sinceMs, recordedMs, beganMs });
-      const next = this.#nextRecord(host, Math.floor(nowMs - beganMs), limitMs, isUndivided);
-      return next === undefined || nowMs - sinceMs < ABSENCE_MS.missedMin ? [] : [[host, next]];
-    });
+      if (host.record?.droppedIn === this.#generation) continue;
+      const timer = updateTimer(host, previousTimers.get(host.id), nowMs);
+      this.#timers.set(host.id, timer);
+      const awayMs = Math.floor(nowMs - timer.beganMs);
+      const record = this.#nextRecord(host, awayMs, limitMs, isUndivided);
+      const isObservedLongEnough = nowMs - host.sinceMs >= ABSENCE_MS.missedMin;
+      if (record !== undefined && isObservedLongEnough) writes.push([host, record]);
+    }
+    return writes;
   }
 
   /** Returns the record for the host's next stage, or a periodic update of its total. Undefined if neither is due. */
@@ -99,12 +93,41 @@ export class AbsenceTracker {
     { record, isDeparted }: AbsentHost,
     awayMs: number,
     limitMs: number,
-    mayDrop: () => boolean,
+    isUndivided: () => boolean,
   ): AbsenceRecord | undefined {
     if (record?.isRemoved !== true) {
-      if (awayMs >= limitMs + (isDeparted ? 0 : ABSENCE_MS.withoutDeparture)) return { awayMs, isRemoved: true };
-    } else if (awayMs >= limitMs + ABSENCE_MS.rowsKept && mayDrop())
-      return { awayMs, isRemoved: true, droppedIn: this.#generation };
-    return awayMs - (record?.awayMs ?? 0) >= ABSENCE_MS.recordEvery ? { ...record, awayMs } : undefined;
+      const removeAfterMs = isDeparted ? limitMs : limitMs + ABSENCE_MS.withoutDeparture;
+      if (awayMs >= removeAfterMs) return { awayMs, isRemoved: true };
+    } else {
+      const dropAfterMs = limitMs + ABSENCE_MS.rowsKept;
+      if (awayMs >= dropAfterMs && isUndivided()) return { awayMs, isRemoved: true, droppedIn: this.#generation };
+    }
+    const unrecordedMs = awayMs - (record?.awayMs ?? 0);
+    return unrecordedMs >= ABSENCE_MS.recordEvery ? { ...record, awayMs } : undefined;
   }
+}
+
+function updateTimer({ sinceMs, record }: AbsentHost, previous: AbsenceTimer | undefined, nowMs: number): AbsenceTimer {
+  const isSameLossOfContact = previous?.sinceMs === sinceMs;
+  const recordedMs = record?.awayMs ?? 0;
+  // If the record has been cleared since the last call, the count starts again.
+  const hadRecord = isSameLossOfContact && previous.recordedMs > 0;
+  if (hadRecord && record === undefined) return { sinceMs, recordedMs, beganMs: nowMs };
+  // Otherwise, the longer of the observed and the recorded absence counts.
+  const observedStartMs = isSameLossOfContact ? previous.beganMs : sinceMs;
+  return { sinceMs, recordedMs, beganMs: Math.min(observedStartMs, nowMs - recordedMs) };
+}
+
+/** Finds a node's record in `orders`, the replicated administrative state of its worker. */
+export function absenceOf(orders: Orders, node: string): AbsenceRecord | undefined {
+  return orders[`absence/${node}`]?.detail;
+}
+
+export function areAutoRemoved(orders: Orders, nodes: readonly string[]): boolean {
+  return nodes.length > 0 && nodes.every((node) => absenceOf(orders, node)?.isRemoved === true);
+}
+
+/** Whether an operator or the region has removed each of these nodes. */
+export function areAllRemoved(orders: Orders, nodes: readonly string[]): boolean {
+  return nodes.every((node) => removedNodes(orders).includes(node) || areAutoRemoved(orders, [node]));
 }

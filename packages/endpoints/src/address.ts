@@ -10,15 +10,23 @@ export interface Address {
 }
 
 const PORT_MAX = 65_535;
-/** Accepts single labels and underscores too, as in `worker-1` or `db_1.internal`. */
+/** Splits `[::1]:80` or `db:80` into the bracketed or plain host, and the optional port. */
+const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/;
+/**
+ * Up to 253 characters in dot-separated labels. Each label has up to 63, and neither begins nor ends with a hyphen.
+ * Single labels and underscores are accepted too, as in `worker-1` or `db_1.internal`.
+ */
 const HOST_NAME = /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,62}(?<!-))?(\.[a-z0-9_]([a-z0-9_-]{0,62}(?<!-))?)*$/;
+/** Four numbers from 0 to 255. */
 const IPV4 = /^(25[0-5]|2[0-4]\d|1?\d?\d)(\.(25[0-5]|2[0-4]\d|1?\d?\d)){3}$/;
+const IPV6_GROUP = /^[0-9a-f]{1,4}$/i;
+const IPV6_GROUP_COUNT = 8;
 
 /** Returns undefined if the text is not an address to which a client could connect. */
 export function parseAddress(text: string): Address | undefined {
   const trimmed = text.trim();
   if (isIpv6(withoutZone(trimmed))) return { host: withoutZone(trimmed), port: undefined };
-  const [, bracketed, plain = "", digits] = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(trimmed) ?? [];
+  const [, bracketed, plain = "", digits] = HOST_AND_PORT.exec(trimmed) ?? [];
   const port = digits === undefined ? undefined : Number(digits);
   if (port !== undefined && (port === 0 || port > PORT_MAX)) return undefined;
   if (bracketed !== undefined) {
@@ -41,19 +49,29 @@ export function isIpv4(host: string): boolean {
 }
 
 export function isIpv6(host: string): boolean {
-  // An IPv6 address has at least two colons.
-  if (host.indexOf(":") === host.lastIndexOf(":")) return false;
-  const [head = "", tail, ...more] = host.split("::");
-  if (more.length > 0) return false;
-  const groups = [head, tail ?? ""].flatMap((part) => (part === "" ? [] : part.split(":")));
-  const last = groups.at(-1) ?? "";
-  const hasIpv4 = last.includes(".");
-  // An embedded IPv4 address must come at the very end, and its numbers may not have leading zeros.
-  if (hasIpv4 && (tail === "" || !IPV4.test(last) || /\b0\d/.test(last))) return false;
-  const hex = hasIpv4 ? groups.slice(0, -1) : groups;
-  // An embedded IPv4 address counts as two of the eight groups, and `::` stands for at least one.
-  const length = hex.length + (hasIpv4 ? 2 : 0);
-  return hex.every((group) => /^[0-9a-f]{1,4}$/i.test(group)) && (tail === undefined ? length === 8 : length < 8);
+  const hasTwoColons = host.indexOf(":") !== host.lastIndexOf(":");
+  if (!hasTwoColons) return false;
+  // `::` may appear once, and stands for one or more groups of zeros.
+  const sides = host.split("::");
+  if (sides.length > 2) return false;
+  const isAbbreviated = sides.length === 2;
+  const groups = sides.flatMap((side) => (side === "" ? [] : side.split(":")));
+
+  // An IPv4 address may replace the last two groups, as in `::ffff:10.0.0.7`.
+  const lastGroup = groups.at(-1) ?? "";
+  const hasIpv4 = lastGroup.includes(".");
+  if (hasIpv4) {
+    const isAtVeryEnd = sides.at(-1) !== "";
+    if (!isAtVeryEnd || !isIpv4WithoutLeadingZeros(lastGroup)) return false;
+  }
+  const hexGroups = hasIpv4 ? groups.slice(0, -1) : groups;
+  if (!hexGroups.every((group) => IPV6_GROUP.test(group))) return false;
+  const groupCount = hexGroups.length + (hasIpv4 ? 2 : 0);
+  return isAbbreviated ? groupCount < IPV6_GROUP_COUNT : groupCount === IPV6_GROUP_COUNT;
+}
+
+function isIpv4WithoutLeadingZeros(text: string): boolean {
+  return IPV4.test(text) && !/\b0\d/.test(text);
 }
 
 /** The reverse of `parseAddress`. An IPv6 address always gets brackets, as URLs need them. */

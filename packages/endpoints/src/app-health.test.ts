@@ -1,7 +1,11 @@
 /** Which machines count as passing, failing and silent. */
 import { expect, test } from "vitest";
 import { healthOf, isAllFailing } from "./app-health.js";
-import { AppTrouble, defaultEndpointRules, listMachines, type MachineRow, troubleOf } from "./judge.js";
+import { AppTrouble } from "./app-trouble.js";
+import { defaultEndpointRules } from "./endpoint-rules.js";
+import { listMachines } from "./judge.js";
+import type { MachineRow } from "./labels.js";
+import { troubleOf } from "./row-health.js";
 import { tagsOf } from "./labels.js";
 import type { Out } from "./out.js";
 

@@ -1,7 +1,8 @@
 /** Which agent ends the lease of a cluster's registrar, and when. */
 import { expect, test } from "vitest";
-import { ClusterLeases, clusterOfSource, isSilent, POD_GRACE_MINUTES, silentPrefixes } from "./cluster-leases.js";
-import { LEASE_TICKS, type RegistrarState } from "./registrar-leases.js";
+import { ClusterLeases, isSilent, POD_GRACE_MINUTES } from "./cluster-leases.js";
+import { clusterOfSource, silentPrefixes } from "./lease-coverage.js";
+import { LEASE_TICKS, type RegistrarState } from "./registrar-state.js";
 
 const WELL = { failing: {}, problems: [] };
 const atA: RegistrarState = { source: "k8s:east", isLapsed: false, boot: "a", report: JSON.stringify(WELL) };

@@ -3,74 +3,26 @@
  * registrar keeps renewing its lease at an agent to show that its rows are up to date. Pod rows have no worker, so any
  * agent can change them, and the lease moves to whichever agent the registrar calls.
  *
- * Pods keep running without their registrar and their API server. When the renewals stop, the lease is therefore only
- * flagged at first, and expires much later.
+ * Pods keep running without their registrar and their API server, so a lease expires in two stages:
+ *
+ *   renewed ──10 s without a renewal──► flagged: the pods stay healthy ──15 minutes──► expired (`isLapsed`)
+ *
+ * In a stored lease, `source` is its name, such as `k8s:prod`, and the field `boot` names its holder: the worker whose
+ * agent received the last renewal.
  */
-import { LEASE_TICKS, type RegistrarReport, type RegistrarState, reportIn } from "./registrar-leases.js";
-
-/**
- * Takes the place of the worker name in a Kubernetes lease. The lease's `boot` field names the worker whose agent holds
- * it.
- */
-export const NO_WORKER = "";
+import {
+  isAlreadyStored,
+  LEASE_TICKS,
+  type RegistrarReport,
+  type RegistrarState,
+  reportIn,
+} from "./registrar-state.js";
 
 /**
  * How long pods keep their last known state after their lease is flagged. This covers the replacement of a dead node's
  * pods, and most upgrades of a control plane.
  */
 export const POD_GRACE_MINUTES = 15;
-
-const SOURCE_PREFIX = "k8s:";
-const NAME = /^[a-z0-9][a-z0-9.-]{0,62}$/;
-const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
-
-/**
- * Returns the source (the name of the lease) for a Kubernetes cluster, or undefined if either name is invalid. A
- * registrar that watches one namespace has its own lease, which covers only that namespace's rows.
- */
-export function sourceOfCluster(cluster: string, namespace?: string): string | undefined {
-  if (!NAME.test(cluster)) return undefined;
-  if (namespace === undefined) return SOURCE_PREFIX + cluster;
-  return NAMESPACE.test(namespace) ? `${SOURCE_PREFIX}${cluster}:${namespace}` : undefined;
-}
-
-/** Returns the Kubernetes cluster that a source names, or undefined for a worker's source such as `docker`. */
-export function clusterOfSource(source: string): string | undefined {
-  const [cluster = "", namespace] = source.slice(SOURCE_PREFIX.length).split(":");
-  // Rebuilding the source checks its prefix and both names.
-  return sourceOfCluster(cluster, namespace) === source ? cluster : undefined;
-}
-
-/** The prefix that the ids of all of a registrar's rows share. */
-export function rowPrefix(worker: string, source: string): string {
-  return worker === NO_WORKER ? `${source.replaceAll(":", "/")}/` : `${worker}/${source}/`;
-}
-
-/**
- * Returns the prefixes of those `ids` that a `silent` registrar covers and no `running` registrar does. Registrars are
- * given by their row prefixes. The leases of a cluster and of its namespaces overlap after `--namespace` was added or
- * dropped, and one running registrar is enough for a row.
- */
-export function silentPrefixes(
-  silent: readonly string[],
-  running: readonly string[],
-  ids: readonly string[],
-): string[] {
-  const found = silent.flatMap((prefix) => {
-    const uncovered = ids.filter(
-      (id) => id.startsWith(prefix) && !running.some((runningPrefix) => id.startsWith(runningPrefix)),
-    );
-    if (!running.some((runningPrefix) => runningPrefix.startsWith(prefix))) return uncovered.length > 0 ? prefix : [];
-    // Some namespaces of this cluster have a running registrar, so list the other namespaces individually.
-    return uncovered.map((id) => id.slice(0, id.indexOf("/", prefix.length) + 1) || id);
-  });
-  return [...new Set(found)];
-}
-
-/** Whether the lease has expired or is flagged as not renewed. A flagged lease's rows stay healthy until it expires. */
-export function isSilent({ isLapsed, report }: RegistrarState): boolean {
-  return isLapsed || reportIn(report).silentSinceMs !== undefined;
-}
 
 /** What this agent knows about the agents that can hold a lease. */
 export interface Holders {
@@ -83,7 +35,7 @@ export interface Holders {
 export class ClusterLeases {
   readonly #self: string;
   /** For each source, the number of ticks since its last renewal here, or since its holder was last reachable. */
-  readonly #quiet = new Map<string, { readonly holder: string; readonly ticks: number }>();
+  readonly #timers = new Map<string, { readonly holder: string; readonly ticks: number }>();
 
   /** `self` is this agent's worker. */
   constructor(self: string) {
@@ -95,40 +47,53 @@ export class ClusterLeases {
    * so the former holder never takes it back by itself.
    */
   renew(source: string, report: RegistrarReport, stored: readonly RegistrarState[]): RegistrarState[] {
-    this.#quiet.delete(source);
+    this.#timers.delete(source);
     const renewed = { source, isLapsed: false, boot: this.#self, report: JSON.stringify(report) };
     const previous = stored.find((it) => it.source === source);
-    const isUnchanged =
-      previous?.isLapsed === false && previous.boot === renewed.boot && previous.report === renewed.report;
-    return isUnchanged ? [] : [renewed];
+    return isAlreadyStored(renewed, previous) ? [] : [renewed];
   }
 
   /** Counts the time without renewals. Call it every second. */
   tick(stored: readonly RegistrarState[], { isUp }: Holders): void {
-    const before = new Map(this.#quiet);
-    this.#quiet.clear();
+    const before = new Map(this.#timers);
+    this.#timers.clear();
     for (const { source, isLapsed, boot: holder } of stored) {
-      // A lease that another reachable agent holds is timed by that agent.
-      if (isLapsed || (holder !== this.#self && isUp(holder))) continue;
+      if (isLapsed) continue;
+      const isTimedByAnotherAgent = holder !== this.#self && isUp(holder);
+      if (isTimedByAnotherAgent) continue;
       const last = before.get(source);
-      this.#quiet.set(source, { holder, ticks: last?.holder === holder ? last.ticks + 1 : 1 });
+      this.#timers.set(source, { holder, ticks: last?.holder === holder ? last.ticks + 1 : 1 });
     }
   }
 
   /** Returns the new states of the leases that this agent has to flag or to expire. */
   due(stored: readonly RegistrarState[], { isCoordinator }: Holders, wallMs: number): RegistrarState[] {
     return stored.flatMap((state) => {
-      const quiet = this.#quiet.get(state.source);
-      const isOverdue = !state.isLapsed && quiet?.holder === state.boot && quiet.ticks > LEASE_TICKS;
+      const { source, isLapsed, boot: holder } = state;
+      const timer = this.#timers.get(source);
+      if (isLapsed || timer?.holder !== holder) return [];
+      const overdueSeconds = timer.ticks - LEASE_TICKS;
+      if (overdueSeconds <= 0) return [];
       // An overdue lease is handled by its holder or, if the holder is unreachable, by the coordinator.
-      if (!isOverdue || !(state.boot === this.#self || isCoordinator())) return [];
-      const report = reportIn(state.report);
-      if (report.silentSinceMs === undefined)
-        return [{ ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) }];
-      // The flag's timestamp survives restarts and moves of the lease. The ticks limit the wait in case a clock that
-      // was ahead wrote that timestamp.
-      const silentSeconds = Math.max((wallMs - report.silentSinceMs) / 1000, quiet.ticks - LEASE_TICKS);
-      return silentSeconds > POD_GRACE_MINUTES * 60 ? [{ ...state, isLapsed: true }] : [];
+      const isResponsible = holder === this.#self || isCoordinator();
+      if (!isResponsible) return [];
+      return flagOrExpire(state, overdueSeconds, wallMs) ?? [];
     });
   }
+}
+
+/** Takes an overdue lease to its next stage. Returns undefined while a flagged lease's grace period lasts. */
+function flagOrExpire(state: RegistrarState, overdueSeconds: number, wallMs: number): RegistrarState | undefined {
+  const report = reportIn(state.report);
+  const flaggedAtMs = report.silentSinceMs;
+  if (flaggedAtMs === undefined) return { ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) };
+  // The flag's timestamp survives restarts and moves of the lease. This agent's own count limits the wait in case a
+  // clock that was ahead wrote that timestamp.
+  const silentSeconds = Math.max((wallMs - flaggedAtMs) / 1000, overdueSeconds);
+  return silentSeconds > POD_GRACE_MINUTES * 60 ? { ...state, isLapsed: true } : undefined;
+}
+
+/** Whether the lease has expired or is flagged as not renewed. A flagged lease's rows stay healthy until it expires. */
+export function isSilent({ isLapsed, report }: RegistrarState): boolean {
+  return isLapsed || reportIn(report).silentSinceMs !== undefined;
 }

@@ -21,20 +21,34 @@ const PROTOCOLS = ["_tcp", "_udp"];
 
 /** Parses the labels that precede the domain. Returns undefined if they match none of Consul's forms. */
 export function readConsulName(labels: readonly string[]): ConsulName | undefined {
-  const lower = labels.map((label) => label.toLowerCase());
-  // Ignore the optional label `dc` after a region.
-  const end = lower.at(-1) === "dc" && lower.at(-3) === "service" ? lower.length - 1 : lower.length;
-  // The kind is the label `service` or `query`. If it is not the last label, a region follows it.
-  const endsWithKind = ["service", "query"].includes(lower[end - 1] ?? "");
-  const kindAt = endsWithKind ? end - 1 : end - 2;
-  if (kindAt < 1 || labels.includes("") || (!endsWithKind && lower[kindAt] !== "service")) return undefined;
-  const scopeOfKind = lower[kindAt] === "query" ? "shared" : "own";
-  const scope = endsWithKind ? scopeOfKind : { region: lower[end - 1] ?? "" };
-  const [first = "", second = ""] = labels;
-  // This is RFC 2782's form `_APP._TAG`, in which the app comes first.
-  if (kindAt === 2 && first.startsWith("_") && second.startsWith("_")) {
+  if (labels.includes("")) return undefined;
+  const suffix = readSuffix(labels.map((label) => label.toLowerCase()));
+  if (suffix === undefined) return undefined;
+  const { scope, labelCount } = suffix;
+  const nameLabels = labels.slice(0, -labelCount);
+
+  const [first = "", second = ""] = nameLabels;
+  const isRfc2782Form = nameLabels.length === 2 && first.startsWith("_") && second.startsWith("_");
+  if (isRfc2782Form) {
     const tag = second.toLowerCase();
     return { app: first.slice(1), tags: PROTOCOLS.includes(tag) ? [] : [tag.slice(1)], scope };
   }
-  return { app: labels[kindAt - 1] ?? "", tags: kindAt === 1 ? [] : [lower.slice(0, kindAt - 1).join(".")], scope };
+
+  const app = nameLabels.pop();
+  if (app === undefined) return undefined;
+  if (nameLabels.length === 0) return { app, tags: [], scope };
+  const tag = nameLabels.map((label) => label.toLowerCase()).join(".");
+  return { app, tags: [tag], scope };
+}
+
+/** Reads the labels after the app. For `service.fra.dc`, the scope is the region `fra`, and `labelCount` is 3. */
+function readSuffix(labels: readonly string[]): { scope: ConsulName["scope"]; labelCount: number } | undefined {
+  const hasDcLabel = labels.at(-1) === "dc" && labels.at(-3) === "service";
+  const ignoredCount = hasDcLabel ? 1 : 0;
+  const last = labels.at(-1 - ignoredCount) ?? "";
+  const secondLast = labels.at(-2 - ignoredCount);
+  if (last === "service") return { scope: "own", labelCount: 1 + ignoredCount };
+  if (last === "query") return { scope: "shared", labelCount: 1 + ignoredCount };
+  if (secondLast === "service") return { scope: { region: last }, labelCount: 2 + ignoredCount };
+  return undefined;
 }

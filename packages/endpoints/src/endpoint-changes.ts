@@ -5,14 +5,17 @@
  */
 import { parseAddress } from "./address.js";
 import type { HistoryChange, MachineState } from "./history.js";
-import type { EndpointRules } from "./judge.js";
+import type { EndpointRules } from "./endpoint-rules.js";
 
 /** Changes of one app count as one deployment unless a longer pause than this separates them. */
 export const DEPLOY_PAUSE_MS = 120_000;
 
 export type EndpointEffect = "added" | "deleted" | "stopped" | "address-changed";
 
-/** The state that `endpoints.only` requires, if it requires one. The history does not record the other columns of that rule. */
+/**
+ * The state that the setting `endpoints.only` requires of an endpoint, normally `started`. Undefined if any state will
+ * do. The setting can name other columns too, but the history does not record them.
+ */
 export function startedStateOf({ only }: EndpointRules): string | undefined {
   return Object.entries(only).find(([column]) => column.toLowerCase() === "state")?.[1];
 }
@@ -56,8 +59,10 @@ export function countEffect(before: ChangedMachines, effect: EndpointEffect | un
 }
 
 /**
- * The latest run of changes that removed or redirected endpoints, from one region's changes with the newest first. The run begins after
- * the last endpoint was added, so that reverting it keeps the deploy before it. Empty if an endpoint was added last.
+ * Finds the latest run of changes that removed or redirected endpoints. `changes` are one region's, newest first.
+ *
+ * The run begins after the last endpoint was added, so that reverting it keeps the deploy before it. For example, after
+ * "add A, add B, delete A, stop B", the run is "delete A, stop B". It is empty if an endpoint was added last.
  */
 export function lastDisruption(changes: readonly HistoryChange[], startedState: string | undefined): HistoryChange[] {
   const run: HistoryChange[] = [];

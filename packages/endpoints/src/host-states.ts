@@ -3,6 +3,9 @@
  * states from the region's replicated records and its own observations (see `worker-health.ts`). No state is stored, so
  * a host's return takes effect immediately. A drain or a shutdown applies to a worker name in any state, and is handled
  * in `worker-orders.ts`.
+ *
+ * Each host runs one agent, which has a permanent node id and a worker name such as `iad-3`. A replacement host can
+ * reuse the name, but only one host holds it at a time. To evict a host is to drop it from the cluster's members.
  */
 import { isUpFor, type MemberState } from "@patina/base";
 
@@ -89,23 +92,10 @@ export type HostState = keyof typeof HOST_STATES;
 /** A host's state judged by contact alone, before name conflicts and an operator's removal are considered. */
 export type Presence = Exclude<HostState, "waiting" | "removed">;
 
-/** What the observing agent remembers about another agent. */
-export interface AbsenceMemory {
-  /**
-   * How long the agent has been unreachable. The grace period counts from the start of this time, so a delayed leave
-   * message does not give a dead host another minute of traffic.
-   */
-  readonly awayForMs: number;
-  /** It was evicted while it was away, and its changes have not arrived since. */
-  readonly wasEvicted: boolean;
+export interface ObservedHost {
+  readonly agent: AgentSeen;
+  presence: Presence;
 }
-
-const GRACE_MS = {
-  /** The time to return after a clean stop, which is part of every restart and upgrade. */
-  left: 60_000,
-  /** After its own start, an agent needs this long to hear of all others. */
-  unheard: 20_000,
-} as const;
 
 /** A suspected agent still counts as reachable, because most suspicions are refuted. */
 export function isAgentReachable({ state }: AgentSeen): boolean {
@@ -114,36 +104,20 @@ export function isAgentReachable({ state }: AgentSeen): boolean {
 
 /** The agent's membership state or, failing that, what is recorded or remembered about how it went away. */
 export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
-  return state ?? departure?.how ?? (wasDead === true ? "dead" : undefined);
-}
-
-/**
- * Computes one agent's presence. It is never `doubted`, because that depends on how many other agents are reachable.
- */
-export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceMemory): Exclude<Presence, "doubted"> {
-  const { isEnlisted, departure, awaitedForMs = Infinity } = agent;
-  const lastKnownState = lastKnownStateOf(agent);
-  // A host that was evicted gets no traffic until its changes have arrived.
-  const unlessBehind = <T>(state: T) => (wasEvicted && agent.isBehind === true ? "catching-up" : state);
-  if (isAgentReachable(agent)) return unlessBehind("up" as const);
-  // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
-  if (!isEnlisted)
-    return lastKnownState === undefined && awaitedForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "gone";
-  if (lastKnownState === "dead") return "silent";
-  if (lastKnownState === undefined) return awayForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "silent";
-  // The only remaining case is `left`, which means that the agent stopped cleanly.
-  const isRestarting = agent.isInTransfer === true || Math.max(awayForMs, departure?.agoMs ?? 0) < GRACE_MS.left;
-  return isRestarting ? unlessBehind("restarting" as const) : "stopped";
+  if (state !== undefined) return state;
+  if (departure !== undefined) return departure.how;
+  return wasDead === true ? "dead" : undefined;
 }
 
 /** `presences` must include the agent itself, and the older hosts with its worker name. */
 export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presence>): HostState {
   const presence = presences.get(agent.node) ?? "gone";
   if (agent.isRemoved === true) return "removed";
+  if (presence !== "up") return presence;
   // A reachable host waits until its name is recorded, and no older host holds that name.
-  return presence === "up" && (agent.isUnnamed === true || holderAmong(agent.olderNodes, presences))
-    ? "waiting"
-    : presence;
+  if (agent.isUnnamed === true) return "waiting";
+  const olderHolder = holderAmong(agent.olderNodes, presences);
+  return olderHolder ? "waiting" : "up";
 }
 
 /** Returns the first of these nodes whose state lets it hold its worker name. */
@@ -156,6 +130,7 @@ export function holderAmong(
 
 /** Whether the agent counts towards majorities. */
 export function votes({ isEnlisted, departure }: AgentSeen, presence: Presence): boolean {
-  const { votes: when } = HOST_STATES[presence];
-  return isEnlisted && (when === "yes" || (when === "until-departed" && departure === undefined));
+  if (!isEnlisted) return false;
+  const rule = HOST_STATES[presence].votes;
+  return rule === "until-departed" ? departure === undefined : rule === "yes";
 }

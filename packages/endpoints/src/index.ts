@@ -6,38 +6,19 @@
 export { AbsenceTracker, absenceOf, areAutoRemoved, areAllRemoved, type AbsentHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export { type AppHealth, CAUSE_TEXTS, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
-export {
-  ClusterLeases,
-  clusterOfSource,
-  type Holders,
-  isSilent,
-  NO_WORKER,
-  POD_GRACE_MINUTES,
-  rowPrefix,
-  silentPrefixes,
-  sourceOfCluster,
-} from "./cluster-leases.js";
-export { Confirmation, type Peer } from "./confirmation.js";
+export { ClusterLeases, type Holders, isSilent, POD_GRACE_MINUTES } from "./cluster-leases.js";
+export { clusterOfSource, NO_WORKER, rowPrefix, silentPrefixes, sourceOfCluster } from "./lease-coverage.js";
+export { Confirmation } from "./confirmation.js";
+export type { Peer } from "./peer-trouble.js";
 export { truncateMachines } from "./truncate.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
-export {
-  AppTrouble,
-  type Contact,
-  defaultEndpointRules,
-  demotedRows,
-  hasUnconfirmed,
-  type DownWorkers,
-  type EndpointRules,
-  type ListedMachine,
-  listMachines,
-  machineIdOf,
-  type MachineRow,
-  type RegionMachines,
-  reasonFor,
-  troubleOf,
-  whyOut,
-  WORKER_COLUMN,
-} from "./judge.js";
+export { AppTrouble } from "./app-trouble.js";
+export { hasUnconfirmed } from "./demotion.js";
+export { defaultEndpointRules, type EndpointRules, machineIdOf } from "./endpoint-rules.js";
+export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
+export type { MachineRow } from "./labels.js";
+export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
+export { reasonFor, troubleOf, whyOut, WORKER_COLUMN } from "./row-health.js";
 export {
   changeBetween,
   changeText,
@@ -71,6 +52,7 @@ export {
   weightOf,
   WEIGHTS,
 } from "./labels.js";
+export { placesOf } from "./machine-locations.js";
 export {
   homeOf,
   isOpenHere,
@@ -80,7 +62,6 @@ export {
   type Moves,
   type RegionNote,
   originOf,
-  placesOf,
   withTrustedCopies,
 } from "./move-notes.js";
 export {
@@ -94,14 +75,9 @@ export {
   type Unconfirmed,
   UNCONFIRMED_TEXTS,
 } from "./out.js";
-export {
-  isAmongLapses,
-  RegistrarLeases,
-  UnwrittenLapses,
-  type RegistrarReport,
-  type RegistrarState,
-  reportIn,
-} from "./registrar-leases.js";
+export { RegistrarLeases } from "./registrar-leases.js";
+export { type RegistrarReport, type RegistrarState, reportIn } from "./registrar-state.js";
+export { isAmongLapses, UnwrittenLapses } from "./unwritten-lapses.js";
 export {
   couldCoverPods,
   isSchedulerLease,
@@ -111,7 +87,8 @@ export {
 } from "./scheduler-leases.js";
 export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
-export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
+export type { Absence, WorkersDown } from "./worker-absence.js";
+export { type NodeAbsence, WorkerHealth } from "./worker-health.js";
 export {
   claimantsOfRow,
   holderAt,
@@ -134,5 +111,6 @@ export {
 } from "./worker-orders.js";
 export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
 export { SHARE_TEXTS, type RegionShare, type SteeredRegion, sharesOf } from "./shares.js";
-export { type Down, type Outage, OutageRateLimit, outageWrites, type OutageObservation } from "./outages.js";
+export { OutageRateLimit } from "./outage-rate-limit.js";
+export { type Down, type Outage, outageWrites, type OutageObservation } from "./outages.js";
 export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";

@@ -2,13 +2,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isIpv6, parseAddress } from "./address.js";
-import {
-  defaultEndpointRules,
-  type ListedMachine,
-  listMachines,
-  type MachineRow,
-  type RegionMachines,
-} from "./judge.js";
+import { defaultEndpointRules } from "./endpoint-rules.js";
+import { type ListedMachine, listMachines } from "./judge.js";
+import type { MachineRow } from "./labels.js";
+import type { RegionMachines } from "./region-machines.js";
 
 const machine = (id: string, worker: string, more: MachineRow = {}): MachineRow => {
   return { id, worker, state: "started", address: "10.0.0.1:80", ...more };

@@ -1,6 +1,9 @@
 /** Which machines are the last resort, and which are in no list. */
 import { expect, test } from "vitest";
-import { defaultEndpointRules as rules, listMachines, machineIdOf, type RegionMachines, whyOut } from "./judge.js";
+import { defaultEndpointRules as rules, machineIdOf } from "./endpoint-rules.js";
+import { listMachines } from "./judge.js";
+import type { RegionMachines } from "./region-machines.js";
+import { whyOut } from "./row-health.js";
 import { type Out, reasonOf } from "./out.js";
 
 const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };

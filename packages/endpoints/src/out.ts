@@ -36,7 +36,10 @@ export interface Out {
    * Workers that have been unreachable for over an hour. Their machines no longer count towards the region's capacity.
    */
   readonly departed?: readonly string[];
-  /** Running workers whose machines get traffic only if the region has no other that the caller accepts, each with its `Unconfirmed` cause. */
+  /**
+   * Running workers whose latest rows may be missing, each with its `Unconfirmed` cause. Endpoint lists prefer the
+   * region's other machines that the caller accepts.
+   */
   readonly unconfirmed?: Readonly<Record<string, string>>;
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;
@@ -85,14 +88,19 @@ export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out
   if (out?.drained === true) return "region-drained";
   if (worker !== undefined && out?.former?.[worker]?.[id] === true) return "former-host";
   if (isWorkerDown) return "worker-down";
-  const isSilent = (prefix: string): boolean => id.startsWith(prefix) && isLeaseOf(worker, prefix);
-  return out?.registrars?.some(isSilent) === true ? "registrar-down" : undefined;
+  const isLeaseExpired = out?.registrars?.some((prefix) => id.startsWith(prefix) && isLeaseOf(worker, prefix));
+  return isLeaseExpired === true ? "registrar-down" : undefined;
 }
 
-/** A worker's name may have a slash, so `a/b/` is a lease of the worker `a`, and not of the worker `a/b`. */
+/**
+ * Whether `prefix` has the form `WORKER/SOURCE/` for this worker. A worker's name may contain a slash, but a source may
+ * not, so `a/b/` is a lease of the worker `a`, and not of the worker `a/b`.
+ */
 function isLeaseOf(worker: string | undefined, prefix: string): boolean {
   if (worker === undefined) return prefix.startsWith("k8s/");
-  return prefix.startsWith(`${worker}/`) && prefix.indexOf("/", worker.length + 1) === prefix.length - 1;
+  if (!prefix.startsWith(`${worker}/`)) return false;
+  const slashAfterSource = prefix.indexOf("/", worker.length + 1);
+  return slashAfterSource === prefix.length - 1;
 }
 
 /**

@@ -2,6 +2,9 @@
  * Decides which outage records a cluster writes when workers or regions go down and return. These records appear in the
  * fleet's timeline. `outageWrites` compares the stored records with what is down now, and keeps no other state, so any
  * agent can take over the work.
+ *
+ * For example, `iad-3` dies, and gets a new record that lists it as `away`. When it returns, `away` is emptied. If it
+ * dies again within ten minutes (a flap), the same record is reopened with `times: 2`.
  */
 
 export interface Outage {
@@ -62,32 +65,40 @@ export function outageWrites(
   nowMs: number,
   newKey: () => string,
 ): OutageWrites {
-  const { kept, recordsAtOnce } = OUTAGE_LIMITS;
+  const { recordsAtOnce } = OUTAGE_LIMITS;
   const oldestFirst = records.toSorted((a, b) => a.lastMs - b.lastMs);
-  // Ignore outages that predate the oldest record, because their own records may have been dropped. Writing one again
-  // would drop the next record, and so on for ever.
-  const horizonMs = records.length < kept ? -Infinity : (oldestFirst[0]?.lastMs ?? 0);
-  const recorded = new Set(records.flatMap(({ away }) => away));
-  const unrecorded = new Map(
-    down.flatMap((it) => (recorded.has(it.name) || it.sinceMs <= horizonMs ? [] : [[it.name, it]])),
-  );
-  // The newest records are tried first, so that a flap reopens the latest record of its names. `flapped` removes those
-  // names from `unrecorded`, so that they get no new record below.
-  const changed = oldestFirst
-    .toReversed()
-    .flatMap((record) => returned(record, isUp, nowMs) ?? flapped(record, unrecorded) ?? [])
-    .slice(-recordsAtOnce);
-  const begun = groupsOf([...unrecorded.values()])
-    .slice(0, recordsAtOnce)
-    .map((group) => newRecord(group, newKey()));
-  // Old records are dropped only to make room for new ones.
-  const surplus = begun.length === 0 ? 0 : Math.min(records.length + begun.length - kept, 2 * recordsAtOnce);
-  const dropped = oldestFirst.filter(({ key }) => !changed.some((it) => it.key === key)).slice(0, Math.max(0, surplus));
-  return { written: [...changed, ...begun], dropped: dropped.map(({ key }) => key) };
+  const unrecorded = findUnrecorded(down, oldestFirst);
+
+  // The newest records are tried first, so that a flap reopens the latest record of its names.
+  const updates: Outage[] = [];
+  for (const record of oldestFirst.toReversed()) {
+    const updated = recordReturns(record, isUp, nowMs) ?? reopenForFlap(record, unrecorded);
+    if (updated !== undefined) updates.push(updated);
+  }
+  const changed = updates.slice(-recordsAtOnce);
+
+  // The outages that have not reopened a record get new ones.
+  const groups = groupOutages([...unrecorded.values()]).slice(0, recordsAtOnce);
+  const added = groups.map((group) => newRecord(group, newKey()));
+  return { written: [...changed, ...added], dropped: keysToDrop(oldestFirst, changed, added.length) };
+}
+
+/** Returns, by name, what is down but is not listed as away in any record. */
+function findUnrecorded(down: readonly Down[], oldestFirst: readonly Outage[]): Map<string, Down> {
+  const recordedNames = new Set(oldestFirst.flatMap(({ away }) => away));
+  const isFull = oldestFirst.length >= OUTAGE_LIMITS.kept;
+  const oldestRecordMs = oldestFirst[0]?.lastMs ?? 0;
+  const unrecorded = new Map<string, Down>();
+  for (const outage of down) {
+    // Writing a dropped record again would drop the next record, and so on for ever.
+    const mayHaveBeenDropped = isFull && outage.sinceMs <= oldestRecordMs;
+    if (!recordedNames.has(outage.name) && !mayHaveBeenDropped) unrecorded.set(outage.name, outage);
+  }
+  return unrecorded;
 }
 
 /** Returns the updated record if any of its names is up again. */
-function returned(record: Outage, isUp: OutageObservation["isUp"], nowMs: number): Outage | undefined {
+function recordReturns(record: Outage, isUp: OutageObservation["isUp"], nowMs: number): Outage | undefined {
   const away = record.away.filter((name) => !isUp(name));
   return away.length === record.away.length ? undefined : { ...record, away, lastMs: Math.max(nowMs, record.lastMs) };
 }
@@ -96,13 +107,11 @@ function returned(record: Outage, isUp: OutageObservation["isUp"], nowMs: number
  * Reopens a record if all of its names have gone down again soon, and removes them from `unrecorded`. A single host
  * that fails after a mass outage does not reopen the whole group's record.
  */
-function flapped(record: Outage, unrecorded: Map<string, Down>): Outage | undefined {
+function reopenForFlap(record: Outage, unrecorded: Map<string, Down>): Outage | undefined {
   const { names, away, times, lastMs } = record;
   if (away.length > 0 || !names.every((name) => unrecorded.has(name))) return undefined;
-  const { downMs, isStopped } = newRecord(
-    names.flatMap((name) => unrecorded.get(name) ?? []),
-    record.key,
-  );
+  const downAgain = names.flatMap((name) => unrecorded.get(name) ?? []);
+  const { downMs, isStopped } = newRecord(downAgain, record.key);
   if (downMs - lastMs > OUTAGE_LIMITS.flapMs) return undefined;
   for (const name of names) unrecorded.delete(name);
   const againMs = Math.max(downMs, lastMs + 1);
@@ -110,13 +119,17 @@ function flapped(record: Outage, unrecorded: Map<string, Down>): Outage | undefi
 }
 
 /** Divides new outages into groups that each get one record. Clean stops never share a record with failures. */
-function groupsOf(unrecorded: readonly Down[]): Down[][] {
+function groupOutages(unrecorded: readonly Down[]): Down[][] {
   const { apart, namesPerRecord } = OUTAGE_LIMITS;
   const size = unrecorded.length <= apart ? 1 : namesPerRecord;
-  return [false, true].flatMap((isStopped) => {
-    const alike = unrecorded.filter((it) => it.isStopped === isStopped).sort((a, b) => a.sinceMs - b.sinceMs);
-    return Array.from({ length: Math.ceil(alike.length / size) }, (_, at) => alike.slice(at * size, (at + 1) * size));
-  });
+  const failures = unrecorded.filter(({ isStopped }) => !isStopped);
+  const cleanStops = unrecorded.filter(({ isStopped }) => isStopped);
+  const groups: Down[][] = [];
+  for (const outages of [failures, cleanStops]) {
+    outages.sort((a, b) => a.sinceMs - b.sinceMs);
+    for (let start = 0; start < outages.length; start += size) groups.push(outages.slice(start, start + size));
+  }
+  return groups;
 }
 
 function newRecord(group: readonly Down[], key: string): Outage {
@@ -126,16 +139,11 @@ function newRecord(group: readonly Down[], key: string): Outage {
   return { key, names, away: names, isStopped, times: 1, firstMs: downMs, downMs, lastMs: downMs };
 }
 
-/** Rate-limits the transactions that write outage records, while allowing a burst. */
-export class OutageRateLimit {
-  /** When a full burst will be allowed again. */
-  #refilledAtMs = -Infinity;
-
-  allows(nowMs: number): boolean {
-    return this.#refilledAtMs - nowMs <= (OUTAGE_LIMITS.writesAtOnce - 1) * OUTAGE_LIMITS.writeEveryMs;
-  }
-
-  spend(nowMs: number): void {
-    this.#refilledAtMs = Math.max(this.#refilledAtMs, nowMs) + OUTAGE_LIMITS.writeEveryMs;
-  }
+/** Chooses the oldest unchanged records beyond the limit. Records are dropped only to make room for new ones. */
+function keysToDrop(oldestFirst: readonly Outage[], changed: readonly Outage[], addedCount: number): string[] {
+  const surplus = oldestFirst.length + addedCount - OUTAGE_LIMITS.kept;
+  if (addedCount === 0 || surplus <= 0) return [];
+  const dropCount = Math.min(surplus, 2 * OUTAGE_LIMITS.recordsAtOnce);
+  const unchanged = oldestFirst.filter(({ key }) => !changed.some((it) => it.key === key));
+  return unchanged.slice(0, dropCount).map(({ key }) => key);
 }

@@ -1,13 +1,8 @@
 /** When an agent tells its region about a registrar. */
 import { expect, test } from "vitest";
-import {
-  GATHER_TICKS,
-  isAmongLapses,
-  LEASE_TICKS,
-  RegistrarLeases,
-  type RegistrarState,
-  UnwrittenLapses,
-} from "./registrar-leases.js";
+import { RegistrarLeases } from "./registrar-leases.js";
+import { LEASE_TICKS, type RegistrarState } from "./registrar-state.js";
+import { GATHER_TICKS, isAmongLapses, UnwrittenLapses } from "./unwritten-lapses.js";
 import { couldCoverPods } from "./scheduler-leases.js";
 
 const WELL = { failing: {}, problems: [] };

@@ -31,7 +31,7 @@ export interface Roll {
 export class RollCall {
   readonly #beganMs: number;
   /** The time of each node's last request, by region, with the oldest first. */
-  readonly #askedMs = new Map<string, Map<string, number>>();
+  readonly #lastPollsByRegion = new Map<string, Map<string, number>>();
 
   constructor(nowMs: number) {
     this.#beganMs = nowMs;
@@ -39,9 +39,11 @@ export class RollCall {
 
   /** Notes a request, and returns the region's roll. `region` and `node` come from the caller's certificate. */
   answer(region: string, node: string, nowMs: number): Roll | undefined {
-    const lastPollMs = this.#askedMs.get(region) ?? new Map<string, number>();
+    const lastPollMs = this.#lastPollsByRegion.get(region) ?? new Map<string, number>();
+    this.#lastPollsByRegion.set(region, lastPollMs);
+    // Deleting the entry first moves it to the end of the map.
     lastPollMs.delete(node);
-    this.#askedMs.set(region, lastPollMs.set(node, nowMs));
+    lastPollMs.set(node, nowMs);
     // Forget the agents that have stopped polling. One entry beyond the limit is kept, to show that it is exceeded.
     for (const [other, atMs] of lastPollMs) {
       if (nowMs - atMs <= ROLL_CALL.heardMs && lastPollMs.size <= ROLL_CALL.agentsMax + 1) break;
@@ -61,7 +63,8 @@ export class Rolls {
   note(router: string, roll: Roll | undefined, atMs: number): void {
     if (roll === undefined) return void this.#byRouter.delete(router);
     const last = this.#byRouter.get(router);
-    const sinceMs = last !== undefined && atMs - last.atMs <= ROLL_CALL.validMs ? last.sinceMs : atMs;
+    const isUnbroken = last !== undefined && atMs - last.atMs <= ROLL_CALL.validMs;
+    const sinceMs = isUnbroken ? last.sinceMs : atMs;
     // If this agent could not reach the router, the others may not have either, and they need time to poll it again.
     const isWhole = roll.isWhole && atMs - sinceMs >= ROLL_CALL.heardMs;
     this.#byRouter.set(router, { roll: { ...roll, isWhole }, atMs, sinceMs });

@@ -19,7 +19,9 @@ export const SCHEDULER_LEASES_MAX = 16;
 const NAME = new RegExp(`^[a-z0-9-]{1,${LEASE_NAME_CHARS_MAX}}$`);
 const KUBERNETES = "k8s";
 
-/** Whether a scheduler may have this name. A name has no slash, so the ids of two leases of one worker never overlap. */
+/**
+ * Whether a scheduler may have this name. A name has no slash, so the ids of two leases of one worker never overlap.
+ */
 export function isSchedulerLease(source: string): boolean {
   return NAME.test(source) && source !== KUBERNETES && !WORKER_SOURCES.includes(source);
 }

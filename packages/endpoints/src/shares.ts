@@ -5,13 +5,19 @@
  * Each region gets a number of capacity slots (`seats`), and its share is its fraction of all slots. Its healthy
  * machines divide that share by weight. The first region gets one slot per healthy machine. Further regions get slots
  * only until the total reaches half the number of machines that the client would normally have.
+ *
+ * For example, the nearest region has 2 healthy machines out of 10, and the next has 10 out of 10. The nearest gets 2
+ * slots, and the next gets 3 to make up half of 10. Their shares are 40% and 60%.
  */
-import type { Contact, ListedMachine } from "./judge.js";
-import { isFailing, canFailOpen, type Out } from "./out.js";
+import type { ListedMachine } from "./judge.js";
+import type { Out } from "./out.js";
+import { countCapacity, type RegionCapacity } from "./region-capacity.js";
+import type { Contact } from "./region-machines.js";
 
 /** A region as one caller sees it. */
 export interface SteeredRegion {
   readonly region: string;
+  /** Undefined for a live region. Otherwise the region is unreachable, or has only just returned. */
   readonly contact?: Contact | undefined;
   /**
    * Most of the region's agents are unreachable. It spills over regardless of `endpoints.spill`, because its remaining
@@ -32,18 +38,9 @@ export interface SteeredRegion {
   readonly machines: readonly ListedMachine[];
 }
 
-export type ShareReason =
-  | "nearest"
-  | "spill"
-  | "for-lost"
-  | "last-resort"
-  | "not-needed"
-  | "lost"
-  | "returning"
-  | "unheard"
-  | "none-passes";
+export type ShareReason = keyof typeof SHARE_TEXTS;
 
-export const SHARE_TEXTS: Readonly<Record<ShareReason, string>> = {
+export const SHARE_TEXTS = {
   nearest: "it is the nearest region with a healthy machine",
   spill: "fewer than half of a nearer region's machines are healthy",
   "for-lost": "it takes over some traffic from an unreachable region",
@@ -69,95 +66,86 @@ export interface RegionShare {
   readonly reason: ShareReason;
 }
 
-interface Tally extends SteeredRegion {
-  /** The number of machines that may get traffic, including those to which the app fails open. */
-  readonly used: number;
-  /** Includes the demoted machines of unconfirmed workers, which keep their capacity slots. */
-  readonly passing: number;
-  readonly demoted: number;
-  readonly counted: number;
-}
+type CountedRegion = SteeredRegion & RegionCapacity;
+type Slots = Pick<RegionShare, "seats" | "reason">;
 
-/** `regions` are in the order of their rank, and so is the result. `spills` is `endpoints.spill`. */
+/**
+ * `regions` are in the client's order of preference, and so is the result. `spills` is the setting `endpoints.spill`,
+ * which lets a live but mostly unhealthy region pass traffic on.
+ */
 export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): RegionShare[] {
-  const tallies = regions.map(tallyOf);
-  const assigned = assignSlots(tallies, spills);
-  const total = [...assigned.values()].reduce((sum, { seats }) => sum + seats, 0);
-  return tallies.map((tally) => {
-    const { region, counted } = tally;
-    const passing = tally.passing - tally.demoted;
-    const { seats, reason } = assigned.get(tally) ?? { seats: 0, reason: whyNoSlots(tally) };
-    return { region, passing, counted, seats, share: seats === 0 ? 0 : seats / total, reason };
+  const countedRegions = regions.map(withCapacity);
+  const slotsByRegion = assignSlots(countedRegions, spills);
+  const totalSeats = [...slotsByRegion.values()].reduce((sum, { seats }) => sum + seats, 0);
+  return countedRegions.map((it) => {
+    const { seats, reason } = slotsByRegion.get(it) ?? { seats: 0, reason: whyNoSlots(it) };
+    const share = seats === 0 ? 0 : seats / totalSeats;
+    // Demoted machines, whose workers' rows may be out of date, earn slots but are not reported as healthy.
+    return { region: it.region, passing: it.passing - it.demoted, counted: it.counted, seats, share, reason };
   });
 }
 
-function tallyOf(region: SteeredRegion): Tally {
-  const departed = new Set(region.out?.departed);
-  // A machine counts as capacity if it is meant to serve, and is at worst failing or unreachable. Machines on drained
-  // workers do not count, nor do those on workers that have been unreachable for over an hour (`departed`).
-  const isCounted = ({ isStarted, check, reason, worker = "" }: ListedMachine): boolean =>
-    (isStarted || isFailing(check)) &&
-    (reason === undefined ||
-      reason === "region-lost" ||
-      reason === "unconfirmed" ||
-      (canFailOpen(reason) && !departed.has(worker)));
-  // A demoted machine's slot stays with its region, so that uncertainty about one worker sends no traffic elsewhere.
-  const hasUsed = region.machines.some(({ isUsed }) => isUsed);
-  const used = region.machines.filter(({ isUsed, reason }) => isUsed || (hasUsed && reason === "unconfirmed"));
-  const passing = addressesIn(used.filter(({ reason }) => reason === undefined || reason === "unconfirmed"));
-  const isDemoted = ({ reason }: ListedMachine): boolean => reason === "unconfirmed";
-  const demoted = used.some(isDemoted) ? passing - addressesIn(used.filter(({ reason }) => reason === undefined)) : 0;
-  return { used: used.length, passing, demoted, counted: addressesIn(region.machines.filter(isCounted)), ...region };
+function withCapacity(region: SteeredRegion): CountedRegion {
+  const { used, passing, demoted, counted } = countCapacity(region.machines, new Set(region.out?.departed));
+  return { used, passing, demoted, counted, ...region };
+}
+
+function assignSlots(regions: readonly CountedRegion[], spills: boolean): Map<CountedRegion, Slots> {
+  const slotsByRegion = new Map<CountedRegion, Slots>();
+  const [first, ...further] = regions.filter(({ passing, contact }) => passing > 0 && contact === undefined);
+  if (first === undefined) {
+    // No live region has a healthy machine, so the first region with any usable machine gets all traffic.
+    const lastResort = regions.find(({ used }) => used > 0);
+    if (lastResort !== undefined) slotsByRegion.set(lastResort, { seats: lastResort.used, reason: "last-resort" });
+    return slotsByRegion;
+  }
+
+  slotsByRegion.set(first, { seats: first.passing, reason: "nearest" });
+  let totalSeats = first.passing;
+  const { normalSize, reason } = normalCapacity(regions, first, spills);
+  for (const region of further) {
+    // Skip regions without current data, unless the first region has none either. That is true of all remote regions
+    // while the routers are down, and a tiny first region must not then get all of a lost region's traffic.
+    if (region.isUnheard && !first.isUnheard) continue;
+    // The target is half the normal size, scaled by this region's own healthy fraction, so that equally degraded
+    // regions send each other no traffic.
+    const targetSeats = Math.floor((normalSize * region.passing) / region.counted / 2);
+    const seats = Math.min(region.passing, targetSeats - totalSeats);
+    if (seats <= 0) continue;
+    slotsByRegion.set(region, { seats, reason });
+    totalSeats += seats;
+  }
+  return slotsByRegion;
 }
 
 /**
- * Counts distinct addresses. A service that registers under a new id after each crash leaves failing rows with the
- * address of a healthy row, and these must not count as lost capacity.
+ * Estimates how many machines would serve the client if nothing had failed: the size of the largest region that is at
+ * least as near as `first`. The reason says whether that region is lost, or merely unhealthy.
  */
-function addressesIn(machines: readonly ListedMachine[]): number {
-  const portsByHost = new Map<string, Set<number | undefined>>();
-  for (const { host, port } of machines) portsByHost.set(host, (portsByHost.get(host) ?? new Set()).add(port));
-  return [...portsByHost.values()].reduce((sum, { size }) => sum + size, 0);
-}
-
-function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<RegionShare, "seats" | "reason">> {
-  // Only live regions (those without `contact`) that have healthy machines qualify. If there is none, the first region
-  // with any usable machine gets all traffic.
-  const [first, ...further] = tallies.filter(({ passing, contact }) => passing > 0 && contact === undefined);
-  if (first === undefined) {
-    const lastResort = tallies.find(({ used }) => used > 0);
-    return new Map(lastResort === undefined ? [] : [[lastResort, { seats: lastResort.used, reason: "last-resort" }]]);
-  }
-  const firstAt = tallies.indexOf(first);
-  // The client's normal capacity comes from the regions that it would use if all were healthy.
-  const usual = tallies.filter((it, at) => at <= firstAt || it.nearerThan.includes(first.region));
-  const largest = (among: readonly Tally[]): number => Math.max(0, ...among.map(({ counted }) => counted));
-  const lost = usual.filter(({ contact }) => contact !== undefined);
+function normalCapacity(
+  regions: readonly CountedRegion[],
+  first: CountedRegion,
+  spills: boolean,
+): { normalSize: number; reason: ShareReason } {
+  const firstIndex = regions.indexOf(first);
+  const nearby = regions.filter(({ nearerThan }, index) => index <= firstIndex || nearerThan.includes(first.region));
+  const lost = nearby.filter(({ contact }) => contact !== undefined);
   // A lost region of unknown size is assumed to be as large as the app's largest region. Spreading a small region's
   // traffic too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that
   // neighbour down.
-  const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
+  const isLostSizeUnknown = lost.some(({ isUncounted }) => isUncounted);
+  const lostSize = largestSize(isLostSizeUnknown ? regions : lost);
   // A live region's normal size counts only if the region may spill over.
-  const normalSize = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
-  const reason = normalSize === lostSize ? "for-lost" : "spill";
-  const assigned = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([
-    [first, { seats: first.passing, reason: "nearest" }],
-  ]);
-  let total = first.passing;
-  for (const tally of further) {
-    // Skip regions without current data, unless the first region has none either. That is true of all remote regions
-    // while the routers are down, and a tiny first region must not then get all of a lost region's traffic.
-    if (tally.isUnheard && !first.isUnheard) continue;
-    // A region that is degraded itself takes less, so equally degraded regions send each other no traffic.
-    const seats = Math.min(tally.passing, Math.floor((normalSize * tally.passing) / tally.counted / 2) - total);
-    if (seats <= 0) continue;
-    assigned.set(tally, { seats, reason });
-    total += seats;
-  }
-  return assigned;
+  const spillingSize = largestSize(nearby.filter(({ isMinority }) => spills || isMinority === true));
+  if (spillingSize > lostSize) return { normalSize: spillingSize, reason: "spill" };
+  return { normalSize: lostSize, reason: "for-lost" };
 }
 
-function whyNoSlots({ contact, passing, isUnheard }: Tally): ShareReason {
+function largestSize(regions: readonly CountedRegion[]): number {
+  return Math.max(0, ...regions.map(({ counted }) => counted));
+}
+
+function whyNoSlots({ contact, passing, isUnheard }: CountedRegion): ShareReason {
   if (contact !== undefined) return contact;
   if (passing === 0) return "none-passes";
   return isUnheard ? "unheard" : "not-needed";

@@ -1,9 +1,39 @@
 /**
- * Chooses which machines to keep when an app has more in one region than a response may hold. Health is evaluated
- * first, so that the limit never fills the response with stopped machines while it leaves out the healthy ones.
+ * Chooses which machines to keep when an app has more in one region than a response may hold.
+ *
+ * Healthier machines come first, so that stopped machines never crowd out healthy ones. Equally healthy machines are
+ * picked in rounds, one per tag in each round. For example, with 500 machines tagged `replica` and one tagged
+ * `primary`, the first round picks one of each, so a client that filters by `primary` still finds its machine.
  */
-import { type EndpointRules, type MachineRow, type RegionMachines, truncationRankOf } from "./judge.js";
-import { tagsOf } from "./labels.js";
+import { type EndpointRules, isStartedRow, readColumn } from "./endpoint-rules.js";
+import { type MachineRow, tagsOf } from "./labels.js";
+import { canFailOpen } from "./out.js";
+import type { RegionMachines } from "./region-machines.js";
+import { assessRow } from "./row-health.js";
+
+type AppInRegion = Omit<RegionMachines, "region">;
+
+/** Machines with a lower rank are kept first. */
+const RANK = {
+  healthy: 0,
+  usableWhenFailingOpen: 1,
+  startedButExcluded: 2,
+  stopped: 3,
+  startedWithoutAddress: 4,
+  stoppedWithoutAddress: 5,
+} as const;
+
+/** Machines without tags take part in the rounds as if they shared one tag. */
+const UNTAGGED = [""];
+
+interface Candidate {
+  readonly rowIndex: number;
+  readonly rank: number;
+  /** The number of earlier machines with the same rank and tag. With several tags, the lowest number counts. */
+  readonly round: number;
+  /** Higher for rarer tags. It breaks the tie if every machine has a unique tag, and so is in the first round. */
+  readonly rarity: number;
+}
 
 interface Truncation {
   /** The inputs, other than the rows, from which the result was computed. */
@@ -14,44 +44,56 @@ interface Truncation {
 /** Caches the last result for each array of rows, because an unchanged app is requested many times. */
 const lastTruncations = new WeakMap<readonly MachineRow[], Truncation>();
 
-/**
- * Returns at most `max` of the region's rows, in their original order. Healthy machines are kept first. Equally healthy
- * machines are picked from each tag in turn, so that a rare tag such as `primary` keeps its machine.
- */
-export function truncateMachines(
-  region: Omit<RegionMachines, "region">,
-  max: number,
-  rules: EndpointRules,
-): readonly MachineRow[] {
+/** Returns at most `max` of the region's rows, in their original order. */
+export function truncateMachines(region: AppInRegion, max: number, rules: EndpointRules): readonly MachineRow[] {
   const { instances, hosts, out } = region;
   if (instances.length <= max) return instances;
   const key = [max, rules, hosts, out];
-  const last = lastTruncations.get(instances);
-  if (last?.key.every((it, at) => it === key[at]) === true) return last.rows;
-  // A machine's turn is the number of earlier machines with the same rank and tag. With several tags, its earliest turn
-  // counts.
-  const turns = new Map<string, number>();
-  const takeTurn = (tag: string): number => {
-    const turn = turns.get(tag) ?? 0;
-    turns.set(tag, turn + 1);
-    return turn;
-  };
-  const tagsByRow = instances.map((row) => tagsOf(row).map((tag) => tag.toLowerCase()));
-  const counts = new Map<string, number>();
-  for (const tags of tagsByRow) for (const tag of tags) counts.set(tag, (counts.get(tag) ?? 0) + 1);
-  const judged = instances.map((row, at) => {
-    const rank = truncationRankOf(region, row, rules); // Lower is more useful, and 0 is healthy.
-    const tags = tagsByRow[at] ?? [];
-    const turnsOfTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag}`));
-    // If every machine also has a unique tag, all machines get the first turn. Rarer tags then break the tie.
-    const rarity = tags.reduce((sum, tag) => sum + 1 / (counts.get(tag) ?? 1), 0);
-    return { at, rank, turn: turnsOfTags.reduce((least, turn) => Math.min(least, turn)), rarity };
-  });
-  const best = judged
-    .sort((a, b) => a.rank - b.rank || a.turn - b.turn || b.rarity - a.rarity || a.at - b.at)
-    .slice(0, max);
-  const staying = new Set(best.map(({ at }) => at));
-  const rows = instances.filter((_, at) => staying.has(at));
+  const cached = lastTruncations.get(instances);
+  if (cached?.key.every((input, index) => input === key[index]) === true) return cached.rows;
+
+  const chosen = rateRows(region, rules).sort(mostUsefulFirst).slice(0, max);
+  const chosenIndexes = new Set(chosen.map(({ rowIndex }) => rowIndex));
+  const rows = instances.filter((_, rowIndex) => chosenIndexes.has(rowIndex));
   lastTruncations.set(instances, { key, rows });
   return rows;
+}
+
+function rateRows(region: AppInRegion, rules: EndpointRules): Candidate[] {
+  const tagsByRow = region.instances.map((row) => tagsOf(row).map((tag) => tag.toLowerCase()));
+  const countByTag = new Map<string, number>();
+  for (const tags of tagsByRow) {
+    for (const tag of tags) countByTag.set(tag, (countByTag.get(tag) ?? 0) + 1);
+  }
+
+  const nextRounds = new Map<string, number>();
+  return region.instances.map((row, rowIndex) => {
+    const rank = rankByHealth(region, row, rules);
+    const tags = tagsByRow[rowIndex] ?? [];
+    let earliestRound = Infinity;
+    for (const tag of tags.length === 0 ? UNTAGGED : tags) {
+      const rankAndTag = `${rank} ${tag}`;
+      const round = nextRounds.get(rankAndTag) ?? 0;
+      nextRounds.set(rankAndTag, round + 1);
+      earliestRound = Math.min(earliestRound, round);
+    }
+    const rarity = tags.reduce((sum, tag) => sum + 1 / (countByTag.get(tag) ?? 1), 0);
+    return { rowIndex, rank, round: earliestRound, rarity };
+  });
+}
+
+function rankByHealth({ hosts, out }: AppInRegion, row: MachineRow, rules: EndpointRules): number {
+  const isStarted = isStartedRow(row, rules);
+  // The address is not validated, because parsing it for every row after each change would take most of the time.
+  const address = readColumn(row, rules.addressColumn);
+  const hasAddress = typeof address === "string" && address !== "";
+  if (!hasAddress) return isStarted ? RANK.startedWithoutAddress : RANK.stoppedWithoutAddress;
+  if (!isStarted) return RANK.stopped;
+  const { reason } = assessRow(row, hosts, out, rules);
+  if (reason === undefined) return RANK.healthy;
+  return canFailOpen(reason) ? RANK.usableWhenFailingOpen : RANK.startedButExcluded;
+}
+
+function mostUsefulFirst(a: Candidate, b: Candidate): number {
+  return a.rank - b.rank || a.round - b.round || b.rarity - a.rarity || a.rowIndex - b.rowIndex;
 }

@@ -2,6 +2,9 @@
  * Defines the administrative state of a region's workers, such as drains and removals, and derives its effect on their
  * machines. Each entry is called an "order", after the replicated table `_patina_orders` that holds it. Operators write
  * some orders, and hosts write others themselves.
+ *
+ * Orders are filed under a worker's name, such as `iad-3`. Several hosts can have had that name, each with its own node
+ * id. For example, a drained worker has the orders `{ drain: { detail: undefined, atMs } }`.
  */
 import type { Exclusion } from "./out.js";
 
@@ -70,11 +73,12 @@ export function removedNodes({ removal }: Orders): readonly string[] {
  * each node to its worker name.
  */
 export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (worker: string) => Orders): Set<string> {
-  const isRemoved = ([node, worker]: [string, string]): boolean => removedNodes(ordersOf(worker)).includes(node);
-  const namesInUse = new Set([...workers].filter((it) => !isRemoved(it)).map(([, worker]) => worker));
-  return new Set(
-    [...workers].flatMap(([node, worker]) => (isRemoved([node, worker]) && namesInUse.has(worker) ? node : [])),
-  );
+  const isRemoved = (node: string, worker: string): boolean => removedNodes(ordersOf(worker)).includes(node);
+  const namesInUse = new Set<string>();
+  for (const [node, worker] of workers) if (!isRemoved(node, worker)) namesInUse.add(worker);
+  const replaced = new Set<string>();
+  for (const [node, worker] of workers) if (isRemoved(node, worker) && namesInUse.has(worker)) replaced.add(node);
+  return replaced;
 }
 
 /**

@@ -1,4 +1,7 @@
-/** Feeds a parser damaged versions of valid texts. Every search is seeded, and a failure prints the smallest text that fails. */
+/**
+ * Feeds a parser damaged versions of valid texts. Every search is seeded, and a failure prints the smallest text that
+ * fails.
+ */
 import fc from "fast-check";
 import { AppError } from "../app-error.js";
 
@@ -46,7 +49,10 @@ export async function fuzz({ samples, parse, refusal = AppError }: Parser, runs:
   await fc.assert(property, searchOf(runs));
 }
 
-/** A sample in which a few stretches are replaced: by nothing, by noise, or by a piece of a sample, perhaps many times over. */
+/**
+ * A sample in which a few stretches are replaced: by nothing, by noise, or by a piece of a sample, perhaps many times
+ * over.
+ */
 function damaged(samples: readonly string[]): fc.Arbitrary<string> {
   const sample = fc.constantFrom(...samples);
   const piece = fc

@@ -13,8 +13,8 @@ export interface SkipOptions {
 }
 
 /**
- * Runs the test only if all of these programs are installed: `test("answers dig", needs("dig"), () => …)`. The tag selects
- * such tests: `npm test -- --tags-filter needs-program`.
+ * Runs the test only if all of these programs are installed: `test("answers dig", needs("dig"), () => …)`. The tag
+ * selects such tests: `npm test -- --tags-filter needs-program`.
  */
 export function needs(...programs: readonly string[]): SkipOptions {
   const missing = missingPrograms(programs);
@@ -27,7 +27,10 @@ export function needsLinux(what: string): SkipOptions {
   return skipBecause(process.platform === "linux" ? undefined : `needs Linux, for ${what}`);
 }
 
-/** For a test that starts processes as other users, or gives files to them. Root of a user namespace may have no other ids. */
+/**
+ * For a test that starts processes as other users, or gives files to them. Root of a user namespace may have no other
+ * ids.
+ */
 export function needsOtherUsers(): SkipOptions {
   const isRoot = process.platform === "linux" && process.geteuid?.() === 0;
   const hasAllIds = isRoot && /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync("/proc/self/uid_map", "utf8"));

@@ -1,6 +1,7 @@
 /**
- * Generates a month of a fleet's instances, always the same. Its shape follows a published production trace (Alibaba Cluster Trace
- * Program, cluster-trace-gpu-v2025): a few large apps and a long tail, lives from minutes to weeks, and apps that begin or end.
+ * Generates a month of a fleet's instances, always the same. Its shape follows a published production trace (Alibaba
+ * Cluster Trace Program, cluster-trace-gpu-v2025): a few large apps and a long tail, lives from minutes to weeks, and
+ * apps that begin or end.
  */
 import { Rng } from "../rng.js";
 

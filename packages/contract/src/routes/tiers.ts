@@ -10,17 +10,8 @@ import { z } from "zod";
 import { AFTER, flag, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
-import { result } from "../shapes/placement.js";
-import {
-  indexGrade,
-  location,
-  missingRegion,
-  NEWER,
-  placementClass,
-  retried,
-  stamp,
-  strings,
-} from "../shapes/values.js";
+import { explanation, indexRow, quarantinedRow, regionExplanation, regionHealth } from "../shapes/explanation.js";
+import { location, NEWER, retried, strings } from "../shapes/values.js";
 
 /** The most rows that a publisher may send in one request. */
 export const PUBLISHED_ROWS_MAX = 1000;
@@ -30,6 +21,7 @@ const APIS_MAX = 64;
 const WRONG_ROWS_MAX = 1000;
 const TEXT_MAX = 1024;
 
+/** The parts of the declaration that `publish` and `heartbeat` share. */
 const FROM_PUBLISHERS = {
   right: "member",
   guestsAt: "global",
@@ -41,21 +33,12 @@ const FROM_PUBLISHERS = {
 /** A timestamp in a request. It is a decimal string, because a JSON number cannot hold it exactly. */
 export const sentStamp = lazy(() => z.string().regex(/^\d{1,18}$/));
 
+/** What an operator has switched off at a router. */
 const switchFields = () => {
   const names = z.array(z.string().min(1).max(255)).max(SWITCHES_MAX).default([]);
   return { tables: names, origins: names, features: z.array(z.enum(FEATURES)).max(SWITCHES_MAX).default([]) };
 };
 const switches = named("Switches", () => z.object(switchFields()));
-
-const regionHealth = () => ({
-  grade: indexGrade(),
-  ageMs: z.number().describe("The time since the region's last heartbeat."),
-  rttMs: z.number().nullable(),
-  circuit: z.enum(["open", "closed"]).describe("`open`: this router does not reach the region."),
-});
-
-/** The version of an index row: its region's generation, and the timestamp of the latest change to the app's data. */
-const indexRow = () => ({ generation: z.int(), high_water: stamp() });
 
 const indexPage = named("IndexPage", () =>
   z.object({
@@ -65,91 +48,14 @@ const indexPage = named("IndexPage", () =>
   }),
 );
 
-/** For an audit, a region's index rows are divided into parts by a hash of the app's name. */
+/**
+ * In an audit, a publisher checks its region's index rows. They are divided into parts by a hash of the app's name, so
+ * that it can compare checksums, and read only the parts that differ.
+ */
 const PARTS_QUERY = {
   region: text("The region's name."),
   count: whole("The number of parts into which the rows are divided. It must be a power of two.", 1, INDEX_PARTS_MAX),
 };
-
-const quarantinedRow = named("QuarantinedRow", () =>
-  z.object({
-    table: z.string(),
-    app: z.string().nullable(),
-    region: z.string(),
-    reason: z.string(),
-    origin: z.string(),
-    since_ms: z.number(),
-    // Whether lookups use the row's last valid version meanwhile.
-    serves_last_good: z.boolean(),
-  }),
-);
-
-const excludedMachine = () =>
-  z.object({
-    id: z.string(),
-    why: z.string(),
-    cause: z.string().optional().describe("A code such as `drained`. Missing if the machine is not meant to serve."),
-    worker: z.string().optional(),
-    address: z.string().optional(),
-  });
-
-const regionExplanation = named("RegionExplanation", () =>
-  z.object({
-    region: z.string(),
-    generation: z.int(),
-    node: z.string(),
-    class: z.enum(["serving", "standby", "unreadable"]).nullable(),
-    machines: z.int(),
-    not_passing: z.int().optional().describe(NEWER),
-    not_passing_machines: z.array(excludedMachine()).optional(),
-    leases: z
-      .array(z.object({ prefix: z.string(), holder: z.enum(["registrar", "scheduler", "kubernetes"]) }))
-      .optional()
-      .describe(`Who reports on the machines whose ids begin with each prefix. ${NEWER}`),
-    app_column: z.string().optional().describe("The column that names the app, if it is the same in all tables."),
-    started_state: z
-      .string()
-      .nullable()
-      .optional()
-      .describe(`The state that receives traffic; null if any does. ${NEWER}`),
-    high_water: stamp(),
-    advertised: placementClass().nullable(),
-    problem: z.string().optional().describe("Why the app cannot be published."),
-    publishes: z.boolean(),
-    doubts: z.int(),
-    synced: z.boolean(),
-    peers: z.int(),
-    gaps: z.int(),
-    quarantined: z.int(),
-    quarantine_reasons: strings().optional(),
-    hlc: stamp(),
-  }),
-);
-
-const explanation = named("Explanation", () => {
-  const stored = { high_water_ms: z.number(), origin: z.string(), version: z.int() };
-  const router = z.object({
-    node: z.string(),
-    synced: z.boolean(),
-    peers: z.int(),
-    // `index` has the app's stored rows, and `map` the router's in-memory version of them.
-    index: z.array(z.object({ region: z.string(), class: z.string(), ...indexRow(), ...stored })),
-    map: z.array(z.object({ region: z.string(), class: placementClass(), ...indexRow() })),
-    // The regions that a lookup of the app would ask.
-    asks: strings(),
-    quarantine: z.array(quarantinedRow()),
-  });
-  const region = z.object({
-    region: z.string(),
-    generation: z.int().nullable(),
-    ...regionHealth(),
-    // The region's own explanation.
-    says: regionExplanation().nullable(),
-    problem: z.string().optional().describe("Why the region could not be asked."),
-  });
-  const verdict = z.object({ result: result(), complete: z.boolean(), missing: z.array(missingRegion()) });
-  return z.object({ app: z.string(), verdict, router, regions: z.array(region) });
-});
 
 export const tierRoutes = declare({
   explainInRegion: {
@@ -165,6 +71,8 @@ export const tierRoutes = declare({
     right: "read",
     answer: explanation,
   },
+
+  // A regional agent serves these routes about its work as the publisher.
   getBorder: {
     at: "GET /v1/border",
     summary: "Counts what this agent has published to the global tier.",
@@ -223,6 +131,8 @@ export const tierRoutes = declare({
       z.object({ taken: z.boolean().describe("True if this agent is the publisher, and will repair the rows.") }),
     ),
   },
+
+  // Routers serve the remaining routes. Publishers write and audit the index through this first group.
   publish: {
     at: "POST /v1/placements",
     summary: "Receives a region's signed index rows.",
@@ -294,6 +204,8 @@ export const tierRoutes = declare({
     query: { ...PARTS_QUERY, wanted: text("The numbers of the parts, from 0, separated by dots."), after: AFTER },
     answer: indexPage,
   },
+
+  // These routes inspect and control a router.
   getIndex: {
     at: "GET /v1/index",
     summary: "Counts the rows that this agent has written to the index.",

@@ -9,11 +9,11 @@ import { z } from "zod";
 import { amount, flag, text } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
-import { exclusion, moveNote, moveNoteFields } from "../shapes/placement.js";
-import { NEWER, row, strings } from "../shapes/values.js";
+import { MOVED_TABLE, moveState, moveStep } from "../shapes/move.js";
+import { exclusion } from "../shapes/placement.js";
+import { NEWER, strings } from "../shapes/values.js";
 
 export const DRAIN_WAIT_MS_MAX = 20_000;
-export const MOVED_TABLE = "machines";
 /** The lowest limit for automatic removal. A shorter one would remove a worker whose agent is merely restarting. */
 const AWAY_SECONDS_MIN = 60;
 const AWAY_SECONDS_MAX = 365 * 86_400;
@@ -21,6 +21,7 @@ const TEXT_MAX = 1000;
 const FAILING_MAX = 100;
 const PROBLEMS_MAX = 20;
 
+/** The parts of the declaration that all drain routes share. */
 const DRAINING = {
   isRepeatable: true,
   query: {
@@ -93,6 +94,7 @@ const regionState = named("Region", () =>
   }),
 );
 
+/** What a registrar sends when it renews its lease: the failed check of each machine by id, and its own problems. */
 const registrarReport = lazy(() => {
   const shortText = z.string().max(TEXT_MAX);
   const isFew = (failing: object): boolean => Object.keys(failing).length <= FAILING_MAX;
@@ -105,49 +107,6 @@ const registrarReport = lazy(() => {
 const LEASE_QUERY = { worker: text("Rejects the request unless it has reached this worker's agent.") } as const;
 
 const leased = named("Leased", () => z.object({ worker: z.string() }));
-
-/**
- * One step of `patina move`. `note` is the region's new record of the move, and `seen` is the version of the record
- * that the command last read.
- */
-const moveStep = lazy(() => {
-  const machineFields = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
-  const noteStepFields = {
-    ...machineFields,
-    note: z.strictObject(moveNoteFields()),
-    seen: z.string().nullable(),
-    // The app to record in the note, and the row as the command last read it. Earlier releases send neither.
-    app: z.string().optional(),
-    read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
-  };
-  return z.discriminatedUnion("kind", [
-    z.strictObject({ ...noteStepFields, kind: z.enum(["leave", "stay"]) }).describe("Changes the note only."),
-    z
-      .strictObject({ ...noteStepFields, kind: z.literal("arrive"), row: row() })
-      .describe("Writes the row for this agent's worker."),
-    z.strictObject({ ...noteStepFields, kind: z.literal("depart") }).describe("Deletes the row."),
-    z
-      .strictObject({ ...machineFields, kind: z.literal("take"), set: row().default({}) })
-      .describe("Gives a machine of this region to this agent's worker."),
-  ]);
-});
-
-const moveState = named("MoveState", () =>
-  z.object({
-    region: z.string(),
-    row: row().nullable(),
-    worker: z.string().nullable(),
-    note: moveNote().nullable(),
-    seen: z.string().nullable().describe("The note's version, for the next step."),
-    app: z.string().optional(),
-    written_at: z.number().optional(),
-    note_app: z.string().optional(),
-    noted_at: z.number().optional(),
-    now: z.number().optional().describe(`The region's clock. ${NEWER}`),
-    worker_column: z.string().optional(),
-    app_column: z.string().optional(),
-  }),
-);
 
 export const workerRoutes = declare({
   listWorkers: {
@@ -219,6 +178,8 @@ export const workerRoutes = declare({
     isRepeatable: true,
     answer: removedWorker,
   },
+
+  // These routes act on the host of the agent that receives the request.
   listNamesakeMachines: {
     at: "GET /v1/host/namesake-machines",
     summary: "Lists the machines that have this agent's worker's name, but came from another host.",
@@ -239,6 +200,8 @@ export const workerRoutes = declare({
     isRepeatable: true,
     answer: workerState,
   },
+
+  // These routes act on the whole region.
   getRegion: {
     at: "GET /v1/region",
     summary: "Shows whether the region is drained, and when it removes workers.",
@@ -267,6 +230,8 @@ export const workerRoutes = declare({
     body: lazy(() => z.strictObject({ after_seconds: z.int().min(AWAY_SECONDS_MIN).max(AWAY_SECONDS_MAX).nullable() })),
     answer: regionState,
   },
+
+  // A lease shows that the process that writes some machines' rows is running. If it expires, they become unhealthy.
   renewRegistrar: {
     at: "PUT /v1/registrars/:source",
     summary:
@@ -290,6 +255,7 @@ export const workerRoutes = declare({
     isRepeatable: true,
     answer: leased,
   },
+
   getMove: {
     at: "GET /v1/moves/:id",
     summary: "Shows a machine's row and its last move between regions.",

@@ -1,0 +1,35 @@
+/**
+ * Determines whether an app is unhealthy in one region, and why. The caller adds the app's rows a page at a time, and
+ * then reads `cause`. One healthy machine makes the app healthy. Otherwise, the last unhealthy machine gives the cause,
+ * such as `worker-down`. Machines that were stopped on purpose are ignored.
+ */
+import { type EndpointRules, hasAddressValue } from "./endpoint-rules.js";
+import type { Cause } from "./out.js";
+import type { RegionMachines } from "./region-machines.js";
+import { troubleOf } from "./row-health.js";
+
+/** The health of a group of rows. It is undefined until the group has a row that is meant to serve. */
+type GroupHealth = Cause | "passing" | undefined;
+
+export class AppTrouble {
+  #withAddress: GroupHealth;
+  #withoutAddress: GroupHealth;
+
+  add(region: RegionMachines, rules: EndpointRules): void {
+    for (const row of region.instances) {
+      if (this.#withAddress === "passing") return;
+      const health = troubleOf(region, row, rules);
+      if (hasAddressValue(row, rules)) this.#withAddress = health ?? this.#withAddress;
+      else if (this.#withoutAddress !== "passing") this.#withoutAddress = health ?? this.#withoutAddress;
+    }
+  }
+
+  /**
+   * Undefined unless the app is unhealthy. Rows without an address are not endpoints, so they count only if the app has
+   * no other rows.
+   */
+  get cause(): Cause | undefined {
+    const health = this.#withAddress ?? this.#withoutAddress;
+    return health === "passing" ? undefined : health;
+  }
+}

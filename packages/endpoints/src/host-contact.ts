@@ -1,0 +1,70 @@
+/**
+ * Follows this agent's contact with one host of its region, and derives the host's presence from it. `WorkerHealth`
+ * keeps one `HostContact` per host. Grace periods keep routine events from moving traffic:
+ *
+ *   reachable                       `up`
+ *   stopped cleanly                 `restarting` for a minute, then `stopped`
+ *   not heard of since our start    `awaited` for 20 s, then `silent`
+ *   declared dead                   `silent`
+ *   evicted from the cluster        `gone`, and after its return `catching-up` until its changes have arrived
+ */
+import { type AgentSeen, HOST_STATES, isAgentReachable, lastKnownStateOf, type Presence } from "./host-states.js";
+
+const GRACE_MS = {
+  /** The time to return after a clean stop, which is part of every restart and upgrade. */
+  left: 60_000,
+  /** After its own start, an agent needs this long to hear of all others. */
+  unheard: 20_000,
+} as const;
+
+export class HostContact {
+  #unreachableSinceMs: number | undefined;
+  /** The host was evicted while it was away, and its changes have not arrived since. */
+  #wasEvicted = false;
+
+  /** Undefined while the host is reachable. */
+  get unreachableSinceMs(): number | undefined {
+    return this.#unreachableSinceMs;
+  }
+
+  unreachableForMs(nowMs: number): number {
+    return nowMs - (this.#unreachableSinceMs ?? nowMs);
+  }
+
+  /** Takes in the latest facts about the host's agent, and returns the host's presence. */
+  observe(agent: AgentSeen, nowMs: number): Presence {
+    this.#unreachableSinceMs = isAgentReachable(agent) ? undefined : (this.#unreachableSinceMs ?? nowMs);
+    const presence = presenceByContact(agent, this.unreachableForMs(nowMs));
+    if (presence === "gone") {
+      // A change of name or a restore also makes a host `gone`, but does not count as an eviction here.
+      const isRenamedOrRestored = agent.isFormerName === true || agent.awaitedForMs !== undefined;
+      if (!isRenamedOrRestored) this.#wasEvicted = true;
+    }
+    if (HOST_STATES[presence].isMissed) return presence;
+
+    // The host would get traffic. After an eviction, its rows here may be days old, so its changes must arrive first.
+    if (this.#wasEvicted && agent.isBehind === true) return "catching-up";
+    this.#wasEvicted = false;
+    return presence;
+  }
+}
+
+function presenceByContact(agent: AgentSeen, awayForMs: number): Presence {
+  if (isAgentReachable(agent)) return "up";
+  const lastKnownState = lastKnownStateOf(agent);
+  const isUnheard = lastKnownState === undefined;
+  if (!agent.isEnlisted) {
+    // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
+    const isAwaitedAfterRestore = agent.awaitedForMs !== undefined && agent.awaitedForMs < GRACE_MS.unheard;
+    return isUnheard && isAwaitedAfterRestore ? "awaited" : "gone";
+  }
+  if (lastKnownState === "dead") return "silent";
+  if (isUnheard) return awayForMs < GRACE_MS.unheard ? "awaited" : "silent";
+
+  // The agent has stopped cleanly. If its host is moving to another region, its machines keep running meanwhile.
+  if (agent.isInTransfer === true) return "restarting";
+  // Count from the earliest sign of its absence, so that a delayed leave message does not give a dead host another
+  // minute of traffic.
+  const stoppedForMs = Math.max(awayForMs, agent.departure?.agoMs ?? 0);
+  return stoppedForMs < GRACE_MS.left ? "restarting" : "stopped";
+}

@@ -1,0 +1,108 @@
+/**
+ * Combines the regions' responses for an app so that each machine appears exactly once, even while it moves between
+ * regions. The responses can differ in age, so a machine that moves from `iad` to `fra` may be in both, or in neither.
+ *
+ * Each region therefore sends a numbered note about the move. The source's note says `leaving` and later `gone`, and
+ * the destination's says `here`, and is "open" until the move has finished. A note applies to one "life" of a machine,
+ * from its creation to its deletion, and not to a later machine that reuses the id.
+ *
+ * - If both responses have the row, the latest note of that life says which row counts.
+ * - If neither has it, the copy of the row in `iad`'s `gone` note is listed as a machine in `fra`.
+ */
+import type { MachineRow } from "./labels.js";
+import { homeOf, isOpenHere, isSameLife, latestFirst, originOf, type RegionNote } from "./move-notes.js";
+import type { DownWorkers, RegionMachines } from "./region-machines.js";
+
+export interface LocatedMachine {
+  readonly region: string;
+  readonly row: MachineRow;
+  readonly hosts: DownWorkers | undefined;
+}
+
+/** Lists every machine exactly once, with the region in which it counts. The regions' order is kept. */
+export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
+  const notesById = groupNotesById(regions);
+  const machines: LocatedMachine[] = [];
+  for (const { region, instances, hosts } of regions) {
+    for (const row of instances) {
+      const id = String(row["id"]);
+      const notes = notesById.get(id);
+      if (notes === undefined || isCurrentRow(region, id, notes, regions)) machines.push({ region, row, hosts });
+    }
+  }
+  for (const [id, notes] of notesById) {
+    for (const regionNote of notes) {
+      const { row: copy, region: destination } = regionNote.note;
+      if (copy !== undefined && isCopyNeeded(regionNote, id, notes, regions)) {
+        machines.push({ region: destination, row: copy, hosts: undefined });
+      }
+    }
+  }
+  return machines;
+}
+
+/** Groups all regions' notes by machine id, with the latest note first. */
+function groupNotesById(regions: readonly RegionMachines[]): ReadonlyMap<string, readonly RegionNote[]> {
+  const notes = new Map<string, RegionNote[]>();
+  for (const { region, moves = {} } of regions)
+    for (const [id, note] of Object.entries(moves))
+      notes.set(id, [...(notes.get(id) ?? []), { region, note }].sort(latestFirst));
+  return notes;
+}
+
+/** Whether this region's row is the one to list, given all notes about the machine's id. */
+function isCurrentRow(
+  region: string,
+  id: string,
+  notes: readonly RegionNote[],
+  regions: readonly RegionMachines[],
+): boolean {
+  const rowNote = notes.find((it) => it.region === region);
+  if (rowNote === undefined) {
+    // A row without a note can only belong to a life that began in the row's own region.
+    const latest = notes.find((it) => originOf(it) === region);
+    return latest === undefined || homeOf(latest) === region;
+  }
+  const latest = notes.find((it) => isSameLife(rowNote.note, it.note));
+  if (latest === undefined || homeOf(latest) === region) return true;
+
+  // A later note places the machine elsewhere, which hides this row, with one exception. A region that has not learnt
+  // of a cancellation lets the app create the row again. An open move whose own row has been deleted must therefore not
+  // hide the machine's open arrival in this region.
+  if (!isOpenHere(rowNote)) return false;
+  const latestNotDeleted = notes.find((it) => isSameLife(rowNote.note, it.note) && !isDeletedArrival(it, id, regions));
+  return latestNotDeleted === rowNote;
+}
+
+/** Whether the note says that the machine has arrived in an open move, but the note's region no longer has the row. */
+function isDeletedArrival(regionNote: RegionNote, id: string, regions: readonly RegionMachines[]): boolean {
+  if (!isOpenHere(regionNote)) return false;
+  const response = regions.find(({ region }) => region === regionNote.region);
+  return !hasRow(response, id);
+}
+
+/** Whether to list the copy in a note, because it is all that the reader knows of the machine in its new region. */
+function isCopyNeeded(
+  sourceNote: RegionNote,
+  id: string,
+  notes: readonly RegionNote[],
+  regions: readonly RegionMachines[],
+): boolean {
+  const { note } = sourceNote;
+  if (note.state !== "gone") return false;
+  const latest = notes.find((it) => isSameLife(note, it.note));
+  if (latest !== sourceNote) return false;
+
+  const destination = regions.find(({ region }) => region === note.region);
+  // `late` means that the global index has had time to list the destination. If there is still no response from that
+  // region, the app no longer runs there.
+  if (destination === undefined) return note.late !== true;
+  // If the destination's response already knows of this move or a later one, its own rows decide.
+  const lastMoveAtDestination = notes.find(({ region }) => region === destination.region)?.note.number ?? 0;
+  if (lastMoveAtDestination >= note.number) return false;
+  return !hasRow(destination, id);
+}
+
+function hasRow(response: RegionMachines | undefined, id: string): boolean {
+  return response?.instances.some((row) => String(row["id"]) === id) === true;
+}

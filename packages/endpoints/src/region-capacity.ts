@@ -1,0 +1,62 @@
+/**
+ * Counts how much capacity a region has for an app now, and how much it would have without failures. `sharesOf` uses
+ * the counts to split a client's traffic between regions. For example, a region with 2 healthy machines, 8 that fail
+ * their checks and 5 on drained workers has `passing` 2 and `counted` 10.
+ *
+ * A machine with the reason `unconfirmed` is "demoted": its worker's latest changes may be missing, so its neighbours
+ * get its traffic. It still counts as capacity, so that uncertainty about one worker sends no traffic to other regions.
+ */
+import type { ListedMachine } from "./judge.js";
+import { canFailOpen, isFailing } from "./out.js";
+
+export interface RegionCapacity {
+  /** The number of machines that may get traffic, including those to which the app fails open. */
+  readonly used: number;
+  /** The number of addresses of healthy and demoted machines. */
+  readonly passing: number;
+  /** The part of `passing` that only demoted machines have. */
+  readonly demoted: number;
+  /** The number of addresses of machines that are meant to serve: healthy, failing a check, or unreachable. */
+  readonly counted: number;
+}
+
+/** `departedWorkers` have been unreachable for over an hour, so their machines are no longer expected to serve. */
+export function countCapacity(
+  machines: readonly ListedMachine[],
+  departedWorkers: ReadonlySet<string>,
+): RegionCapacity {
+  const getsTraffic = machines.some(({ isUsed }) => isUsed);
+  const used = getsTraffic ? machines.filter((machine) => machine.isUsed || isDemoted(machine)) : [];
+  const passing = countAddresses(used.filter((machine) => isPassing(machine) || isDemoted(machine)));
+  const demoted = used.some(isDemoted) ? passing - countAddresses(used.filter(isPassing)) : 0;
+  const counted = countAddresses(machines.filter((machine) => isMeantToServe(machine, departedWorkers)));
+  return { used: used.length, passing, demoted, counted };
+}
+
+function isDemoted({ reason }: ListedMachine): boolean {
+  return reason === "unconfirmed";
+}
+
+function isPassing({ reason }: ListedMachine): boolean {
+  return reason === undefined;
+}
+
+function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<string>): boolean {
+  const { isStarted, check, reason, worker = "" } = machine;
+  const isStoppedOnPurpose = !isStarted && !isFailing(check);
+  if (isStoppedOnPurpose) return false;
+  if (isPassing(machine) || isDemoted(machine)) return true;
+  if (reason === "region-lost") return true;
+  // Of the other reasons, only an unreachable worker or registrar counts. A drain, for example, does not.
+  return canFailOpen(reason) && !departedWorkers.has(worker);
+}
+
+/**
+ * Counts distinct addresses. A service that registers under a new id after each crash leaves failing rows with the
+ * address of a healthy row, and these must not count as lost capacity.
+ */
+function countAddresses(machines: readonly ListedMachine[]): number {
+  const portsByHost = new Map<string, Set<number | undefined>>();
+  for (const { host, port } of machines) portsByHost.set(host, (portsByHost.get(host) ?? new Set()).add(port));
+  return [...portsByHost.values()].reduce((sum, { size }) => sum + size, 0);
+}

@@ -1,0 +1,34 @@
+/**
+ * Describes what one region reports about one app: the rows of its machines (instances), and the facts that can make a
+ * machine unhealthy although its row looks fine, such as a dead worker. Endpoint lists are built from these reports.
+ */
+import type { MachineRow } from "./labels.js";
+import type { Moves } from "./move-notes.js";
+import type { Out } from "./out.js";
+
+/** The fields of a region's response from which an endpoint list is built. */
+export interface RegionMachines {
+  readonly region: string;
+  readonly instances: readonly MachineRow[];
+  /** Agents of an earlier release do not send this field. */
+  readonly hosts?: DownWorkers;
+  /** Notes about machines that have moved to or from another region. */
+  readonly moves?: Moves;
+  /** What is out of service, such as drained workers and expired leases. */
+  readonly out?: Out;
+  /** Missing for a live region. */
+  readonly contact?: Contact;
+  readonly ageMs?: number;
+}
+
+/**
+ * For each column that holds worker names, the workers that are down, as in `{ worker: { "iad-3": "dead" } }`. A region
+ * sends every such column, even if no worker is down.
+ */
+export type DownWorkers = Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
+
+/**
+ * The state of a region with which contact was lost. A `returning` region responds again, but has not done so for long
+ * enough to rank first.
+ */
+export type Contact = "lost" | "returning";

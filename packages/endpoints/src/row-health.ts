@@ -1,0 +1,83 @@
+/**
+ * Evaluates the health of a single machine row, for endpoint lists, health reports and explanations.
+ *
+ * A machine can be unhealthy because of its own row: it is not started, or its address is invalid. It can also be
+ * unhealthy for a `Reason` outside its row, such as `drained` or `worker-down`. Its region reports those facts beside
+ * the rows, in `hosts` (the workers that are down) and `out` (everything else that is out of service).
+ */
+import {
+  addressOf,
+  defaultEndpointRules,
+  type EndpointRules,
+  firstUnmetColumn,
+  hasAddressValue,
+  isStartedRow,
+  machineIdOf,
+  readColumn,
+} from "./endpoint-rules.js";
+import type { MachineRow } from "./labels.js";
+import { type Cause, failedCheck, isFailing, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
+import type { DownWorkers, RegionMachines } from "./region-machines.js";
+
+/** The column that names the worker in tables that do not say which one does. */
+export const WORKER_COLUMN = "worker";
+
+interface RowAssessment {
+  readonly id: string;
+  readonly worker: string | undefined;
+  readonly reason: Reason | undefined;
+}
+
+/** Finds a row's id and worker, and any reason that its region reports for not using the machine. */
+export function assessRow(
+  row: MachineRow,
+  hosts: DownWorkers | undefined,
+  out: Out | undefined,
+  rules: EndpointRules,
+): RowAssessment {
+  // The keys of `hosts` are the columns that can name a worker. The first one that is set in this row counts.
+  const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
+  const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
+  const worker = column === undefined ? undefined : String(row[column]);
+  const downWorkers = column === undefined ? undefined : hosts?.[column];
+  const isWorkerDown = worker !== undefined && Object.hasOwn(downWorkers ?? {}, worker);
+  const id = machineIdOf(row, rules);
+  return { id, worker, reason: reasonOf({ id, worker, isWorkerDown }, out) };
+}
+
+/** Why the row's worker, registrar or region makes it unhealthy, whatever the row's own state is. */
+export function reasonFor(region: RegionMachines, row: MachineRow): Reason | undefined {
+  return assessRow(row, region.hosts, region.out, defaultEndpointRules).reason;
+}
+
+/** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */
+export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
+  const { id, reason } = assessRow(row, region.hosts, region.out, rules);
+  const unmetColumn = firstUnmetColumn(row, rules);
+  if (unmetColumn !== undefined) {
+    // The machine is not started. Without a failed check to quote, the text is like "its state is stopped".
+    return failedCheck(id, region.out, row) ?? `its ${unmetColumn} is ${String(readColumn(row, unmetColumn))}`;
+  }
+  if (reason !== undefined) return REASON_TEXTS[reason];
+  return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
+}
+
+/**
+ * Returns `passing` for a healthy row, and otherwise the cause. Returns undefined for a row that is not meant to serve,
+ * such as a stopped machine. A started row without an address is healthy, because a batch job needs none.
+ */
+export function troubleOf(
+  region: RegionMachines,
+  row: MachineRow,
+  rules: EndpointRules,
+): Cause | "passing" | undefined {
+  const { id, reason } = assessRow(row, region.hosts, region.out, rules);
+  if (!isStartedRow(row, rules)) {
+    const wasStoppedByCheck = isFailing(failedCheck(id, region.out, row));
+    if (!wasStoppedByCheck) return undefined;
+    return reason ?? "failed-check";
+  }
+  if (reason !== undefined) return reason;
+  const isAddressInvalid = hasAddressValue(row, rules) && addressOf(row, rules) === undefined;
+  return isAddressInvalid ? "invalid-address" : "passing";
+}

@@ -26,8 +26,8 @@ const LIKELIEST_FIRST: readonly Absence["exclusion"][] = [MERELY_UNREACHABLE, "l
 const LONG_GONE_MS = 3_600_000;
 
 export function findDownWorkers(hosts: readonly ObservedHost[]): WorkersDown {
-    const down = new Map<string, Absence>();
-    const up = new Set<string>();
+  const down = new Map<string, Absence>();
+  const up = new Set<string>();
   for (const host of hosts) {
     const { worker } = host.agent;
     if (worker === undefined) continue;

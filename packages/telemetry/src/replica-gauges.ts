@@ -57,11 +57,7 @@ export function addReplicaGauges(registry: Registry, { upMs, agent, membership, 
     "1 while this replica may be missing changes, so that its responses report a growing age.",
     () => (agent.freshness.staleSinceMs === undefined ? 0 : 1),
   );
-  addGauge(
-    "patina_members_late",
-    "Members whose latest writes may be missing here.",
-    () => agent.freshness.late.size,
-  );
+  addGauge("patina_members_late", "Members whose latest writes may be missing here.", () => agent.freshness.late.size);
   addGauge("patina_synced", "1 once caught up with a peer since the start.", () => (agent.hasSynced ? 1 : 0));
   addGauge(
     "patina_unconfirmed",

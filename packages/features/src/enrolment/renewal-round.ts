@@ -7,8 +7,25 @@
  */
 import { messageOf, type Rng } from "@patina/base";
 import { API } from "@patina/contract";
-import { askForSigners, callSigner, type Daemon, enrolledPaths, readSigners, type SignerCall, storeIssued } from "@patina/daemon";
-import { authoritiesIn, type Credentials, hostId, isEarlierRing, isSignersAuthority, parseKeyring, readSecurity, type Security } from "@patina/security";
+import {
+  askForSigners,
+  callSigner,
+  type Daemon,
+  enrolledPaths,
+  readSigners,
+  type SignerCall,
+  storeIssued,
+} from "@patina/daemon";
+import {
+  authoritiesIn,
+  type Credentials,
+  hostId,
+  isEarlierRing,
+  isSignersAuthority,
+  parseKeyring,
+  readSecurity,
+  type Security,
+} from "@patina/security";
 import { systemNow } from "@patina/system";
 import { runningSigners } from "./region-signers.js";
 
@@ -72,7 +89,9 @@ export class RenewalRounds {
     const memberUrls = new Set([...this.#daemon.apisAtLastStop, ...this.#daemon.members().map(({ meta }) => meta.api)]);
     const apis = [...memberUrls].filter((api) => URL.parse(api)?.protocol === "https:");
     const sampledUrls = this.#rng.shuffle(apis).slice(0, MEMBERS_MAX);
-    return (await Promise.all(sampledUrls.map(async (api) => askForSigners(this.#buildRequest(api, credentials))))).flat();
+    return (
+      await Promise.all(sampledUrls.map(async (api) => askForSigners(this.#buildRequest(api, credentials))))
+    ).flat();
   }
 
   async #readOwnKeys(): Promise<Security> {

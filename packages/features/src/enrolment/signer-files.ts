@@ -51,10 +51,7 @@ export async function readSignerFiles(daemon: Daemon, paths: Paths): Promise<Fil
   try {
     const keyring = await readSecret(gossip.keyring, "gossip.keyring");
     const fleet = fleetFile.parse(JSON.parse(await readSecret(paths.fleet, "signer.fleet")));
-    const authority = openAuthorityFile(
-      await readSecret(paths.authority, "signer.authority"),
-      paths.authority,
-    );
+    const authority = openAuthorityFile(await readSecret(paths.authority, "signer.authority"), paths.authority);
     const ca = await readFile(gossip.tls.ca, "utf8");
     const routers = await readFile(join(api.authorities, "global.crt"), "utf8");
     const signers = fleet.machines.flatMap((each) =>

@@ -155,7 +155,6 @@ export class FleetApps {
     return new Map([...lists, ...listsFromIndex]);
   }
 
-
   /** Lists an app's regions and its problem in each. A region may report an app before the index lists it there. */
   #regionsWithCauses(app: string, causes: HealthCount["causes"]): AppPlace[] {
     const places = new Map<string, AppPlace>(

@@ -47,7 +47,8 @@ export class FleetEmptied {
   async refresh(): Promise<void> {
     const requests = this.#source.indexedRegions().map(async (region) => {
       const latestList =
-        this.#listByRegion.get(region) ?? new Latest<RegionList>(async () => this.#fetchLongestHistory(region), COUNT_EVERY_MS);
+        this.#listByRegion.get(region) ??
+        new Latest<RegionList>(async () => this.#fetchLongestHistory(region), COUNT_EVERY_MS);
       this.#listByRegion.set(region, latestList);
       // Every region is asked, but an unreachable one is not waited for.
       const refreshed = latestList.refresh(REGION_PATIENCE_MS);

@@ -7,12 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { View } from "@patina/view";
-import type {
-  FleetOverview,
-  FoundWorkers,
-  RegionOverview,
-  WorkerReport,
-} from "../overview-documents.js";
+import type { FleetOverview, FoundWorkers, RegionOverview, WorkerReport } from "../overview-documents.js";
 import { FleetApps } from "./fleet-apps.js";
 import { FleetEmptied } from "./fleet-emptied.js";
 import type { FleetSource } from "./fleet-source.js";
@@ -39,7 +34,8 @@ export class OverviewData {
     this.#source = parts;
     this.#regions = new RegionReports(parts);
     this.backups = new RegionBackups(this.#regions, parts.own.restorePoints);
-    const isSilent = async (region: string): Promise<boolean> => (await this.#regions.latest(region, "summary")).failure !== null;
+    const isSilent = async (region: string): Promise<boolean> =>
+      (await this.#regions.latest(region, "summary")).failure !== null;
     this.apps = new FleetApps({ ...parts, isSilent, emptied: new FleetEmptied({ ...parts, isSilent }) });
   }
 
@@ -59,7 +55,9 @@ export class OverviewData {
   /** Fetches a worker's report. Throws `region-unknown`, `region-unreachable`, or the region's own error. */
   async worker(region: string, name: string): Promise<WorkerReport> {
     this.#regions.assertExists(region);
-    const report = await this.#regions.askIfReachable(region, async (client) => client.call(API.getWorkerReport, { path: { name } }));
+    const report = await this.#regions.askIfReachable(region, async (client) =>
+      client.call(API.getWorkerReport, { path: { name } }),
+    );
     if (report === undefined) throw new AppError("region-unreachable", `${region} does not answer`);
     return report;
   }
@@ -71,7 +69,9 @@ export class OverviewData {
   async findWorkers(named: string): Promise<FoundWorkers> {
     const tooLate = delay(SEARCH_WITHIN_MS, undefined, { ref: false });
     const searches = this.#source.regions().map(async (region) => {
-      const report = this.#regions.askIfReachable(region, async (client) => client.call(API.getClusterReport, { query: { named } }));
+      const report = this.#regions.askIfReachable(region, async (client) =>
+        client.call(API.getClusterReport, { query: { named } }),
+      );
       // A report's `tiles` are pairs of a worker's name and its state.
       return { region, tiles: (await Promise.race([report.catch(() => undefined), tooLate]))?.tiles };
     });

@@ -36,9 +36,9 @@ export class RegionBackups {
   async restorePoints(region: string): Promise<RestorePoints> {
     const ownStore = async (): Promise<RestorePoints> => (await this.#openOwnStore()).list(region);
     return this.#cached(region, WHOLE_LIST, async () =>
-      this.#regions.askIfReachable(region, async (client) => client.call(API.listRestorePoints, OBJECT_STORE_CALL)).then(
-        async (found) => found ?? ownStore(),
-      ),
+      this.#regions
+        .askIfReachable(region, async (client) => client.call(API.listRestorePoints, OBJECT_STORE_CALL))
+        .then(async (found) => found ?? ownStore()),
     );
   }
 

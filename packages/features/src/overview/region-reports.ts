@@ -33,7 +33,9 @@ export class RegionReports {
   async latest(region: string, detail: ReportDetail): Promise<Pick<RegionOverview, "report" | "failure">> {
     const { agents } = this.#source;
     const ask = async (): Promise<ClusterReport> =>
-      agents.ask(region, async (client) => client.call(API.getClusterReport, { query: { workers: detail === "with-workers" } }));
+      agents.ask(region, async (client) =>
+        client.call(API.getClusterReport, { query: { workers: detail === "with-workers" } }),
+      );
     const key = `${region} ${detail}`;
     const latestReport = this.#reports.get(key) ?? new Latest(ask, REPORT_EVERY_MS);
     this.#reports.set(key, latestReport);

@@ -33,7 +33,9 @@ export class Roster {
   constructor(daemon: Daemon, stateOfRunning: (node: string) => WorkerState) {
     const { database, nodeId, apiUrl } = daemon;
     this.#daemon = daemon;
-    this.#gossipMembers = new Map(daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]));
+    this.#gossipMembers = new Map(
+      daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]),
+    );
     this.#gossipMembers.set(nodeId, { state: "alive", api: apiUrl });
     // A recorded member that gossip does not know counts as dead.
     for (const node of [nodeId, ...database.members.roster()]) {

@@ -121,14 +121,24 @@ export class LiveRows {
   }
 
   take(): RowChanges {
-    const taken = { lines: this.#pendingLines, rows: this.#pendingRows, changeId: this.#changeId, lastRowId: this.#lastRowId };
+    const taken = {
+      lines: this.#pendingLines,
+      rows: this.#pendingRows,
+      changeId: this.#changeId,
+      lastRowId: this.#lastRowId,
+    };
     this.#pendingLines = [];
     this.#pendingRows = new Map();
     return taken;
   }
 
   /** Inserts a row, or replaces `oldRow` and keeps its id. */
-  #put(oldRow: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, events: "emit" | "suppress"): LiveRow {
+  #put(
+    oldRow: LiveRow | undefined,
+    [key, cells]: KeyedCells,
+    rank: number | null,
+    events: "emit" | "suppress",
+  ): LiveRow {
     const isSameForClients = oldRow?.cells === cells && oldRow.rank === rank;
     if (isSameForClients && oldRow.key === key) return oldRow;
     if (oldRow !== undefined) {
@@ -155,7 +165,11 @@ export class LiveRows {
  * insert. Two rows are paired if their first cells are equal, as in `["shop",2]` and `["shop",3]`, or if each is the
  * only row of its result. A paired row is moved from `removedRows` into `oldRows`.
  */
-function* pairUp(result: readonly KeyedCells[], oldRows: (LiveRow | undefined)[], removedRows: Set<LiveRow>): Generator<void> {
+function* pairUp(
+  result: readonly KeyedCells[],
+  oldRows: (LiveRow | undefined)[],
+  removedRows: Set<LiveRow>,
+): Generator<void> {
   const isSingleRow = result.length === 1 && removedRows.size === 1;
   const pairingKey = (cells: string): string => (isSingleRow ? "the only row" : firstCellOf(cells));
   const removedByPairingKey = new Map<string, LiveRow>();

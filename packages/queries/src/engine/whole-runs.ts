@@ -123,7 +123,11 @@ export class WholeRuns {
   /**
    * Collects the matches. Returns undefined if there are too many, or if the query is too costly to be updated by key.
    */
-  #collectMatches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunRequest): string[] | undefined {
+  #collectMatches(
+    { bound, isCheap }: Plan,
+    keyed: KeyedPlan,
+    { matchesMax, groupRowsMax }: RunRequest,
+  ): string[] | undefined {
     if (matchesMax === COLLECT_NO_MATCHES || !isCheap) return undefined;
     // Without this statement, the keys of the result rows already are the matches.
     if (keyed.matchesSql === undefined) return [];

@@ -124,7 +124,8 @@ export class Watches {
   #admit(app: string, question: WatchQuestion, caller: string): { entry: WatchEntry; watcher: OpenWatcher } {
     const { watchersMax } = this.#limits;
     const limitText = `${watchersMax} watches are open`;
-    const watcherToEvict = this.#watchers.size < watchersMax ? undefined : chooseFairly(this.#watchers, caller, limitText);
+    const watcherToEvict =
+      this.#watchers.size < watchersMax ? undefined : chooseFairly(this.#watchers, caller, limitText);
 
     const questionJson = JSON.stringify(question);
     let entry = this.#byApp.get(app)?.watchesByQuestion.get(questionJson);

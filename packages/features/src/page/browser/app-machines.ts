@@ -42,7 +42,8 @@ export function machinesIn(placed: Region): Machine[] {
       return { ...identity, tone: isFailing(why) ? "bad" : "idle", word, why };
     }
     const reason = reasonFor(placed, row);
-    if (reason !== undefined) return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
+    if (reason !== undefined)
+      return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
     const isLive = source === "region";
     return isLive ? { ...identity, tone: "good", word } : { ...identity, tone: "warn", word: "last seen started" };
   });

@@ -18,7 +18,8 @@ import { TONE_ORDER } from "./tones.js";
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
   const polled = usePolled<PlacementAnswer>(`/v1/apps/${encodeURIComponent(app)}/placement?everywhere=true`, 1000);
   // `appHealth` has the app's overall health, and a `cause` for each region in which it is unhealthy.
-  const [appHealth] = usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
+  const [appHealth] =
+    usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
   if (polled.data === undefined) return <Waiting {...polled} />;
   const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
   const machines = regions.flatMap(machinesIn).sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone));

@@ -84,7 +84,15 @@ export function Facts({ kind, facts }: { kind: "figures" | "facts"; facts: reado
 }
 
 /** Shows "3 of 5". If the total is only a lower bound, it shows "3 of over 5". */
-export function Share({ part, whole, isLowerBound = false }: { part: number; whole: number; isLowerBound?: boolean }): JSX.Element {
+export function Share({
+  part,
+  whole,
+  isLowerBound = false,
+}: {
+  part: number;
+  whole: number;
+  isLowerBound?: boolean;
+}): JSX.Element {
   return (
     <>
       {number(part)} <small>of {isLowerBound ? `over ${number(whole)}` : number(whole)}</small>

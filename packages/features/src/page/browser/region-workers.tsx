@@ -17,7 +17,11 @@ const WORST_FIRST = Object.keys(WORKER_STATES);
 /**
  * `tiles` has each worker's name and state. `isOld` means that the region is unreachable, so the states are outdated.
  */
-export function Workers(props: { region: string; tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
+export function Workers(props: {
+  region: string;
+  tiles: NonNullable<ClusterReport["tiles"]>;
+  isOld: boolean;
+}): JSX.Element {
   const { region, tiles, isOld } = props;
   const [text, setText] = useState("");
   // A region may have 5,000 workers, so redraw the tiles only when one of them changes.

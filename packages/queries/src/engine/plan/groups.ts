@@ -48,7 +48,10 @@ function resolveTerm(term: Tokens, resultColumns: readonly Tokens[], { sources }
   // A term without a column must be a single number or alias. Anything else is not supported.
   if (first === undefined || term.length > 1 || first.kind === "string") return undefined;
   const alias = first.kind === "word" ? first.text : first.value;
-  const item = first.kind === "number" ? resultColumns[Number(first.text) - 1] : resultColumns.find((it) => isNamed(it.at(-1), alias));
+  const item =
+    first.kind === "number"
+      ? resultColumns[Number(first.text) - 1]
+      : resultColumns.find((it) => isNamed(it.at(-1), alias));
   return item === undefined ? undefined : withoutAlias(item);
 }
 

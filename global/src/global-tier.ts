@@ -1,8 +1,11 @@
 /**
- * Assembles a router (a global agent) on top of the daemon, and shuts it down in order. It has three main components:
- * - `Rib` builds the map, an in-memory table of which regions run each app (`fib`), from the replicated index.
- * - `RouterDriver` resolves apps, by looking them up in the map and fetching their machines from those regions.
- * - `PublisherAuth` (`borders`) checks that each publication to the index really comes from its region.
+ * Assembles a router (a global agent) on top of the daemon, and shuts it down in order. An app reaches a client thus:
+ *
+ * 1. Its region publishes it to the index, which the routers replicate. `PublisherAuth` checks that the publication
+ *    really comes from that region. Its variable is `borders`, as publishers are called in the configuration.
+ * 2. `Rib` copies the index into the map (`rib.fib`), an in-memory table of which regions run each app. It sets invalid
+ *    rows aside in a quarantine, and `RepairRequests` reports them to their regions.
+ * 3. `RouterDriver` looks the app up in the map, and fetches its machines from those regions.
  *
  * "Switches" are an operator's emergency settings, which turn off features or parts of the index at this router.
  */
@@ -101,7 +104,7 @@ export class GlobalTier {
     rib.follow((app) => router.source.onRoutes(app));
 
     // 3. Load the map in steps, because loading a large map at once would block the main thread for longer than the
-    // watchdog allows. An error while loading makes the process exit.
+    // watchdog allows. `Reloads` itself makes the process exit after an error, so the rejection is ignored here.
     reloads.reload().catch(() => undefined);
     files.onSwitched(() => reloads.reload());
 

@@ -41,8 +41,8 @@ export class Reloads {
 
   async #exitOnError(run: Promise<void>): Promise<void> {
     return run.catch((thrown: unknown) => {
-      // Raise an uncaught exception before any other row is applied, so that the crash journal still names the row that
-      // failed.
+      // A router notes each row in a journal while applying it, so that it can quarantine that row after a crash. Raise
+      // an uncaught exception at once, before another row replaces the failed one in the journal.
       queueMicrotask(() => {
         throw thrown;
       });

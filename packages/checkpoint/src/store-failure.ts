@@ -32,7 +32,9 @@ const BY_CODE: Readonly<Record<StoreCode, StoreFailure> & Partial<Record<ErrorCo
   "object-store-throttled": "outage",
   "object-store-timeout": "outage",
   "object-store-truncated": "outage",
+  // The bytes may have changed in transit. If retries get the same wrong bytes, the error overrides this with `damage`.
   "object-store-corrupt": "outage",
+  // The general code, for a rejection that has no code of its own.
   "object-store": "refusal",
   "object-store-no-credentials": "refusal",
   "object-store-key-unknown": "refusal",

@@ -41,7 +41,7 @@ export class WatchedPlacement {
     this.resumeToken = undefined; // After an error below, the watch starts over with a snapshot.
     for (const event of events as readonly WatchEvent[]) {
       if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // These lines do not change the placement.
-      // An old worker ignores `everywhere=true`, and sends its own region's lines, in which `region` is just a name.
+      // An old worker reports only its own region, in a format in which `region` is a name instead of an object.
       if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
       this.latest = placementAfter(this.latest, event);
       latestToken = "token" in event ? event.token : undefined;
@@ -54,20 +54,25 @@ export class WatchedPlacement {
       throw agentTooOld(url);
     }
     const { latest } = this;
-    if (latest !== previous && latest !== undefined) {
+    const hasNewPlacement = latest !== previous && latest !== undefined;
+    if (hasNewPlacement) {
       this.senderUrl = url;
       this.arrivedMs = performance.now();
-      const endsWithUnknown = latest !== lastKnown;
-      if (endsWithUnknown || latest.endpoints === undefined) this.#handleMissingList(url);
-      else this.#agentsWithoutList.clear();
+      // The loop has added `latest` to `placements`, unless its event said that the app's location is unknown.
+      const isLatestKnown = latest === lastKnown;
+      if (isLatestKnown && latest.endpoints !== undefined) this.#agentsWithoutList.clear();
+      else this.#throwIfAgentsUntried(url);
       this.#scout.note(latest);
     }
     this.resumeToken = latestToken;
     return placements;
   }
 
-  /** Throws, so that the next agent is tried. Once all have been tried, the watch waits for a list at the last one. */
-  #handleMissingList(url: string): void {
+  /**
+   * Notes that this agent has no endpoint list, and throws so that the next agent is tried. At the last agent, or at
+   * one that was tried before, the watch stays connected and waits for a list.
+   */
+  #throwIfAgentsUntried(url: string): void {
     const { agents, onRetry = warnOfRetries } = this.#follower;
     if (this.#agentsWithoutList.has(url)) return;
     this.#agentsWithoutList.add(url);

@@ -13,6 +13,7 @@ export interface ConsulName {
   readonly app: string;
   /** At most one tag, in lower case. */
   readonly tags: readonly string[];
+  /** `own` is the caller's region. `shared` is the `query` form, in which all regions share the traffic. */
   readonly scope: "own" | "shared" | { readonly region: string };
 }
 

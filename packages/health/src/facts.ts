@@ -111,8 +111,9 @@ export interface ClusterFacts {
   readonly emptied?: EmptiedApps | undefined;
   /** Why empty agents are waiting instead of restoring their data. They leave this reason in the object store. */
   readonly waiting?: string | undefined;
+  /** A restore that a running agent sees in the store, but from which the agents have not restarted yet. */
   readonly pendingRestore?: Restore | undefined;
-  /** A restore in the store that no agent has begun. */
+  /** A restore in the store that no agent has begun, and that each will carry out when it starts. */
   readonly unstartedRestore?: Restore | undefined;
   /** Why the observer cannot read the store. */
   readonly storeFailure?: string | undefined;

@@ -27,41 +27,44 @@ export function findUnreportedRegion(
   // `region` is a current response and `kept` a cached one, whereas `index` means that the machines are unknown.
   const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
   if (requestedRegions?.every(hasReported) === true) return "none";
-  // A region for which the index is merely unreliable makes the list incomplete, but not unknown. Otherwise, proxies in
-  // the whole fleet would keep using drained machines.
-  const mayHaveApp = (name: string): boolean =>
+  // Only a region that the index lists for the app counts, or the agent's own. If every region with unreliable index
+  // entries counted, one broken region would make proxies in the whole fleet keep their drained machines.
+  const owesReport = (name: string): boolean =>
     sourceOf(name) === "index" || (name === viewpoint.ownRegion && !hasReported(name));
-  const missing = placement.missing.map(({ region }) => region);
-  const remembered = hasPartialMap === true ? placement.regions.map(({ region }) => region) : [];
   const isSelected = (name: string): boolean => requestedRegions?.includes(name) ?? true;
-  if ([...missing, ...remembered].some((name) => isSelected(name) && mayHaveApp(name))) return "known";
+  const missing = placement.missing.map(({ region }) => region);
+  const regionsToCheck =
+    hasPartialMap === true ? [...missing, ...placement.regions.map(({ region }) => region)] : missing;
+  if (regionsToCheck.some((name) => isSelected(name) && owesReport(name))) return "known";
   if (hasPartialMap === true) return "possible";
-  // A name in parentheses stands for regions that the agent cannot name.
+  // An entry in parentheses is a placeholder for regions whose names the agent does not know.
   return missing.some((name) => name.startsWith("(")) ? "possible" : "none";
 }
 
 /**
  * What the list is missing because of the caller's selection. If anything is, the result is `unknown` unless the list
- * has a healthy machine.
+ * has a healthy machine. `candidates` has each region's machines, and `endpoints` is the list that was built from them.
  */
 export function findOmissions(
   { regions }: KnownApp["placement"],
   candidates: Candidates,
   endpoints: readonly Endpoint[],
   question: Question,
-  { places }: Viewpoint,
+  { places: knownRegions }: Viewpoint,
 ): Missing[] {
   const requestedRegions = requestedRegionNames(question);
-  const isKnown = (name: string): boolean => (places?.has(name) ?? true) || regions.some((it) => it.region === name);
+  const isKnown = (name: string): boolean =>
+    (knownRegions?.has(name) ?? true) || regions.some((it) => it.region === name);
   // An empty list would take all servers from a proxy whose configuration has a typo.
   if (requestedRegions !== undefined && !requestedRegions.some(isKnown))
     return requestedRegions.map((region) => ({ region, reason: "no region of this name is known here" }));
-  // A truncated response can be missing healthy machines only if all the machines that it kept are usable.
-  const mayLackPassing = ({ region, instances, leftOut }: PlacedRegion): boolean =>
+  // A region with too many machines sends the usable ones first, and only counts the rest in `leftOut`. If all that it
+  // sent are usable, the rest may include a healthy machine that the caller would have selected.
+  const mayHideHealthyMachines = ({ region, instances, leftOut }: PlacedRegion): boolean =>
     leftOut !== undefined &&
     (requestedRegions?.includes(region) ?? true) &&
     (candidates.get(region) ?? []).filter(isListable).length >= instances.length;
-  const truncatedRegions = endpoints.length === 0 ? regions.filter(mayLackPassing) : [];
+  const truncatedRegions = endpoints.length === 0 ? regions.filter(mayHideHealthyMachines) : [];
   return [
     ...(question.tooOld ?? []).map(({ region, workers }) => ({
       region,

@@ -1,12 +1,13 @@
 /**
  * Merges the regions' responses about one app into a placement: the regions in which the app runs, with their machines.
- * `plan.ts` has decided which regions to ask. A region is the authority on its own apps, so if it says that it lacks
- * the app, it is left out whatever the index says. An unreachable region is reported as missing, and is shown as last
- * known or as the index has it, with its age. It does not affect the other regions. The result is `absent` only if
- * every region that could have the app has responded.
+ * The global index only suggests where to look, and each region is the authority on its own apps.
  *
- * The plan names the regions to ask first (`asks`), those to describe from the global index alone (`unasked`), and
- * those whose index entries are unreliable. The latter are asked as a `fallback`, or else remain `unverified`.
+ * Suppose that the index lists `shop` in `iad` and `fra`, so that the lookup's `Plan` has both in `asks`. If `iad` says
+ * that it lacks the app, it is left out. If `fra` is unreachable, it is reported as missing, and is shown as last known
+ * or as the index has it, with its age. The result is `absent` only if every region that could have the app responded.
+ *
+ * The app may also have moved to `syd`, whose index entries are unreliable. Such a region is in the plan's `fallback`,
+ * or in `unverified` if it cannot be asked. It is needed only if neither `iad` nor `fra` has a healthy machine.
  */
 import type { Now } from "@patina/base";
 import { placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
@@ -27,6 +28,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   const fallback = usesFallback
     ? plan.fallback
     : plan.fallback.filter((it) => answersByRegion.get(it.region)?.outcome === "here");
+  // Each region contributes an entry to `regions` (`placed`), to `missing`, to both, or to neither.
   const contributions = [
     ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answersByRegion.get(ask.region), elapsedMs)),
     ...fallback.map((ask) =>
@@ -41,6 +43,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
     ...plan.missing,
     ...(usesFallback ? plan.unverified : []),
   ];
+  // With `wait`, the caller has named a write that the result must include. A region that has it says `hasWaited`.
   const waited = plan.wait === undefined ? {} : { hasWaited: answers.some(hasWaitedFor) };
   const coversAllRegions = plan.complete && missing.length === 0;
   const lacksAwaitedWrite = waited.hasWaited === false;
@@ -64,10 +67,10 @@ export function needsFallback({ asks, endpointRules }: Plan, answers: readonly R
   });
   const isHealthy = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
     region !== undefined && whyOut(region, row, endpointRules) === undefined;
-  // The first row usually settles the question. All rows have to be examined only if machines are moving.
+  // Unless machines are moving between regions, the search can stop at the first healthy row.
   if (reported.every(({ moves }) => moves === undefined))
     return !reported.some((region) => region.instances.some((row) => isHealthy(region, row)));
-  // `placesOf` decides in which region each moving machine counts.
+  // A moving machine can have a row in two regions. `placesOf` examines all rows, and picks the one that counts.
   const byName = new Map(reported.map((it) => [it.region, it]));
   return !placesOf(reported).some(({ region, row }) => isHealthy(byName.get(region), row));
 }

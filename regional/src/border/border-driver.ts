@@ -7,6 +7,9 @@
  * For example, when the first machine of `shop` starts, the driver reports `shop` as `touched`. The state machine asks
  * for a timer (`wake`), after which the driver has it examine the app (`look`). It then asks to `send` an index row
  * with the app's class, `serving` or `standby`, and the driver reports whether the router has accepted the row.
+ *
+ * A region's agents have an order in which they take over as the publisher. Only the first few keep a _summary_, the
+ * class of every app, and so have to follow the changes to apps.
  */
 import type { Sign } from "@patina/api";
 import { appNameProblem, unreachable } from "@patina/base";
@@ -95,7 +98,6 @@ export class BorderDriver {
     this.#daemon.watchFinding("unpublished-tables", () =>
       hasRouters() || this.#routers.isStandalone ? this.#view.unpublishedTables(addressColumn) : undefined,
     );
-    // Only the first few agents in the publishing order keep a summary of all apps, and so need the changed ones.
     this.#daemon.onEvent((event) => {
       if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
       if (event.kind !== "changed" || !this.#stateMachine.keepsSummary) return;
@@ -151,12 +153,12 @@ export class BorderDriver {
   }
 
   /**
-   * Sends a request to a router, and feeds the result back into the state machine. While this agent is backing off
-   * because a restore has replaced its generation, the request fails without being sent.
+   * Sends a request to a router, and feeds the result back into the state machine. If the region was restored from a
+   * backup without this agent, routers reject it as replaced. For a while, requests then fail without being sent.
    */
   #sendRequest<T>({ send, onAnswer, onFailure, failureMessage }: RouterRequest<T>): void {
     const handleFailure = (thrown: unknown): BorderInput => {
-      if (!this.#isStopped) this.#logFailure(thrown, failureMessage);
+      if (!this.#isStopped) this.#recordFailure(thrown, failureMessage);
       this.#routers.noteFailure();
       return onFailure;
     };
@@ -169,7 +171,8 @@ export class BorderDriver {
     });
   }
 
-  #logFailure(thrown: unknown, failureMessage: string): void {
+  /** Logs a failed request, and pauses further requests if the router has rejected this agent as replaced. */
+  #recordFailure(thrown: unknown, failureMessage: string): void {
     const { log } = this.#daemon;
     const verdict = this.#replacementBackoff.onFailed(thrown, systemNow().monotonicMs);
     // Nothing is logged if a concurrent request has already reported the replacement.
@@ -209,14 +212,18 @@ export class BorderDriver {
   }
 
   /**
-   * The class to use for an app when the SQL view `app_placement` fails on its rows. Only the first few agents in the
-   * publishing order keep a summary of all apps, from which they know the last class. Any other agent assumes
-   * `standby`, so that it still lists the app's machines.
+   * The class to use when the SQL view `app_placement`, which computes classes, fails on an app's rows. An agent with a
+   * summary knows the last class. Any other assumes `standby`, so that it still lists the app's machines.
    */
   lastClass(app: string): PlacementClass | undefined {
     const advertised = this.#stateMachine.advertised(app);
     if (advertised !== undefined || this.#stateMachine.keepsSummary) return advertised;
-    return this.#view.classOf(app) === undefined ? undefined : "standby";
+    return this.#hasApp(app) ? "standby" : undefined;
+  }
+
+  /** Also true if the app's class cannot be computed, for which `classOf` returns `unreadable`. */
+  #hasApp(app: string): boolean {
+    return this.#view.classOf(app) !== undefined;
   }
 
   /**
@@ -247,7 +254,7 @@ export class BorderDriver {
    */
   problemOf(app: string): string | undefined {
     const problem = appNameProblem(app);
-    return problem === undefined || this.#view.classOf(app) === undefined ? undefined : problem;
+    return problem !== undefined && this.#hasApp(app) ? problem : undefined;
   }
 }
 

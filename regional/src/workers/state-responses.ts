@@ -1,6 +1,9 @@
 /**
  * Builds the responses that describe a region and its workers, for the routes behind `patina workers`. A worker is a
  * name such as `iad-2`. Several hosts may have used it, and each host's agent is a node with its own id.
+ *
+ * The facts come from three sources. `workers` knows which agents are up or down. `database.orders` holds the
+ * replicated administrative state, such as drains. `availability` combines both to decide which workers get traffic.
  */
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -26,12 +29,14 @@ export function workerState(
   worker: string,
 ): WorkerState {
   const downReason = workers.down.has(worker) ? "down" : null;
+  // A drain, a shutdown and a removal all count, whether an operator or the host itself has asked for it.
+  const isExcludedOnRequest = availability.requestedExclusionOf(worker) !== undefined;
   return {
     region: database.cluster.name,
     worker,
     agent: agentState(workers, worker),
     hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
-    drained: availability.requestedExclusionOf(worker) !== undefined || availability.isAutoRemoved(worker),
+    drained: isExcludedOnRequest || availability.isAutoRemoved(worker),
     // `out` says why the worker gets no traffic, and `avoided` why other workers are merely preferred.
     out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
     avoided: availability.unconfirmed.get(worker),
@@ -52,9 +57,10 @@ function agentState(workers: WorkerParts["workers"], worker: string): WorkerStat
   return agents.some(({ state }) => state === "left") ? "left" : "unheard";
 }
 
-/** `workers` has one entry for each agent. `details` has one for each name, also for workers without an agent. */
+/** The response's `workers` has an entry for each agent. Its `details` has one for each name, even without an agent. */
 export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
-  const { daemon, workers } = parts;
+  const { daemon } = parts;
+  const { workers } = parts.workers;
   const { database, nodeId, apiUrl } = daemon;
   const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
   const agents = [...database.workers.all()].map(([node, worker]) => {
@@ -62,12 +68,12 @@ export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswe
       worker,
       node,
       api: apis.get(node) ?? null,
-      state: workers.workers.down.get(worker)?.state ?? ("up" as const),
+      state: workers.down.get(worker)?.state ?? ("up" as const),
     };
   });
   const list = { ...regionState(parts), self: database.owners.self.worker, workers: agents };
   if (!isDetailed) return list;
   const counts = machineCounts(database);
-  const names = [...new Set([...workers.workers.names(), ...counts.keys()])].sort();
+  const names = [...new Set([...workers.names(), ...counts.keys()])].sort();
   return { ...list, details: names.map((it) => ({ ...workerState(parts, it), machines: counts.get(it) ?? 0 })) };
 }

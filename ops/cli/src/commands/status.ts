@@ -116,9 +116,11 @@ function rowOf(figures: ClusterFigures): unknown[] {
 function backupText({
   checkpoint_age_ms: ageMs,
   checkpoint_waiting_ms: waitingMs,
-  refused,
-  checkpoint_unknown,
+  refused: isAccessDenied,
+  checkpoint_unknown: isCheckpointUnknown,
 }: ClusterFigures): string {
-  if (ageMs === null) return (refused ?? checkpoint_unknown) === true ? "?" : "none";
+  const hasFoundCheckpoint = ageMs !== null;
+  if (!hasFoundCheckpoint) return (isAccessDenied ?? isCheckpointUnknown) === true ? "?" : "none";
+  // `waitingMs` says how long changes have waited for a checkpoint, and is null if no agent reports that.
   return waitingMs === null ? `last checkpoint ${ago(ageMs)}` : backlogText(waitingMs);
 }

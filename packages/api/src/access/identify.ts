@@ -98,11 +98,13 @@ export class Identifier {
       if ("refused" in owner) return owner;
       return this.#acceptAndCache(authorization, owner, { untilMs: owner.untilMs, host: owner.host });
     }
-    // A region's publisher signs each request individually. Only requests without a body are verified here; the
-    // router's own routes verify the others.
+    // The agent that publishes a region's apps to the routers signs each request, including its body. Only requests
+    // without a body are verified here, and the router's own routes verify the others.
     const request = { method, path: url, body: new Uint8Array() };
     const verified = await verifyRequest(authorization, request, authoritiesOf, wallMs());
-    return "refused" in verified ? verified : this.#byCertificate(leafOf(authorization.slice(SIGNED_SCHEME.length)));
+    if ("refused" in verified) return verified;
+    const signersCertificate = leafOf(authorization.slice(SIGNED_SCHEME.length));
+    return this.#byCertificate(signersCertificate);
   }
 
   /**
@@ -148,6 +150,7 @@ function certificateCaller(owner: CertificateOwner, rules: IdentifierOptions): C
   const { name, right = "", cluster, node, id, authority, validFromMs, expiresMs } = owner;
   const isClient = node === undefined;
   const used = { kind: "certificate", id, name, fromMs: validFromMs, endMs: expiresMs } as const;
+  // Returns undefined while the certificate is valid. It runs for every request, so it also records each use.
   const whyEnded = (): string | undefined => {
     if (isClient) rules.onUsed?.(used);
     if (rules.isRevoked(id)) return `its ${isClient ? "certificate" : "host"} was revoked`;

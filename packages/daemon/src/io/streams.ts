@@ -51,8 +51,8 @@ export interface StreamEvents extends GossipAnswers {
   readonly onOpened: (stream: string, direction: "in" | "out", node: NodeId | undefined) => void;
   readonly onFrame: (stream: string, bytes: Uint8Array) => void;
   readonly onFlushed: (stream: string, bytes: number) => void;
-  /** `isRefused` is true if nothing listens at the address. */
-  readonly onClosed: (stream: string, reason: string, isRefused: boolean) => void;
+  /** `isPortClosed` is true if the host has responded that nothing listens at the address. */
+  readonly onClosed: (stream: string, reason: string, isPortClosed: boolean) => void;
   /** Is called if one end has rejected the other end's certificate, or has received no certificate. */
   readonly onRefused: (from: string, reason: string) => void;
 }
@@ -107,15 +107,15 @@ export class Streams {
 
   /**
    * Opens a stream to `address`. The other end must have the certificate of `node`, or of any member if `node` is
-   * undefined. An invalid address is reported through `onClosed`, like an address at which nothing listens.
+   * undefined. An invalid address is reported through `onClosed`, and does not throw.
    */
   dial(stream: string, node: NodeId | undefined, address: string): void {
     try {
       if (this.#memberTls === undefined) this.#dialPlaintext(stream, address);
       else this.#dialTls(stream, node, address, this.#memberTls);
     } catch (thrown) {
-      const isRefused = false;
-      setImmediate(() => this.#events.onClosed(stream, messageOf(thrown), isRefused));
+      const isPortClosed = false;
+      setImmediate(() => this.#events.onClosed(stream, messageOf(thrown), isPortClosed));
     }
   }
 
@@ -147,7 +147,8 @@ export class Streams {
   }
 
   /**
-   * Whether the host accepted the last TCP connection to it. That needs only small packets, and no work by its agent.
+   * Whether the host accepted the last TCP connection to it. This can be true although no stream works, because a TCP
+   * handshake needs only small packets, and no work by the host's agent.
    */
   accepts(address: string): boolean {
     return this.#connectAttempts.wasLastAccepted(address);
@@ -235,20 +236,20 @@ export class Streams {
   #register(stream: string, socket: WebSocket, authenticatedNode: () => NodeId | undefined): void {
     this.#sockets.set(stream, socket);
     let reason = "closed";
-    let isRefused = false;
+    let isPortClosed = false;
     // Does not fire for an accepted stream, which is already open.
     socket.on("open", () => this.#events.onOpened(stream, "out", authenticatedNode()));
     socket.on("upgrade", (response) => this.#pinger.add(socket, response.socket));
     socket.on("message", (data: RawData) => this.#events.onFrame(stream, data as Buffer));
     socket.on("error", (thrown: NodeJS.ErrnoException) => {
       reason = messageOf(thrown); // The "close" event follows and reports the reason.
-      isRefused = thrown.code === "ECONNREFUSED";
+      isPortClosed = thrown.code === "ECONNREFUSED";
     });
     socket.on("close", () => {
       this.#sockets.delete(stream);
       this.#pinger.remove(socket);
       this.#certificates.delete(socket);
-      this.#events.onClosed(stream, reason, isRefused);
+      this.#events.onClosed(stream, reason, isPortClosed);
     });
   }
 }

@@ -104,7 +104,7 @@ function writeBackUpTo(pages: number): boolean {
  * read that begins after a complete write-back does not use the log, and would pin nothing.
  */
 function pinAndWriteBack(): LogState {
-  const before = checkpoint(db, "NOOP");
+  const before = checkpoint(db, "NOOP"); // Only reads the page counts.
   if (before.checkpointed >= before.log) return before;
   unpin();
   // `BEGIN` alone takes no lock, so read something to start the read transaction.
@@ -122,17 +122,18 @@ function unpin(): void {
  * in a reused file, and in 0.28 ms when the file has to grow.
  */
 function startOver(connection: Database, mode: "RESTART" | "TRUNCATE"): void {
-  const rewriteHeader = (): unknown =>
+  const dummyWrite = (): unknown =>
     connection.pragma(`user_version = ${Number(connection.pragma("user_version", { simple: true }))}`);
   connection.pragma(`busy_timeout = ${TURN_WAIT_MS}`);
   try {
     checkpoint(connection, mode);
-    connection.transaction(rewriteHeader).immediate();
+    connection.transaction(dummyWrite).immediate();
   } finally {
     connection.pragma("busy_timeout = 0");
   }
 }
 
+/** Restarts the log of another SQLite file, whose writer has paused, so that this writer never has to sync either. */
 function startOverOther(otherPath: string): void {
   const other = new Database(otherPath, { fileMustExist: true });
   try {

@@ -24,7 +24,7 @@ export interface TouchedRow {
   removedClock: HashedClock | undefined;
   /** A row was moved here from another key, and still has the clock from there. */
   isMovedHere: boolean;
-  /** The row's app before the write; undefined if it did not change. */
+  /** The row's app before the write; undefined if it did not change, and `{ app: undefined }` if it had none. */
   appBefore: { readonly app: string | undefined } | undefined;
   /** The hidden columns of a row that was deleted; undefined if none was, or if the table has none. */
   hiddenBefore: readonly SqlValue[] | undefined;
@@ -98,6 +98,7 @@ function applyEvent(row: TouchedRow, event: readonly SqlValue[], detailsAt: numb
       row.ownerBefore ??= { owner: ownerName(event[detailsAt]) };
       break;
     default:
+      // Any other event only says that the key was touched.
       break;
   }
 }

@@ -105,7 +105,10 @@ export class DnsServer {
     }
   }
 
-  /** Replies to a query or holds it. On a retry, `awaited` is the main thread's result or `WAIT_FAILED`. */
+  /**
+   * Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or `WAIT_FAILED` to give up with
+   * SERVFAIL. The responder returns either the reply, or a function with which to wait for the missing data.
+   */
   #answer(pending: PendingQuery, awaited?: NameAnswer): void {
     const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
@@ -114,11 +117,12 @@ export class DnsServer {
       if (awaited !== WAIT_FAILED) this.#hold(pending);
       return;
     }
-    const outcome = this.#responder.respond(query, caller, waits > WAITS_MAX ? WAIT_FAILED : awaited);
+    const hasWaitedTooOften = waits > WAITS_MAX;
+    const outcome = this.#responder.respond(query, caller, hasWaitedTooOften ? WAIT_FAILED : awaited);
     if (typeof outcome !== "function") return caller.send(encodeReply(query, outcome));
-    // The reply is not ready. `outcome` calls back when the query should be retried.
+    const whenDataArrives = outcome;
     const ticket = this.#hold({ query, caller, waits: waits + 1 });
-    outcome(this.#retry.bind(this, ticket));
+    whenDataArrives(this.#retry.bind(this, ticket));
   }
 
   /** Holds a query and returns its ticket. Fails the query that is `WAITING_MAX` tickets older, if it is still held. */

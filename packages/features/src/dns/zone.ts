@@ -2,6 +2,8 @@
  * Represents a domain for which the DNS server is authoritative, and builds the records that do not depend on any app.
  * These are the domain's SOA and NS records, negative responses, and synthetic names of the form `ip-<hex>.<domain>`.
  * The synthetic names are needed because the target of an SRV record must be a name rather than an IP address.
+ *
+ * Records and encoded names are `Bytes`: strings with one character per byte, which are joined with `+`.
  */
 import { must } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
@@ -46,21 +48,21 @@ const HOSTMASTER = "\x0ahostmaster";
 
 export class Zone {
   readonly config: DnsConfig;
-  readonly #domain: Bytes;
+  readonly #encodedDomain: Bytes;
 
   constructor(config: DnsConfig) {
     this.config = config;
-    this.#domain = must(encodeName(config.domain), "a domain that the DNS can have");
+    this.#encodedDomain = must(encodeName(config.domain), "a domain that the DNS can have");
   }
 
   /** The labels before the domain: none for the domain itself, and undefined for a name outside it. */
-  labelsOf({ lowerName }: Query, name: string): string[] | undefined {
-    const labels = name.split(".");
+  labelsOf({ lowerName: encodedName }: Query, dottedName: string): string[] | undefined {
+    const labels = dottedName.split(".");
     const count = labels.length - this.config.domain.split(".").length;
     // Both forms of the name are compared. In the text, a dot inside a label looks like a separator, and in the encoded
     // form, a label's content can look like a length byte.
     const isInside =
-      lowerName.endsWith(this.#domain) && labels.slice(count).join(".").toLowerCase() === this.config.domain;
+      encodedName.endsWith(this.#encodedDomain) && labels.slice(count).join(".").toLowerCase() === this.config.domain;
     return isInside ? labels.slice(0, count) : undefined;
   }
 
@@ -82,13 +84,13 @@ export class Zone {
 
   /** Returns the synthetic name `ip-<hex>.<domain>`, for use as the target of an SRV record. */
   nameOfAddress(address: Bytes): Bytes {
-    return labelOf(address) + this.#domain;
+    return labelOf(address) + this.#encodedDomain;
   }
 
   /** Builds the SOA record. Its names are pointers to the domain in the question, so it fits into any datagram. */
   #soa({ name }: Query): Bytes {
     const { ttlSeconds } = this.config;
-    const domain = pointerTo(HEADER_BYTES + name.length - this.#domain.length);
+    const domain = pointerTo(HEADER_BYTES + name.length - this.#encodedDomain.length);
     return record(domain, TYPE.SOA, ttlSeconds, domain + HOSTMASTER + domain + SOA_NUMBERS + u32(ttlSeconds));
   }
 }

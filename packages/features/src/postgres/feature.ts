@@ -47,6 +47,7 @@ export const postgres: Feature<AgentContext, typeof sections> = {
       name: "corrosion.postgres_address",
       address: older.postgres_address,
       token,
+      // Existing configurations expect this listener to inherit `api.anonymous`, even at another IP address.
       inheritsAnywhere: true,
     });
   },

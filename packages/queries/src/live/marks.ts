@@ -32,6 +32,7 @@ export class MarkWaiters {
   send(id: string): void {
     const clients = this.#waiting.get(id)?.clients ?? [];
     this.#waiting.delete(id);
+    // A mark counts as 0 lines and 0 bytes towards the limits of the client's queue.
     for (const client of clients) client.push(MARK, 0, 0);
   }
 

@@ -6,7 +6,7 @@
  *
  * 1. this member's own mark;
  * 2. marks for the members that the peer asks about, and for those that are late (lagging) here;
- * 3. the heads of the members that have just written, so that the peer can ask them out of turn;
+ * 3. the heads (latest transaction numbers) of recent writers, so that the peer can ask them before their turn;
  * 4. lapses, which are expired leases that an agent could not write to its database.
  */
 import type { NodeId, Now } from "@patina/base";
@@ -17,7 +17,7 @@ import type { Lapses } from "./lapses.js";
 import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
 import type { Freshness } from "./verdict.js";
 
-/** Nothing has changed since this revision, so no writers are listed until two rounds have passed. */
+/** Later than any real revision, so that no writer counts as recent until two rounds have passed. */
 const NO_ROUND_YET = Infinity;
 
 export class MarkResponder {
@@ -34,14 +34,17 @@ export class MarkResponder {
     this.#lapses = lapses;
   }
 
+  /** Call it at each of this agent's own periodic measurements (rounds). A writer stays recent for two of them. */
   onRound(): void {
     this.#revisionTwoRoundsAgo = this.#revisionAtLastRound;
     this.#revisionAtLastRound = this.#agent.database.held.revision;
   }
 
+  /** `freshness` is the result of this agent's own measurements. The response echoes the request's `stamp`. */
   respond(to: NodeId, request: Extract<Frame, { kind: "mark-want" }>, freshness: Freshness, now: Now): Effect[] {
     const { database, streams, delivery } = this.#agent;
     const { stamp, nodes: askedAbout } = request;
+    // Get newer marks for the peer's next request. A member is `askable` if it is up, and this agent streams to it.
     for (const node of askedAbout) if (this.#members.askable.has(node)) this.#members.askNextRound(node);
     const marks = this.#buildMarks(to, askedAbout, freshness, now);
     const recentWriters = database.held.changedSince(this.#revisionTwoRoundsAgo).slice(0, MARKS_MAX);
@@ -57,7 +60,7 @@ export class MarkResponder {
 
   #buildMarks(to: NodeId, askedAbout: readonly NodeId[], { late, staleSinceMs }: Freshness, now: Now): FreshnessMark[] {
     const { database } = this.#agent;
-    // A stale replica does not report late members, because healthy members would look late to it.
+    // If this replica is itself behind (stale), it reports no late members, because healthy ones would look late too.
     const reportsLateMembers = staleSinceMs === undefined;
     const lateMembers = reportsLateMembers ? late.keys() : [];
     const ownMark = { origin: database.origin, head: latestVersion(database, database.origin), ageMs: 0 };

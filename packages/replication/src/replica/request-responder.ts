@@ -28,15 +28,16 @@ export class RequestResponder {
 
   /**
    * Responds to a request for versions. A long response is read in several steps but sent as one, because each further
-   * response would cost the peer two round trips. Each peer has at most one such draft. After an error, the peer gets
-   * no response, which is safer than a partial one.
+   * response would cost the peer two round trips. Until then it is a _draft_, and each peer has at most one. After an
+   * error, the peer gets no response, which is safer than a partial one.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const database = this.#database;
     const { gossip } = this.#config;
-    // Respond in a single step if the peer already has a draft. The same goes for an incomplete replica, whose
-    // dependencies at the last step might not cover the earlier steps.
-    const steps = this.#drafts.has(from) || !database.isComplete ? 1 : gossip.repairStepsMax;
+    // A response omits overwritten rows, and lists the versions that may have overwritten them. That list is taken at
+    // the last step. Only in a complete replica does it never shrink, so that it also covers the earlier steps.
+    const mayKeepDraft = !this.#drafts.has(from) && database.isComplete;
+    const steps = mayKeepDraft ? gossip.repairStepsMax : 1;
     return catchDatabaseErrors(() => this.#readStep(from, new ResponseDraft(database, gossip, wants, steps)));
   }
 
@@ -46,7 +47,8 @@ export class RequestResponder {
     if (next === undefined) return [];
     const [to, draft] = next;
     this.#drafts.delete(to);
-    // If tombstones were purged since the draft began, replace it with one that finishes in a single step.
+    // A draft is outdated if tombstones were purged since it began, because it might bring a deleted row back at the
+    // peer. Its replacement finishes in a single step.
     const freshDraft = (): ResponseDraft => new ResponseDraft(this.#database, this.#config.gossip, draft.wants, 1);
     return catchDatabaseErrors(() => this.#readStep(to, draft.isOutdated ? freshDraft() : draft));
   }
@@ -76,7 +78,10 @@ export class RequestResponder {
   }
 }
 
-/** The entries of `forgotten` that affect a request, because the lowest wanted version is among the purged ones. */
+/**
+ * `forgotten` has each writer's (origin's) latest version with a purged tombstone. Returns the entries for which the
+ * peer wants that version or an earlier one.
+ */
 function forgottenAmong(wants: readonly OriginRanges[], forgotten: Heads): Heads {
   const heads = new Map<OriginId, number>();
   for (const { origin, versions } of wants) {

@@ -32,8 +32,9 @@ export async function refuseForeignStore(
   // The rejection is final if the operator's CAs do not match. It is also final for `unproven`, which means that the
   // store has neither an owner record nor any write of this cluster's members.
   if (claimant.authorities.length > 0 || ownership === "unproven") throw foreignStore(objects, cluster);
-  // An operator who has only a token has no CA with which to prove ownership, so let an agent check the store. An agent
-  // in an old generation restarts when it is asked, so a dry run must not ask such an agent.
+  // An operator who has only a token has no CA with which to prove ownership, so an agent checks the store instead.
+  // `checkGeneration` makes it read the store's generation, a number that each restore increases, and throws if that
+  // fails. An agent that finds a newer generation than its own restarts, so a dry run must not ask such an agent.
   const storeGeneration = await newestGeneration(objects, cluster);
   const agentToAsk = running.find(({ generation }) => isDryRun !== true || generation >= storeGeneration);
   if (agentToAsk !== undefined) await checkGeneration(agentToAsk);
@@ -54,8 +55,9 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
   }
   if (isDryRun === true) return;
   if (mode === "restore") {
+    // A router may reach agents that this host cannot. The result is undefined if no router responds either.
     const isRunning = running.length > 0 || (await answersRouters(fleet, cluster));
-    const hasNobodyResponded = isRunning === undefined; // Neither an agent nor a router.
+    const hasNobodyResponded = isRunning === undefined;
     if (hasNobodyResponded && tunnelAgent !== undefined)
       throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
     if (isRunning === true) {
@@ -65,5 +67,6 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
       });
     }
   }
+  // Checks the stopped agents' directories on this host. With `replace`, they may hold data, but must not be in use.
   refuseLocalData(restore, new Set(running.map(({ api }) => api)));
 }

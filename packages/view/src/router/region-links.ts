@@ -70,7 +70,7 @@ export class RegionLinks {
   #locationsFingerprint = "";
   #locations: ReadonlyMap<string, Location | undefined> = new Map();
   #cancelCheck: Cancel | undefined;
-  /** Increases whenever a lookup's plan may change although the app's routes are the same. */
+  /** Increases whenever a lookup may have to choose or order regions differently, without a change to the app. */
   planVersion = 0;
   /** The columns that regions send when whole rows are not needed. */
   readonly columns: Columns;
@@ -98,8 +98,8 @@ export class RegionLinks {
   /** The same object until a region comes, goes or moves. */
   get locations(): ReadonlyMap<string, Location | undefined> {
     const { regions } = this.#options.map();
-    // A newly loaded map reports apps as absent at once, so its regions must not wait for the next `reconcile`.
-    if (regions.size !== this.#locations.size) this.#locations = new Map(placesOf(regions));
+    // Lookups use a newly loaded map at once, so they need its regions before the next `reconcile`.
+    if (regions.size !== this.#locations.size) this.#locations = new Map(locationsOf(regions));
     return this.#locations;
   }
 
@@ -138,6 +138,7 @@ export class RegionLinks {
     this.unheard = this.#unheardRegions.check(map(), clock.now());
     const view = this.view;
     const now = clock.now();
+    // `expected` has all regions that may publish to the index, even those that have never sent a heartbeat.
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
     const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
@@ -160,7 +161,8 @@ export class RegionLinks {
     const { grade } = gradeOf(state, now, this.#options.config);
     const linked = this.#linked.get(region) ?? this.#add(region);
     const { link } = linked;
-    // After a restore, this starts the period for which the old machines stay listed, even if no client asks.
+    // A restore gives the region a new generation, and its old machines stay listed for a limited time. The first call
+    // with that generation starts this time, so call it now instead of waiting for a lookup. The result is not needed.
     link.handoverEndMs(state?.generation ?? 0);
 
     const agentsKey = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
@@ -171,15 +173,17 @@ export class RegionLinks {
     linked.agentsKey = agentsKey;
     linked.rank = rank;
 
+    // The index is reliable if the heartbeat is fresh, the map has as many apps as that heartbeat counts, and the link
+    // shows neither silence nor replication lag in the region.
     const isFullyPublished = grade === "fresh" && !isPartial(view, region);
     return { isIndexReliable: isFullyPublished && !link.isIndexUnreliable };
   }
 
   #noteLocations(view: RouterView): void {
-    const places = placesOf(view.regions);
-    if (JSON.stringify(places) === this.#locationsFingerprint) return;
-    this.#locationsFingerprint = JSON.stringify(places);
-    this.#locations = new Map(places);
+    const locations = locationsOf(view.regions);
+    if (JSON.stringify(locations) === this.#locationsFingerprint) return;
+    this.#locationsFingerprint = JSON.stringify(locations);
+    this.#locations = new Map(locations);
     for (const { link } of this.#linked.values()) this.#invalidateApps(link);
   }
 
@@ -191,8 +195,8 @@ export class RegionLinks {
     const { clock, config, linkConfig, map } = this.#options;
     const { regions, isStale = false } = map();
     const { ageMs } = gradeOf(regions.get(region), clock.now(), config);
-    const isConnected = [...this.#linked.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
-    return isConnected && !isStale && ageMs >= linkConfig.lostAfterMs;
+    const hasSteadyLink = [...this.#linked.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
+    return hasSteadyLink && !isStale && ageMs >= linkConfig.lostAfterMs;
   }
 
   #noteReliability(reliability: string): void {
@@ -241,6 +245,6 @@ export class RegionLinks {
   }
 }
 
-function placesOf(regions: RouterView["regions"]): (readonly [string, Location | undefined])[] {
+function locationsOf(regions: RouterView["regions"]): (readonly [string, Location | undefined])[] {
   return [...regions].map(([region, { location }]) => [region, location] as const);
 }

@@ -19,19 +19,22 @@ import { compileWithQuery } from "./with-queries.js";
 const NO_LIMIT = -1;
 
 export function compileQuery(query: Query, outer: Scope): Relation {
+  // `deeper` enforces the limits on a statement's nesting and size.
   return deeper(outer, () => {
+    // `named` holds the visible WITH queries. `isFilter` marks a WHERE or ON condition, and is not inherited.
     const named = new Map(outer.named);
     const scope = { ...outer, named, isFilter: false };
     // Each WITH query adds itself to `named`, so that later ones and the body can read it.
     const definitions = query.named.map((withQuery) => compileWithQuery(withQuery, query, scope));
     const { body, order } = query;
     const relation = body.kind === "select" ? compileSelect(body, order, scope) : compileSortedBody(query, scope);
+    // RECURSIVE has no effect on queries that do not read themselves, so it is always written.
     const withClause = definitions.length === 0 ? "" : `WITH RECURSIVE ${definitions.join()} `;
     const limitClause = limitClauseOf(query, scope);
     return {
       columns: relation.columns,
-      // `fenced` keeps SQLite from duplicating random values by adding a LIMIT, so it is skipped if there already is
-      // one.
+      // SQLite may inline a subquery, and so evaluate its `random()` several times. `fenced` adds a dummy LIMIT to
+      // prevent that, which a query with its own LIMIT does not need.
       sql: (types) =>
         withClause + (limitClause === "" ? fenced(relation.sql(types)) : relation.sql(types) + limitClause),
     };
@@ -45,7 +48,8 @@ function limitClauseOf({ limit, offset }: Query, scope: Scope): string {
     const value = compile(node, scope);
     const { sql } = value.type === "numeric" || value.type === "float8" ? castTo(value, "int8") : coerce(value, "int8");
     // Accept `LIMIT -1`, which queries written for SQLite use because it has no OFFSET without a LIMIT.
-    if (/^\d+$/.test(sql) || sql === `(${fallback})`) return sql;
+    const isExplicitFallback = sql === `(${fallback})`; // `-1` is compiled as `(-1)`.
+    if (/^\d+$/.test(sql) || isExplicitFallback) return sql;
     // `patina_rows` rejects a negative count at run time. NULL is the same as leaving the clause out.
     return `coalesce(patina_rows(${sql}, '${clause}'), ${fallback})`;
   };

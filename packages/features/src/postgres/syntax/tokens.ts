@@ -27,9 +27,10 @@ export function* tokensOf(sql: string): Generator<Token, void> {
   if (sql.includes("\0")) throw refusal("22021", "the SQL has a NUL character", "Remove it.");
   let last: Token | undefined;
   for (let start = afterBlanks(sql, 0); start < sql.length; start = afterBlanks(sql, last.end)) {
-    // Directly after a value, `[` starts a subscript. Anywhere else, it starts a quoted name as in SQLite.
+    // `[` is a symbol in `tags[1]` and in `ARRAY [1]`. Anywhere else, it starts a quoted name as in SQLite.
     const followsValue = last?.end === start && (last.kind !== "symbol" || ")]".includes(last.value));
-    const [kind, value, end] = scan(sql, start, followsValue || (last?.kind === "word" && last.value === "array"));
+    const followsArray: boolean = last?.kind === "word" && last.value === "array";
+    const [kind, value, end] = scan(sql, start, followsValue || followsArray);
     last = { kind, value, start, end };
     yield last;
   }
@@ -57,14 +58,14 @@ function afterBlanks(sql: string, start: number): number {
   return at;
 }
 
-function scan(sql: string, start: number, isAfterValue: boolean): Scanned {
+function scan(sql: string, start: number, isBracketSymbol: boolean): Scanned {
   const first = sql.charAt(start);
   if ("(),;".includes(first)) return ["symbol", first, start + 1];
   // A letter directly before a quote selects the kind of literal: x'…' is a blob, and e'…' has backslash escapes.
   const prefix = sql.charAt(start + 1) === "'" ? first.toLowerCase() : "";
   if (first === "'") return quoted("string", sql, start, "'");
   if (first === '"' || first === "`") return quoted("quoted", sql, start, first);
-  if (first === "[" && !isAfterValue) return quoted("quoted", sql, start, "]");
+  if (first === "[" && !isBracketSymbol) return quoted("quoted", sql, start, "]");
   if (prefix === "x") return quoted("blob", sql, start + 1, "'");
   if (prefix === "e") return quoted("string", sql, start + 1, "'", true);
   if (/^u&['"]/i.test(sql.slice(start, start + 3)))

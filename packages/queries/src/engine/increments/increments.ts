@@ -74,11 +74,18 @@ export class Increments<Query> {
     this.#reader.beginUpdate();
     for (const [source, keys] of this.#keysToReread(changes)) {
       for (const key of keys) this.#reread(source, key, updates);
-      if (unit === "query" && updates.size > 0) return "needs-whole-run";
+      const isResultAffected = updates.size > 0;
+      if (unit === "query" && isResultAffected) return "needs-whole-run";
     }
-    if (groupStatements === undefined) return updates;
+    return groupStatements === undefined ? updates : this.#recomputeGroups(groupStatements, updates);
+  }
 
-    // So far, `updates` only lists the affected groups, by their GROUP BY values. Now compute their rows.
+  /** Fills in the rows of the affected groups, which `updates` so far only lists, by their GROUP BY values. */
+  #recomputeGroups(
+    groupStatements: NonNullable<KeyedPlan["group"]>,
+    updates: RowUpdates,
+  ): RowUpdates | "needs-whole-run" {
+    // Syncing a group can add further groups to `updates`, which this loop then visits too.
     for (const group of updates.keys()) {
       // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
       if (isGarbled(group)) return "needs-whole-run";
@@ -116,10 +123,11 @@ export class Increments<Query> {
   #reread(source: Source<Query>, key: string, updates: RowUpdates): void {
     const oldMatches = new Set(source.matches.get(key));
     const newMatches = new Set(this.#readMatches(source, key));
-    // A source has `rowsSql` only with the unit `row`.
     if (source.rowsSql === undefined) {
+      // The unit is `group` or `query`. Only note what is affected, because it is recomputed later.
       for (const match of [...oldMatches, ...newMatches]) updates.set(groupOf(match), NOT_IN_RESULT);
     } else {
+      // The unit is `row`, and `rowsSql` reads the result rows that contain this key.
       for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
       for (const row of this.#reader.read(source.rowsSql, key)) {
         const match = matchText(this.#plan, row, this.#columnCount);

@@ -2,13 +2,14 @@
  * Reduces a region's data to one row per app for the global index. A row changes only when the app appears, disappears,
  * or changes its class (serving or standby), so a thousand other updates send nothing.
  *
- *   absent ──seen──► advertised ──gone──► hold-down ──over──► due ──brake allows──► absent
- *                        ▲   └──deleted─────────────────────────┤
- *                        └──────────────seen again──────────────┴── (brake holds: stays due, and advertised)
+ * A superfluous row (a "ghost") costs one request to the region, but a missing row makes a running app unfindable. A
+ * new app is therefore published at once, whereas a removal takes three steps, and is cancelled if the app returns:
  *
- * The first few agents of the region run this on the same data and have the same state, but only the publisher sends
- * rows. Removals are slow on purpose: each waits for a hold-down period, and the brake stops mass removals. A
- * superfluous row (a "ghost") costs one request to the region, but a missing row makes a running app unfindable.
+ * 1. The row waits for a _hold-down_ period, unless the app was deleted deliberately. It is then _due_.
+ * 2. If too many rows are due, a _brake_ stops their removal. They are reported as `held`, for an operator to confirm.
+ * 3. The row is withdrawn from the index.
+ *
+ * The first few agents of the region run this on the same data, but only the publisher sends rows.
  *
  * In the index, the row with the later timestamp (`highWater`) wins. That timestamp normally comes from the app's data
  * at this agent, which an audit passes in as `detailHighWater`.
@@ -40,6 +41,7 @@ export class Summary {
   #reportedHeldCount = 0;
   #transitions = 0;
   #repaired = 0;
+  /** The number of removals that were cancelled because the app returned. */
   #suppressed = 0;
 
   constructor(config: SummaryConfig, generation = 1) {
@@ -169,9 +171,11 @@ export class Summary {
     row.isObserved = true;
     this.#suppressed++;
     this.#removals.cancel(row);
-    if (this.#reportedHeldCount > 0) this.#removals.pause(now.monotonicMs);
+    // If one app returns while the brake is on, more may follow, so removals pause for one hold-down period.
+    const isBrakeOn = this.#reportedHeldCount > 0;
+    if (isBrakeOn) this.#removals.pause(now.monotonicMs);
     // With one removal less, the rest may no longer be a mass removal.
-    if (this.#removals.due.size + this.#reportedHeldCount > 0) this.#withdrawIfAllowed(now);
+    if (isBrakeOn || this.#removals.due.size > 0) this.#withdrawIfAllowed(now);
   }
 
   #onWake(now: Now): void {
@@ -216,7 +220,7 @@ export class Summary {
     let ghosts = 0;
     for (const indexRow of indexed.values()) {
       const { app, class: placement, detailHighWater = 0n } = indexRow;
-      if (placement === undefined || this.#rows.has(app) || isAhead(indexRow)) continue;
+      if (placement === undefined || this.#rows.has(app) || isNewerThanLocalData(indexRow)) continue;
       if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
       // Another publisher may have had room for an app that is in the overflow here. That app keeps its row, despite
       // the limit.
@@ -278,11 +282,11 @@ export class Summary {
 
 function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): boolean {
   if (indexRow === undefined || indexRow.isOutdated === true) return true;
-  return indexRow.class !== expected && !isAhead(indexRow);
+  return indexRow.class !== expected && !isNewerThanLocalData(indexRow);
 }
 
 /** Whether the index has a later timestamp than this agent's data. */
-function isAhead({ highWater = 0n, detailHighWater = 0n }: IndexRow): boolean {
+function isNewerThanLocalData({ highWater = 0n, detailHighWater = 0n }: IndexRow): boolean {
   return highWater > detailHighWater;
 }
 

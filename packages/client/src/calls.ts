@@ -85,15 +85,17 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
-    const isAborted = signal?.aborted === true;
+    const isAborted = signal?.aborted === true; // An aborted call says nothing about the agent.
     const isDenied = usesDefaultFailover(request) && isDenial(error);
     const mayHaveWritten = request.isWrite === true && mayHaveRun;
-    // A denial that may have written, such as a proxy's error, ends the call below, so its address is demoted now. A
-    // call that the application has aborted says nothing about the agent.
-    const hasAgentFailed = error.retryable || error.status >= 500 || (isDenied && mayHaveWritten);
+    const hasAgentFailed = error.retryable || error.status >= 500;
+    if (mayHaveWritten) {
+      // No other agent may be asked, so even a denial, such as a proxy's error, demotes this address at once.
+      if (!isAborted && (hasAgentFailed || isDenied)) agents.demote(url);
+      throw writeError(error);
+    }
     if (!isAborted && hasAgentFailed) agents.demote(url);
     else if (isDenied) denyingUrls.push(url);
-    if (mayHaveWritten) throw writeError(error);
     signal?.throwIfAborted();
     const triesNextAgent = request.goesOn?.(error) ?? (error.retryable || isDenied);
     if (!triesNextAgent) throw error;

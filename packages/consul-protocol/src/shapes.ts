@@ -18,7 +18,13 @@ export function nodeId(region: string, name: string): string {
   return hex.replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-/** The fields that `/v1/agent/services` shares with the catalog. Consul's weights are whole numbers. */
+/**
+ * Builds the fields of a service that `/v1/agent/services` shares with the catalog. Patina keeps a service's weight in
+ * a reserved tag, so the tag is hidden, and the weight is rounded to the whole number that Consul would have.
+ *
+ * `asRegistered` has the client's original values for fields that Patina ignores or rewrites. They are echoed, because
+ * Nomad keeps re-registering a service for as long as they differ from what it sent.
+ */
 export function registered(
   { id, app, tags, meta, host, port = 0, warningWeight = WEIGHTS.usual, asRegistered }: Omit<Service, "checks">,
   weight = weightOf({ tags: JSON.stringify(tags) }),

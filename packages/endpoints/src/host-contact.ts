@@ -19,8 +19,8 @@ const GRACE_MS = {
 
 export class HostContact {
   #unreachableSinceMs: number | undefined;
-  /** The host was evicted while it was away, and its changes have not arrived since. */
-  #wasEvicted = false;
+  /** Set when the host is evicted for its absence, and cleared once it is back and its changes have arrived. */
+  #mustCatchUp = false;
 
   /** Undefined while the host is reachable. */
   get unreachableSinceMs(): number | undefined {
@@ -36,15 +36,16 @@ export class HostContact {
     this.#unreachableSinceMs = isAgentReachable(agent) ? undefined : (this.#unreachableSinceMs ?? nowMs);
     const presence = presenceByContact(agent, this.unreachableForMs(nowMs));
     if (presence === "gone") {
-      // A change of name or a restore also makes a host `gone`, but does not count as an eviction here.
+      // A host that is `gone` only because it was renamed, or because the region was restored, skips `catching-up`.
       const isRenamedOrRestored = agent.isFormerName === true || agent.awaitedForMs !== undefined;
-      if (!isRenamedOrRestored) this.#wasEvicted = true;
+      if (!isRenamedOrRestored) this.#mustCatchUp = true;
     }
-    if (HOST_STATES[presence].isMissed) return presence;
+    const countsAsAbsent = HOST_STATES[presence].isMissed;
+    if (countsAsAbsent) return presence;
 
     // The host would get traffic. After an eviction, its rows here may be days old, so its changes must arrive first.
-    if (this.#wasEvicted && agent.isBehind === true) return "catching-up";
-    this.#wasEvicted = false;
+    if (this.#mustCatchUp && agent.isBehind === true) return "catching-up";
+    this.#mustCatchUp = false;
     return presence;
   }
 }
@@ -53,8 +54,10 @@ function presenceByContact(agent: AgentSeen, awayForMs: number): Presence {
   if (isAgentReachable(agent)) return "up";
   const lastKnownState = lastKnownStateOf(agent);
   const isUnheard = lastKnownState === undefined;
-  if (!agent.isEnlisted) {
-    // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
+  const isEvicted = !agent.isEnlisted;
+  if (isEvicted) {
+    // An evicted agent normally gets no grace period. However, a restore also evicts agents that are expected back.
+    // Only those have `awaitedForMs`, which is the time since the first host returned after the restore.
     const isAwaitedAfterRestore = agent.awaitedForMs !== undefined && agent.awaitedForMs < GRACE_MS.unheard;
     return isUnheard && isAwaitedAfterRestore ? "awaited" : "gone";
   }

@@ -72,10 +72,17 @@ export function outageWrites(
   // The newest records are tried first, so that a flap reopens the latest record of its names.
   const updates: Outage[] = [];
   for (const record of oldestFirst.toReversed()) {
-    const updated = recordReturns(record, isUp, nowMs) ?? reopenForFlap(record, unrecorded);
-    if (updated !== undefined) updates.push(updated);
+    const afterReturns = recordReturns(record, isUp, nowMs);
+    if (afterReturns !== undefined) {
+      updates.push(afterReturns);
+      continue;
+    }
+    const reopened = reopenForFlap(record, unrecorded);
+    if (reopened === undefined) continue;
+    updates.push(reopened);
+    for (const name of reopened.names) unrecorded.delete(name);
   }
-  const changed = updates.slice(-recordsAtOnce);
+  const changed = updates.slice(-recordsAtOnce); // If there are too many, the oldest records are written first.
 
   // The outages that have not reopened a record get new ones.
   const groups = groupOutages([...unrecorded.values()]).slice(0, recordsAtOnce);
@@ -90,7 +97,8 @@ function findUnrecorded(down: readonly Down[], oldestFirst: readonly Outage[]): 
   const oldestRecordMs = oldestFirst[0]?.lastMs ?? 0;
   const unrecorded = new Map<string, Down>();
   for (const outage of down) {
-    // Writing a dropped record again would drop the next record, and so on for ever.
+    // An outage that is older than every record may have lost its record to the limit `kept`. Recording it again would
+    // push out the next record, and so on for ever.
     const mayHaveBeenDropped = isFull && outage.sinceMs <= oldestRecordMs;
     if (!recordedNames.has(outage.name) && !mayHaveBeenDropped) unrecorded.set(outage.name, outage);
   }
@@ -104,8 +112,8 @@ function recordReturns(record: Outage, isUp: OutageObservation["isUp"], nowMs: n
 }
 
 /**
- * Reopens a record if all of its names have gone down again soon, and removes them from `unrecorded`. A single host
- * that fails after a mass outage does not reopen the whole group's record.
+ * Returns the reopened record if all of its names have gone down again soon. A single host that fails after a mass
+ * outage does not reopen the whole group's record.
  */
 function reopenForFlap(record: Outage, unrecorded: Map<string, Down>): Outage | undefined {
   const { names, away, times, lastMs } = record;
@@ -113,8 +121,7 @@ function reopenForFlap(record: Outage, unrecorded: Map<string, Down>): Outage | 
   const downAgain = names.flatMap((name) => unrecorded.get(name) ?? []);
   const { downMs, isStopped } = newRecord(downAgain, record.key);
   if (downMs - lastMs > OUTAGE_LIMITS.flapMs) return undefined;
-  for (const name of names) unrecorded.delete(name);
-  const againMs = Math.max(downMs, lastMs + 1);
+  const againMs = Math.max(downMs, lastMs + 1); // The new outage is always dated after the last return.
   return { ...record, away: names, isStopped, times: times + 1, downMs: againMs, lastMs: againMs };
 }
 

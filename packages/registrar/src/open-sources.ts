@@ -68,24 +68,29 @@ export async function openSources(
   { docker, servicesDir, consul, fromConsul }: Sources,
   address: WorkerAddress,
 ): Promise<Opened> {
-  const place = { dir: stateDir, worker: self.node };
+  const stateLocation = { dir: stateDir, worker: self.node };
   const sources = new Map<SourceName, WatchedSource>();
   if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withCurrentHost(address, docker)));
-  const takesTtlUpdates = consul !== undefined;
-  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, takesTtlUpdates));
+  const takesTtlUpdates = consul !== undefined; // Services update their TTL checks through the imitated Consul agent.
+  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, stateLocation, takesTtlUpdates));
 
   // This throws if a switch between the two Consul modes would delete rows that still get traffic.
   const isMirroring = fromConsul !== undefined;
-  if (consul !== undefined || isMirroring) await chooseConsulSource(client, place, isMirroring);
+  if (consul !== undefined || isMirroring) await chooseConsulSource(client, stateLocation, isMirroring);
+
+  // The imitated Consul agent forwards lookups to the URL in `--consul-catalog`, or else to this worker's Patina agent.
   const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
-  const consulServer = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
+  const consulServer = consul && new ConsulAgent({ address: consul.address, catalog, place: stateLocation, self, say });
   if (consulServer !== undefined) sources.set("consul", consulServer);
+
+  // The mirror needs the service name of each existing row, by service id.
   const readConsulRowNames = async (): Promise<Names> => {
     const { rows } = await new OwnRows(client, self.node, "consul").read();
     return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
   };
   if (fromConsul !== undefined)
     sources.set("consul", new FollowedConsul(fromConsul, readConsulRowNames, { name: self.node, place: address }));
+
   const rowsAtStart = new Map<SourceName, StoredRows>();
   for (const name of sources.keys()) rowsAtStart.set(name, (await new OwnRows(client, self.node, name).read()).rows);
   return { sources, consulServer, rowsAtStart };

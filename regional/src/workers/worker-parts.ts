@@ -32,8 +32,11 @@ export class WorkerParts {
   readonly registrars: OwnRegistrars;
   /** Claims this agent's worker name. */
   readonly ownName: OwnName;
+  /** Flags the workers whose latest changes may be missing here. */
   readonly #unconfirmed: UnconfirmedWorkers;
+  /** Handles a removal of this host that the region decided while the host was away. */
   readonly #ownReturn: OwnReturn;
+  /** Removes other hosts that stay away for too long. */
   readonly #autoRemoval: AutoRemoval;
 
   constructor(daemon: HostAgent, { addressColumn, routerReports, silent }: WorkerOptions) {
@@ -51,6 +54,8 @@ export class WorkerParts {
     this.ownName = new OwnName(daemon, this.workers);
     this.#ownReturn = new OwnReturn(daemon);
     this.#autoRemoval = new AutoRemoval(daemon, this.workers, routerReports);
+    // The claim to the name waits for this agent to catch up, and for older hosts of that name to go. These listeners
+    // retry it without waiting for the next second.
     this.availability.onChanged(() => queueMicrotask(() => this.ownName.tick()));
     daemon.onEvent(({ kind }) => {
       if (kind === "synced") queueMicrotask(() => this.ownName.tick());

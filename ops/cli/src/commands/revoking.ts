@@ -48,7 +48,8 @@ export async function revokeHost(
   const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
   await notifyEach(otherTier, request, "until the next heartbeat between the tiers");
   if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
-    // Once the host knows, its agent stops serving outdated data.
+    // Tell the host too, so that its agent stops serving outdated data. This is safe only because the command is
+    // authenticating with a certificate, and so sends no token.
     await request(new PatinaClient(api, { timeoutMs: NOTIFY_TIMEOUT_MS })).catch(() => undefined);
   }
   if (ownClusterResult.status === "rejected") throw ownClusterResult.reason;
@@ -56,8 +57,8 @@ export async function revokeHost(
 }
 
 /**
- * Builds the request. Every agent must be sent the `keep` list, because an agent without it would delete those tokens,
- * and the deletion would replicate.
+ * Builds the request. Revoking a credential also deletes the tokens that it has issued, except those in `keep`. Every
+ * agent must be sent that list, because an agent without it would delete those too, and the deletion would replicate.
  */
 function revocationOf(id: string, keep: Kept = []): Request {
   return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });

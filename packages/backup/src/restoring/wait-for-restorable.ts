@@ -25,7 +25,8 @@ export async function prepareOrWait(
   start: StartOptions,
   pause: (ms: number) => Promise<unknown> = delay,
 ): Promise<number> {
-  // Retries have no timeout, because the first attempt has shown that the local data cannot be used.
+  // After `lookWithinMs`, an agent stops waiting for a slow store, and starts with its local data. Retries omit that
+  // timeout, because the first attempt has shown that the local data cannot be used.
   const { objects, lookWithinMs: _, ...withoutTimeout } = start;
   if (objects === undefined) return prepareDataDir(start);
   const report = new WaitingReport(objects, start.cluster);

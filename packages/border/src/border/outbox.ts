@@ -1,7 +1,7 @@
 /**
  * Queues the rows that a region's publisher sends to the global index. The queue keeps only each app's latest row, so a
  * row that changes repeatedly during an outage is sent once. One message is in flight at a time. A failed message is
- * retried at the next router (global agent), with exponential backoff.
+ * retried at the next router, with exponential backoff.
  *
  *   empty ──row──► sending ──answered──► sending the rest, or empty
  *                     └──failed──► waiting for the retry ──► sending
@@ -24,6 +24,7 @@ export type OutboxEffect =
 
 export class Outbox {
   readonly #config: BorderConfig;
+  /** The number of routers. */
   #globals: number;
   readonly #waiting = new Map<string, SummaryRow>();
   #underWay: { readonly to: number; readonly rows: readonly SummaryRow[] } | undefined;
@@ -35,7 +36,7 @@ export class Outbox {
   /** The number of rows in messages that got no response. */
   rowsUnanswered = 0;
 
-  /** `globals`: the number of global agents. With 0, nothing is queued. */
+  /** `globals` is the number of routers. With 0, nothing is queued. */
   constructor(config: BorderConfig, globals: number) {
     this.#config = config;
     this.#globals = globals;
@@ -55,13 +56,13 @@ export class Outbox {
     return this.#waiting.size > this.#config.rowsPerPublish || this.#failures > 0;
   }
 
-  /** The list of global agents has changed, and has the best one first. */
+  /** The list of routers has changed, and has the best one first. */
   useGlobals(count: number): void {
     this.#globals = count;
     this.#preferred = 0;
   }
 
-  /** The preferred global agent now. */
+  /** The position of the router that gets the next message. */
   get preferred(): number {
     return this.#preferred;
   }

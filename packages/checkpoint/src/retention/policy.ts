@@ -13,7 +13,10 @@ export interface RetentionPolicy {
   readonly daily: number;
   readonly weekly: number;
   readonly monthly: number;
-  /** How long deltas of each level are kept, counted back from the newest checkpoint. */
+  /**
+   * How long deltas of each level are kept, counted back from the newest checkpoint. Normally, a `d0` delta is taken
+   * every 10 seconds, a `d1` every 5 minutes, and a `d2` every hour.
+   */
   readonly deltaMs: Readonly<Record<Exclude<Level, "base">, number>>;
   /** The number of verified bases that are kept in any case. */
   readonly verifiedMin: number;

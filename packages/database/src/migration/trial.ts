@@ -103,6 +103,7 @@ function tryGroup(db: Database, touched: ReadonlyMap<string, RowsToCopy>, curren
   }
 }
 
+/** Copies all rows or just one. One is enough for changes at which SQLite only checks whether the table is empty. */
 function copyRows(from: Database, to: Database, table: string, rowsToCopy: RowsToCopy): void {
   const stored = to.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table) as string[];
   const name = quoteName(table);

@@ -24,8 +24,8 @@ interface Hidden {
 }
 
 /**
- * Records a column as hidden, or the `WHOLE_TABLE`. `isAside` means that the column was removed from
- * the SQLite table, and that its values are stored as unknown columns.
+ * Records a column as hidden, or the `WHOLE_TABLE`. A hidden column normally stays in its SQLite table. A column with a
+ * CHECK constraint is instead set aside (`isAside`): it leaves the table, and its values are kept in `_patina_extras`.
  */
 export function hide(
   db: Database,

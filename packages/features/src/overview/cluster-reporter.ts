@@ -12,6 +12,7 @@ import { Roster } from "./roster.js";
 
 const NOTICES_MAX = 20;
 const EVENTS_SHOWN_MAX = 30;
+/** The most workers that a search by name returns. */
 const FOUND_MAX = 20;
 
 type Notice = ClusterReport["notices"][number];
@@ -74,6 +75,7 @@ export class ClusterReporter {
         (text) => ({ name: "unready-agent", severity: "note", text }) as const,
       );
       for (const { name, severity, text } of [...reportedIn(readiness), ...reasons]) {
+        // A merged notice names the first worker that reported the text, and counts all the agents that did.
         const { worker = roster.nameOf(node), agents = 0 } = byText.get(text) ?? {};
         byText.set(text, { worker, text, isProblem: severity === "problem", name, severity, agents: agents + 1 });
       }

@@ -17,7 +17,8 @@ export interface WantedCheck extends CheckTarget {
 
 /** Returns the checks of the started services, and the checks defined outside any service, by `checkKey`. */
 export function wantedChecks(source: SourceName, { services, checks = [] }: Listing): Map<string, WantedCheck> {
-  // Container labels cannot name a host, even though some of their checks have been expanded to full URLs.
+  // An empty target, or a path such as `/health`, names no host. Docker's checks come from container labels, which
+  // cannot name one either: if such a target is a full URL, the registrar has filled in the host itself.
   const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");
   const startedServices = services.filter(({ state = "started" }) => state === "started");
   const inServices = startedServices.flatMap(({ id, host, port, checks: serviceChecks }) =>

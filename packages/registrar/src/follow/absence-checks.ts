@@ -69,9 +69,12 @@ export class AbsenceChecks {
     if (reply.status === 403)
       throw new AppError("consul-refused", `Consul's token may not read the service ${id}`, { hint: TOKEN_HINT });
     // A 404 proves the absence only if it has Consul's wording, because an unknown route returns that status too.
-    if (reply.status === 404 && (isById ? /unknown .*service/i : /^\[\]|not found/i).test(reply.body)) return true;
-    if (!isById)
-      return this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES).every((it) => it.Service.ID !== id);
+    const absenceWording = isById ? /unknown .*service/i : /^\[\]|not found/i;
+    if (reply.status === 404 && absenceWording.test(reply.body)) return true;
+    if (!isById) {
+      const instancesOfName = this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES);
+      return instancesOfName.every((it) => it.Service.ID !== id);
+    }
     this.#api.documentIn(reply, listedService); // This throws unless the response describes a service.
     return false;
   }

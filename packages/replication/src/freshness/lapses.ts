@@ -7,6 +7,7 @@
 import type { HeldVersions, NodeId, OriginId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossip";
 
+/** A point in a member's writes: transaction number `head` of the database `origin`. */
 interface Version {
   readonly origin: OriginId;
   readonly head: number;
@@ -42,8 +43,11 @@ export class Lapses {
   }
 
   /**
-   * Records a member's report about its own leases. A withdrawn lapse stays in effect until this replica has everything
-   * that the member wrote before the withdrawal. Otherwise, the withdrawal could overtake the row that marks a service
+   * Records a member's report about its own leases. `latest` is the member's latest version, with the report's time.
+   * `held` are the versions that this replica has.
+   *
+   * A member withdraws a lapse by leaving it out of its report. The lapse stays in effect until this replica has
+   * everything that the member wrote before then. Otherwise, the withdrawal could overtake the row that marks a service
    * as failed, and that service would get traffic.
    */
   onReport(
@@ -53,18 +57,18 @@ export class Lapses {
     held: Pick<HeldVersions, "get">,
   ): void {
     const previous = this.#reports.get(node);
-    // The lapses in this report, together with the earlier ones that are still in effect.
-    const leases = report.leases | (previous?.leases ?? 0);
-    if (leases === 0) return;
-    const withdrawnAt = previous?.withdrawnAt ?? latest;
+    const oldAndNewLapses = report.leases | (previous?.leases ?? 0);
+    if (oldAndNewLapses === 0) return;
+    const omitsOldLapse = oldAndNewLapses !== report.leases;
     // A partial report comes from an agent that has just started, and may not know of its earlier lapses.
-    const withdrawsNothing = leases === report.leases || report.isPartial;
-    if (previous === undefined || withdrawsNothing) {
-      this.#reports.set(node, { leases, reportedMs: latest.atMs });
+    const isWithdrawal = omitsOldLapse && !report.isPartial;
+    if (previous === undefined || !isWithdrawal) {
+      this.#reports.set(node, { leases: oldAndNewLapses, reportedMs: latest.atMs });
       return;
     }
+    const withdrawnAt = previous.withdrawnAt ?? latest;
     const lacksEarlierWrites = (held.get(withdrawnAt.origin)?.head ?? 0) < withdrawnAt.head;
-    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases, withdrawnAt });
+    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawnAt });
     else if (report.leases === 0) this.#reports.delete(node);
     else this.#reports.set(node, { leases: report.leases, reportedMs: latest.atMs });
   }

@@ -1,7 +1,10 @@
 /**
- * Decides, for `LostWriterRepair`, which missing dependencies count as lost. A dependency is a version (transaction)
- * that this replica needs, because a peer omitted rows that the version had overwritten. It is lost if its origin, the
- * database that wrote it, has left the member table, or if that origin's own node turns out not to have it.
+ * Decides, for `LostWriterRepair`, which of the versions (transactions) that this replica is waiting for are lost.
+ *
+ * Suppose that a peer sends version 9 without a row that version 12 has overwritten. The replica then _depends_ on
+ * version 12, and is incomplete until that arrives. Each version has an _origin_, which names the node and the database
+ * that wrote it. The version counts as lost if the member table no longer lists its origin, or if the origin's own node
+ * cannot supply it.
  */
 import {
   gaplessHead,
@@ -33,8 +36,9 @@ export class LostVersions {
     const { members } = this.#database;
     if (this.#database.isComplete) return new Map();
     // A member that has just joined lists only itself in its member table, so every other writer would look lost.
-    if (members.roster().length + members.evicted().length <= 1) return new Map();
-    const memberOrigins = new Set(members.copies());
+    const knownNodeCount = members.roster().length + members.evicted().length;
+    if (knownNodeCount <= 1) return new Map();
+    const memberOrigins = new Set(members.copies()); // The origin of each current member's database.
     const isLost = (origin: OriginId, version: number): boolean => {
       if (version === LEGACY_LOSS_MARKER) return true;
       return !memberOrigins.has(origin) || version === this.#unsupplied.get(origin);
@@ -53,8 +57,8 @@ export class LostVersions {
    * Checks whether a peer can supply the missing versions that its own node wrote. If not, it is running a different
    * database, so waiting is pointless even if the member table still lists that origin.
    *
-   * For example, an interrupted merge may have brought the member row of a clone that was then lost. No other member
-   * has that row, so the original never learns that it has to replace it.
+   * Such an entry may never be corrected. For example, if only this replica has received an entry from a short-lived
+   * clone of the peer, the real peer never learns that it has to replace the entry.
    */
   checkWriter(peer: NodeId, peerHoldings: HoldingLookup): void {
     if (this.#database.isComplete) return this.#unsupplied.clear();

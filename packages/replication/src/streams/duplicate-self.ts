@@ -45,9 +45,10 @@ export class DuplicateSelfDetector {
     if (boot === this.#self.boot && address === this.#self.address) {
       return this.#streams.close(stream, "it is this agent itself"); // The agent's own address can be among the seeds.
     }
+    // If the other process started later, this call marks the local one as superseded.
     const events = this.#supersededState.onMet(start, now);
     const { supersededBy } = this.#supersededState;
-    // Watch this process unless a later one is known. Meeting the watched process again resets its unanswered dials.
+    // Watch the other process unless an even later one is known. Meeting it again resets its unanswered dials.
     if (this.#laterProcess === undefined || !isLater(this.#laterProcess.start, start)) this.#watchIfLater(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
@@ -72,6 +73,7 @@ export class DuplicateSelfDetector {
     if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
     if (later.unanswered === UNANSWERED_MAX) {
       this.#laterProcess = undefined;
+      // The later process is gone. This local event restarts the agent with a boot number above `boot`.
       return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
     }
     later.dialedMs = monotonicMs;

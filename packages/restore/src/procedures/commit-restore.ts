@@ -15,7 +15,8 @@ import type { RestorePlan, RestoreCluster } from "./request.js";
 import { type RunningAgent, askAgents } from "./running-agents.js";
 import { storeOpening } from "./store-opening.js";
 
-type FirstBuild = { readonly plan: RestorePlan } | { readonly rebuildFrom: readonly RunningAgent[] };
+/** The final plan, or the agents' newer state if the opening has to be built again. */
+type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonly RunningAgent[] };
 
 /** A dry run returns the plan without asking or committing. */
 export async function buildAndOpen(
@@ -25,9 +26,10 @@ export async function buildAndOpen(
   generation: number,
 ): Promise<RestorePlan> {
   const { fleet, cluster, say } = restore;
-  const isRebuild = restore.from === undefined;
+  const keepsUserTables = restore.from === undefined; // A rebuild of the global index names no checkpoint to restore.
+  // `ordersDigest` changes with an agent's tokens and drains, and `userDataDigest` with the user's tables.
   const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
-    ordersDigest + (isRebuild ? userDataDigest : "");
+    ordersDigest + (keepsUserTables ? userDataDigest : "");
   const digestsBeforeBuild = new Set(running.map(preservedDigestOf));
   // Both builds see the same list of checkpoints, so that `latest` still means the one that the operator confirmed.
   const storeWithFixedList = withManifestCache(objects, cluster);
@@ -38,15 +40,15 @@ export async function buildAndOpen(
     await restore.confirm?.(plan);
     const runningNow = running.length > 0 ? await askAgents(fleet, cluster) : running;
     const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
-    if (isOutdated) return { rebuildFrom: runningNow };
+    if (isOutdated) return { retryWith: runningNow };
     await commit(restore, objects, opening, plan);
     return { plan };
   });
   if ("plan" in first) return first.plan;
 
-  say(`${isRebuild ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return withOpening(restore, storeWithFixedList, { running: first.rebuildFrom, generation }, async (opening) => {
-    const plan = await planOf(restore, opening, first.rebuildFrom, generation);
+  say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
+  return withOpening(restore, storeWithFixedList, { running: first.retryWith, generation }, async (opening) => {
+    const plan = await planOf(restore, opening, first.retryWith, generation);
     await commit(restore, objects, opening, plan);
     return plan;
   });

@@ -1,6 +1,6 @@
 /**
- * Turns a table's saved rows into the "wanted" state that `patina salvage replay` writes back. They are read from the
- * temporary table `rows`, which has each row's latest saved state as JSON.
+ * Prepares one table's rows for `patina salvage replay`, which writes back the rows that agents saved before a restore
+ * replaced their data. They are read from the temporary table `rows`, which has each row's latest saved state as JSON.
  *
  * A saved row normally overwrites only writes that are no newer than itself. Machines that move between regions need
  * two more rules, which use the note that a region keeps about each move:
@@ -18,7 +18,7 @@ import type { WantedTable, WantedRow } from "../rewrite/compare.js";
 import { moveNotes, moveTimes } from "../rewrite/internal-tables.js";
 import type { LiveCluster } from "../rewrite/live-cluster.js";
 
-/** A row is recreated before its move is closed, and within this time after the note's `copied`. */
+/** A note's `copied` says when its row was recreated from the copy. The row's write follows within this time. */
 const COPIED_WITHIN_MS = 30_000;
 
 export async function wantedTable(
@@ -29,14 +29,16 @@ export async function wantedTable(
   const [noteById, noteTimeById] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
   const recreatedByMs = recreationTimes(noteById, noteTimeById);
   const selectSavedAt = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
-  const isLaterMove = (id: string, text: string): boolean => {
-    const { state, region, life: movesBeganMs = 0 } = JSON.parse(text) as MoveNote;
+  // The first rule: whether a machine's note means that its saved row must be left out.
+  const isLaterMove = (id: string, noteJson: string): boolean => {
+    const { state, region, life: firstMoveMs = 0 } = JSON.parse(noteJson) as MoveNote;
     if (state === "gone") return true; // The machine has moved away.
-    // A note that names this region itself has released the id, after the machine had moved away and been deleted.
+    // If a machine has moved away and been deleted, its id can be released for reuse. The note then names this region
+    // itself. A row that was saved before the first move belongs to that deleted machine.
     const isReleased = region === name;
     if (!isReleased) return false;
     const savedAtMs = selectSavedAt.get(table.name, JSON.stringify([id]));
-    return savedAtMs !== undefined && movesBeganMs > savedAtMs;
+    return savedAtMs !== undefined && firstMoveMs > savedAtMs;
   };
   // A replay may insert, update and delete rows, and hand a row over to another owner.
   return { table, rows: wantedRows(db, table, recreatedByMs), actions: ACTIONS, mayHandOver: true, isLaterMove };
@@ -50,7 +52,9 @@ function recreationTimes(
   const times = new Map<string, number>();
   for (const [id, text] of noteById) {
     const { copied } = JSON.parse(text) as MoveNote;
-    if (copied !== undefined) times.set(id, Math.min(noteTimeById.get(id) ?? 0, copied + COPIED_WITHIN_MS));
+    if (copied === undefined) continue;
+    // The note's own time is a second bound, because the row is recreated before the note records the end of the move.
+    times.set(id, Math.min(noteTimeById.get(id) ?? 0, copied + COPIED_WITHIN_MS));
   }
   return times;
 }

@@ -5,7 +5,7 @@
  * 1. `follow` or `getOrAdd` creates the subscription.
  * 2. `joinTopic` attaches it to a topic, which reads and serialises one app in one format for all subscribers.
  * 3. `noteDelivered` records each version that was sent. If the version `isBase`, the next one can be a patch to it.
- * 4. `drop` ends the subscription, and tells the subscriber to forget what it has stored for patches.
+ * 4. `drop` reverses `follow`. A subscriber to all apps still gets the app afterwards.
  */
 import { asAppError } from "@patina/base";
 import type { PacedOutput } from "./paced-output.js";
@@ -108,10 +108,12 @@ export class Subscriptions {
     const format = formatOf(wantsRows);
     if (former?.format.key === format.key) return former;
     try {
+      // A router has to subscribe to the app itself on this subscriber's behalf, which can throw `too-many`.
       options.source.hold?.(app, format, this.#reader);
-      this.#forget(app, subscription);
+      this.#resetSubscriberCopy(app, subscription);
       this.#leaveTopic(subscription);
       const topic = topics.join(app, format, this.#reader);
+      // A topic's `followers` counts only the subscribers that have named its app.
       if (kind !== "listed") {
         topic.followers++;
         if (former !== undefined) former.followers--;
@@ -126,12 +128,12 @@ export class Subscriptions {
     }
   }
 
-  /** Records that the subscriber has this version. A small app that it has not named is then no longer tracked. */
+  /** Records that the subscriber has this version. A `listed` app is then tracked only if it needs its topic. */
   noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
     subscription.deliveredVersion = version;
     subscription.mustSend = false;
-    const isSmall = !version.isBase && (subscription.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
-    if (subscription.kind === "listed" && isSmall) this.#remove(app, subscription);
+    const needsTopic = version.isBase || (subscription.topic?.machines ?? 0) >= KEPT_MACHINES_MIN;
+    if (subscription.kind === "listed" && !needsTopic) this.#remove(app, subscription);
   }
 
   drop(app: string): void {
@@ -159,13 +161,13 @@ export class Subscriptions {
   }
 
   #remove(app: string, subscription: Subscription): void {
-    this.#forget(app, subscription);
+    this.#resetSubscriberCopy(app, subscription);
     this.#leaveTopic(subscription);
     this.#byApp.delete(app);
   }
 
   /** Tells the subscriber to discard the app's partial message and its base for patches, if it has either. */
-  #forget(app: string, subscription: Subscription): void {
+  #resetSubscriberCopy(app: string, subscription: Subscription): void {
     const hadTransfer = this.#transfers.byApp.delete(app);
     const hadBase = subscription.deliveredVersion?.isBase === true;
     if (hadTransfer || hadBase) this.#output.send(JSON.stringify({ forget: app }));

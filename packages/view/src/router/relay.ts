@@ -2,6 +2,9 @@
  * Builds a router's replies to a worker that reads its own region through the router, because the worker's replica is
  * stale. The router relays only data from an agent whose replica is current. Anything else might be no better than what
  * the worker has, and is reported as a failure.
+ *
+ * `link` is the router's connection to one agent of that region. Its `mirror` caches each app's `part`, which is the
+ * app's state as that agent has sent it.
  */
 import type { FeedSource } from "../feed/source.js";
 import type { RegionLink } from "../sources/region-answers.js";
@@ -19,16 +22,18 @@ export function relayedReply(
   if (link?.isCurrent !== true || entry === undefined) return { app, failure: NOT_CURRENT };
   const { part, failure, staleSinceMs, atMs } = entry;
   if (failure !== undefined) return { app, failure };
-  // A part from the link's former agent may be as stale as the worker's own.
+  // The link has switched agents since it got this part, so the part may be as stale as the worker's own data.
   if (staleSinceMs !== undefined) return { app, failure: "its present agent has not sent the app yet" };
   // A relay needs whole rows, and a `short` part has only the columns for endpoints.
   if (part === undefined || part.short === true) return undefined;
-  return { app, part: part.age_ms === undefined ? part : { ...part, age_ms: Math.ceil(part.age_ms + nowMs - atMs) } };
+  if (part.age_ms === undefined) return { app, part };
+  // The part has aged further in the router's cache.
+  return { app, part: { ...part, age_ms: Math.ceil(part.age_ms + nowMs - atMs) } };
 }
 
 /**
  * The status that the worker receives. Problems of other regions and of the index are left out, because no relayed data
- * depends on them.
+ * depends on them. `unreached`, the number of regions without a current agent, is therefore at most 1.
  */
 export function relayedStatus(link: RegionLink | undefined, nowMs: number): ReturnType<FeedSource["status"]> {
   const lagMs = nowMs - (link?.mirror.allCurrentAtMs ?? -Infinity);
@@ -38,12 +43,13 @@ export function relayedStatus(link: RegionLink | undefined, nowMs: number): Retu
   return {
     generation: 0,
     lag_ms: lagMs,
+    // Slow apps are listed with their own lags, so that they do not increase `lag_ms` for all others.
     late: link.mirror
       .lateApps()
       .flatMap(([app, atMs]) => (Number.isFinite(atMs) ? [[app, nowMs - atMs] as const] : [])),
     relays: true,
-    excluded: link.excluded,
+    excluded: link.excluded, // A stale worker learns from this list that it has been removed.
     ...(!link.isCurrent && { unreached: 1 }),
-    ...(staleMs > 0 && { stale_ms: staleMs }),
+    ...(staleMs > 0 && { stale_ms: staleMs }), // How far the linked agent's own replica may be behind.
   };
 }

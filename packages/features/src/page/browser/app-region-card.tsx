@@ -14,15 +14,16 @@ import { serverOf, type Tone } from "./tones.js";
 /** Where a region's data came from. Only the source `region` is live; the others are fallbacks. */
 const SOURCES = { region: "the region", kept: "this router's cache", index: "the index only" };
 
-/** `place` has a `cause` if the app is unhealthy in this region. */
+/** `of` is the region's part of the app's lookup. `place` is the app's health there, with a `cause` if unhealthy. */
 export function RegionCard(props: { of: Region; fleet: FleetOverview; place: AppPlace | undefined }): JSX.Element {
-  const { of: placed, fleet, place } = props;
+  const { of: placed, fleet, place: health } = props;
   const { region, source, ageMs, instances, leftOut = 0 } = placed;
+  // A machine's tone (its colour) is `idle` if it is not meant to serve traffic, and `bad` if it is unhealthy.
   const expected = machinesIn(placed).filter(({ tone }) => tone !== "idle");
   const passing = <Share part={expected.filter(({ tone }) => tone !== "bad").length} whole={expected.length} />;
   const isLive = source === "region";
   const healthy = expected.length === 0 ? "none started" : passing;
-  const status = statusIn(placed, expected, place);
+  const status = statusIn(placed, expected, health);
   return (
     <section class={`panel card ${status.tone}`}>
       <div class="panel-head">
@@ -54,9 +55,10 @@ export function RegionCard(props: { of: Region; fleet: FleetOverview; place: App
 function statusIn(
   { source }: Region,
   expected: readonly Machine[],
-  place: AppPlace | undefined,
+  health: AppPlace | undefined,
 ): { tone: Tone; word: string } {
-  if (place?.cause !== undefined) return { tone: "bad", word: place.cause === "region-lost" ? "unreachable" : "down" };
+  if (health?.cause === "region-lost") return { tone: "bad", word: "unreachable" };
+  if (health?.cause !== undefined) return { tone: "bad", word: "down" };
   if (source !== "region") return { tone: "warn", word: "last known" };
   if (expected.length === 0) return { tone: "idle", word: "no endpoints" };
   return expected.some(({ tone }) => tone !== "bad")

@@ -13,6 +13,7 @@ export interface ShutOutWatchOptions {
   readonly objects: ObjectStore;
   readonly database: Pick<ReplicatedDatabase, "cluster" | "read" | "tableDigests">;
   readonly nodeId: string;
+  /** How this agent identifies itself to the store. Its `issuer` is the CA that issued the agent's certificate. */
   readonly claimant: () => Claimant;
   /** Whether no other member is responding. */
   readonly isAlone: () => boolean;
@@ -77,7 +78,8 @@ export class ShutOutWatch {
     const spare = await readSpare(objects, database.cluster.name);
     if (await hasNotice(objects, database.cluster.name, nodeId, spare))
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
-    const caReplacedAtMs = (await authoritiesOf(objects, database.cluster.name, spare)).ended.get(issuer);
+    const { ended: replacedAtMsByCa } = await authoritiesOf(objects, database.cluster.name, spare);
+    const caReplacedAtMs = replacedAtMsByCa.get(issuer);
     if (caReplacedAtMs === undefined) return undefined;
     return `this host is shut out: its CA was replaced at ${new Date(caReplacedAtMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
   }

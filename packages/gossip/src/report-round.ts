@@ -13,7 +13,7 @@ export class ReportRound {
   readonly #reported = new Set<OriginId>();
   /** The previous report. In an idle cluster, every report is the same object, so repeats can be skipped. */
   #last: Holdings | undefined;
-  /** Set once a report has referred to this member's holdings. */
+  /** A live view of this member's holdings. It is set by the first partial report, and read again by `end`. */
   #ownHoldings: HeldVersions | undefined;
 
   note(replica: OriginId, holdings: Holdings): void {
@@ -23,9 +23,11 @@ export class ReportRound {
   }
 
   /**
-   * Records a report that lists only some origins, and matches this member's holdings for the rest. Holdings only grow,
-   * so this member's holdings at the first such report are a lower bound for the unlisted origins, and those at the end
-   * of the round are an upper bound. Using these bounds can only delay stability, so it is safe.
+   * Records a partial report: the replica holds `listed`, and for all other origins the same as this member (`mine`).
+   *
+   * `mine` is merged only twice per round: at the first partial report, and in `end`. Holdings only grow, so if it has
+   * 5 versions of an origin at first and 8 at the end, every partial report in between meant 5 to 8. Counting 5 for
+   * `heldByAll` and 8 for `heldByAny` can only delay a purge, so it is safe.
    */
   noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;

@@ -1,16 +1,14 @@
 /**
- * Plans the next step for a machine that has arrived in its new region. `head` is that region's row and move note,
- * which is the machine's latest note, and stays `open` until the move is finished. After a move from iad to fra, the
- * first of these cases that applies gives the plan:
+ * Plans the next step for a machine that has arrived in its new region. Regions share no transaction, so each records
+ * its part of a move in a numbered note, and the note with the highest number says whose row counts.
  *
- * 1. fra's row was deleted during the move, so iad's old row may be the machine's only one, and must not be deleted.
- * 2. A concurrent move has got the same note number. fra writes a higher number to resolve the contradiction.
- * 3. iad still has the old row. It deletes the row, and notes that the machine is `gone` (a `depart` step).
- * 4. iad lacks only that note, and writes it (a `stay` step, which changes no row).
- * 5. A new machine has reused the id in iad, and is mistaken for the old row.
- * 6. Nothing else remains, so fra closes its note.
+ * Suppose that a machine has moved from iad to fra. Both regions now have a row, and fra has the latest note, which is
+ * still `open`. Normally two steps remain. First iad deletes its old row, and notes that the machine is `gone` (a
+ * `depart` step). Then fra closes its note (a `stay` step, which changes no row). The other cases below deal with
+ * deletions, concurrent moves and reused ids.
  *
- * An ordinary move needs only cases 3 and 6. `hasNotedRow` says that a region has the row that its note is about.
+ * A "place" is one region's row and note for the machine's id. `hasNotedRow` says that it has the row that its note is
+ * about.
  */
 import { homeOf, isOpenHere, originOf } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -31,14 +29,21 @@ import type { Settling } from "./settling.js";
 import { firstNote, followingNote, stepAt, keepMachineAt, step } from "./steps.js";
 import type { Survey } from "./survey.js";
 
-/** Returns undefined if the move is finished. */
+/**
+ * Returns undefined if the move is finished. `survey` has the places of all regions that answered, and `head` is
+ * fra's. A note names the other end of its move, so `head.region` is fra, and `head.note.region` is iad.
+ */
 export function finishMove(survey: Survey, head: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== head);
   const oldRowPlace = others.find((place) => isRowOf(place, head));
+  // If fra's row was deleted during the move, iad's old row may be the machine's only one, and must not be deleted.
   if (oldRowPlace !== undefined && wasDeletedDuringMove(head)) return keepOldRow(survey, head, oldRowPlace);
+  // If a concurrent move has got the same note number, fra overrules it by writing a higher number.
   if (survey.notes.some((other) => contradicts(other, head)))
     return keepMachineAt(survey, head, head, head.note.region);
   if (oldRowPlace !== undefined) return depart(head, oldRowPlace, "depart");
+
+  // No old row is left, but iad may still lack its `gone` note, or may have reused the id for a new machine.
   const unaware = others.find((place) => lacksGoneNote(survey, place, head));
   if (unaware !== undefined) return depart(head, unaware, "stay");
   const hidden = others.find((place) => isMistakenForOldRow(place, head));
@@ -47,8 +52,9 @@ export function finishMove(survey: Survey, head: NotedAt): Settling | undefined 
 }
 
 function wasDeletedDuringMove(head: NotedAt): boolean {
-  // A note without `life` is from an earlier release, and is not taken as proof that its move finished.
-  const isFinished = head.note.life !== undefined && head.note.open !== true;
+  // A note from an earlier release is not taken as proof that its move finished.
+  const isFromEarlierRelease = head.note.life === undefined;
+  const isFinished = !isFromEarlierRelease && head.note.open !== true;
   return !hasNotedRow(head) && !isFinished;
 }
 
@@ -68,9 +74,10 @@ function contradicts(other: NotedAt, head: NotedAt): boolean {
 }
 
 /**
- * Records in `place` that the machine has gone, with a copy of its row. A copy is made only while the move is open, so
- * a closed move is reopened first. The new region's note then outlives the copy, and a missing note proves that the
- * arrival was lost.
+ * Writes the `gone` note in `place`, with a copy of the machine's new row.
+ *
+ * A copy in iad without a note in fra must prove that fra has lost the arrival, so fra's note must not expire before
+ * the copy does. A note expires a week after it is closed, so a closed move is reopened before the copy is made.
  */
 function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settling {
   const row = hasNotedRow(head) ? head.row : undefined;
@@ -93,7 +100,7 @@ function lacksGoneNote(survey: Survey, place: MachineAt, head: NotedAt): boolean
   if (hasExpired(head) || hasNotedRow(place) || survey.isReserved(place, appOfNote(head))) return false;
   // Only two regions need the note: the source of the last move, and the machine's first region.
   if (place.region === head.note.region) return (place.note?.number ?? 0) < head.note.number;
-  return place.region === visibleOrigin(head) && (!isNoted(place) || hasExpired(place));
+  return place.region === firstRegionOf(head) && (!isNoted(place) || hasExpired(place));
 }
 
 /**
@@ -101,12 +108,12 @@ function lacksGoneNote(survey: Survey, place: MachineAt, head: NotedAt): boolean
  * old row.
  */
 function isMistakenForOldRow(place: MachineAt, head: NotedAt): boolean {
-  const isAtOrigin = place.region === visibleOrigin(head) && isSameApp(place.app, appOfNote(head));
-  return isAtOrigin && place.row !== undefined && !hasUnexpiredNotedRow(place);
+  const isInFirstRegion = place.region === firstRegionOf(head) && isSameApp(place.app, appOfNote(head));
+  return isInFirstRegion && place.row !== undefined && !hasUnexpiredNotedRow(place);
 }
 
-/** The region in which the machine's life began, for as long as responses still include it. */
-function visibleOrigin(head: NotedAt): string | undefined {
+/** The machine's first region, before any move. Undefined once the new region's responses no longer name it. */
+function firstRegionOf(head: NotedAt): string | undefined {
   const note = visibleNoteAt(head);
   return note && originOf({ region: head.region, note });
 }

@@ -74,6 +74,7 @@ async function statesIn(
     // These two fields are present only if the region has the row. Spreading `false` adds nothing.
     const writeTimeField = row !== null && { written_at: writtenMs };
     const appField = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
+    // `toMachineAt` ignores `worker` and `seen`. If the machine has a note, `notesById` replaces the null.
     const baseState = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
     return toMachineAt({ ...baseState, ...writeTimeField, ...appField, ...notesById.get(id) });
   });

@@ -1,7 +1,10 @@
 /**
- * Orders an app's regions by how near they are to a client. The great-circle distance decides if both locations are
- * known. The router's measured round-trip times break ties, and also decide if the client names no location. Round-trip
- * times are rounded to powers of two, so that noise does not move an app's clients between regions.
+ * Provides the three measures by which an app's regions are ordered for a client, from most to least important:
+ *
+ * 1. `rankOf` puts regions with problems last.
+ * 2. `distanceTo` gives the great-circle distance, if both locations are known.
+ * 3. `rttRank` lets a router break ties by its measured round-trip times, as when the client names no location. The
+ *    times are rounded to powers of two, so that noise does not move an app's clients between regions.
  */
 import type { Contact } from "@patina/endpoints";
 
@@ -37,6 +40,7 @@ export function distanceTo(
 interface Ranked {
   readonly region: string;
   readonly source?: string;
+  /** Set if contact was `lost`. A `returning` region responds again, but not yet for long enough to rank first. */
   readonly contact?: Contact | undefined;
   readonly minority?: true | undefined;
   readonly class?: string | undefined;
@@ -49,7 +53,7 @@ interface Ranked {
  */
 export const AS_MINORITY = { contact: "returning", minority: true } as const;
 
-/** Undefined for a region that ranks as live. */
+/** The region's real `contact`, ignoring the `returning` that `AS_MINORITY` adds for older subscribers. */
 export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minority">): Contact | undefined {
   return minority === true && contact === "returning" ? undefined : contact;
 }
@@ -66,7 +70,7 @@ export function rankOf(region: Ranked): number {
   return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
 }
 
-/** Orders the regions of a placement for another caller, as a plan for that caller would. Ties keep their order. */
+/** Sorts an already ordered list again for a client at `near`, by problems and distance. Ties keep their order. */
 export function nearestFirst<T extends Ranked>(
   regions: readonly T[],
   near: Near | undefined,

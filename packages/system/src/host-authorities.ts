@@ -20,8 +20,8 @@ const DIRECTORIES = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 const FILE_BYTES_MAX = 4 << 20;
 const CERTIFICATE = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END (TRUSTED )?CERTIFICATE-----/g;
 
-/** The last context, and the environment settings (`places`) from which it was built. */
-let cache: { readonly places: string; readonly context: SecureContext } | undefined;
+/** The last context, and the environment settings from which it was built. */
+let cache: { readonly settingsJson: string; readonly context: SecureContext } | undefined;
 
 /**
  * Returns a TLS context that trusts the host's CAs. It is cached, because parsing the files blocks the thread for about
@@ -29,9 +29,9 @@ let cache: { readonly places: string; readonly context: SecureContext } | undefi
  */
 export function hostAuthorities(): SecureContext {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
-  const places = JSON.stringify([bundle, dirs, extra]);
-  if (cache?.places === places) return cache.context;
-  cache = { places, context: createSecureContext({ ca: hostCertificates(), allowPartialTrustChain: true }) };
+  const settingsJson = JSON.stringify([bundle, dirs, extra]);
+  if (cache?.settingsJson === settingsJson) return cache.context;
+  cache = { settingsJson, context: createSecureContext({ ca: hostCertificates(), allowPartialTrustChain: true }) };
   return cache.context;
 }
 
@@ -43,7 +43,7 @@ export function hostCertificates(): string[] {
     ...(bundle ? [bundle] : BUNDLES),
     ...(dirs ? dirs.split(delimiter) : DIRECTORIES).flatMap(filesIn),
   ];
-  // Most certificates are in several places, with different line breaks.
+  // Most certificates are in several files, with different line breaks.
   const certificates = [...rootCertificates, ...files.flatMap(certificatesIn)];
   const distinct = new Map(certificates.map((pem) => [pem.replaceAll(/\s/g, ""), pem]));
   return [...distinct.values()];
@@ -53,7 +53,7 @@ function filesIn(dir: string): string[] {
   try {
     return readdirSync(dir).map((name) => join(dir, name));
   } catch {
-    return []; // Each system has only some of these places.
+    return []; // Each system has only some of these directories.
   }
 }
 

@@ -32,11 +32,11 @@ interface OwnCatalogInputs {
 
 export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInputs): CatalogParts {
   const { name } = daemon.database.cluster;
-  // Both ends of this link are in the same process, so there is no connection that pings would have to test.
+  // Both ends of this link are in the same process, so it can ping less often than a link over the network.
   const config = { ...defaultLinkConfig, pingEveryMs: 1000 };
   return {
     rules,
-    keepMs: Infinity,
+    keepMs: Infinity, // The machines stay listed however long the link is silent.
     regions: () => [name],
     mayHave: () => true,
     follow: (app) => follow(view, app),
@@ -57,8 +57,10 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
 }
 
 /**
- * Subscribes to an app, and returns a promise if its data is still on the way. The catalog has every app, but a stale
- * worker gets a router's data only for subscribed apps. If the view is full, the catalog's own data is used.
+ * Subscribes to an app's endpoints in this region (`"own"`), and returns a promise if they are still on the way.
+ *
+ * The catalog already has every app from the worker's replica. If that replica is stale, however, the worker reads
+ * through a router, and does so only for subscribed apps. If the view is full (`too-many`), the replica's data is used.
  */
 function follow(view: View, app: string): Promise<unknown> | undefined {
   try {

@@ -42,11 +42,12 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
       return onResult(false);
     }
     if (isAsking || systemNow().monotonicMs < nextCheckMs) return;
+    // These are the peers that may be running, including suspected ones.
     const peers = agent.members().filter(({ state }) => isUpFor("presence", state));
     if (!hasPeerConfirmed) {
       // Without a peer's confirmation, only a region's sole member may trust the setting. Peers that stopped before
       // this worker did may be running again behind a partition.
-      onResult(peers.length === 0 && agent.database.members.roster().every((node) => node === agent.nodeId));
+      onResult(peers.length === 0 && isSoleMember(agent));
     }
     if (peers.length === 0) return;
     isAsking = true;
@@ -69,14 +70,21 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
   void check();
 }
 
+/** The roster lists the region's members whether they are running or not. */
+function isSoleMember(agent: StandaloneCheckOptions["agent"]): boolean {
+  return agent.database.members.roster().every((node) => node === agent.nodeId);
+}
+
 /**
- * Whether each member has either proved that its writes are here, or been found to be late. Until then, a "current"
- * replica proves nothing after a start: a replica counts as current until a member is found to be late, and a region's
- * first host has no seeds to wait for.
+ * Whether this worker knows, for each other member, either that it has that member's writes or that they are late.
+ *
+ * Until then, `isCurrent` can be wrong after a start. A region's first host has no seeds to wait for, so it counts as
+ * synced at once, and its replica counts as stale only once a member is found to be late.
  */
 function isLagMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {
   const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
-  return [...agent.database.members.voters(), ...running]
+  const membersNotRecordedAsGone = agent.database.members.voters();
+  return [...membersNotRecordedAsGone, ...running]
     .filter((node) => node !== agent.nodeId && !stopped.has(node))
     .every((node) => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node));
 }

@@ -57,7 +57,8 @@ export class OwnRegistrars {
    */
   async #renewWorkerLease(source: string, report: RegistrarReport): Promise<void> {
     const { registrars, owners } = this.#daemon.database;
-    // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write.
+    // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write. Only a
+    // scheduler's new lease has to wait for its turn, because the number of those leases is limited.
     if (!this.#schedulerLeases.isNew(source)) this.#workerLeases.renew(source, report);
     return this.#enqueue(async () => {
       const wasNew = this.#schedulerLeases.isNew(source);
@@ -122,7 +123,7 @@ export class OwnRegistrars {
     const { registrars, owners } = this.#daemon.database;
     const { worker } = owners.self;
     // An agent that has not caught up must not expire a Kubernetes lease, which may long since have moved to another
-    // agent.
+    // agent. `mayWriteLapses` is false for one lease period after a disk failure, so that registrars can renew first.
     const kubernetesStates =
       this.#daemon.hasSynced && this.#workerLeases.mayWriteLapses
         ? this.#kubernetesLeases.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
@@ -133,7 +134,11 @@ export class OwnRegistrars {
     ];
   }
 
-  /** An agent that cannot write an expiry, for example on a full disk, reports it to its peers in a bit mask. */
+  /**
+   * An agent that cannot write an expiry, for example on a full disk, reports it to its peers in a bit mask. This
+   * publishes this agent's mask in `lapses.own`, and reads the peers' masks. `#unwrittenExpiries` then decides which
+   * count. None does if most running nodes report one, because the whole region would lose its healthy machines.
+   */
   #exchangeUnwrittenExpiries(): ReadonlyMap<string, readonly string[]> {
     const { lapses, nodeId } = this.#daemon;
     const ownReport = this.#workerLeases.unwritten(this.#storedWorkerLeases());
@@ -142,7 +147,8 @@ export class OwnRegistrars {
     const masksByNode = new Map(peerMasks);
     const hasUnwrittenExpiries = ownReport.leases !== 0;
     if (hasUnwrittenExpiries) masksByNode.set(nodeId, ownReport.leases);
-    return this.#unwrittenExpiries.tick(masksByNode, new Set([...askedPeers, nodeId]));
+    const runningNodes = new Set([...askedPeers, nodeId]);
+    return this.#unwrittenExpiries.tick(masksByNode, runningNodes);
   }
 
   #storedWorkerLeases(): RegistrarState[] {

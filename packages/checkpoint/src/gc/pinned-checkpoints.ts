@@ -22,10 +22,12 @@ export async function pinnedByHistory(
   const reasons = new Map<string, string>();
   try {
     const record = await latestGeneration(objects, cluster);
+    // `manifestId` names the initial checkpoint, and is null if the generation started empty.
     if (record !== undefined && record.manifestId !== null)
       reasons.set(record.manifestId, `generation ${record.generation} began with it`);
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
+    // Initial checkpoints all carry the same reserved generation number. Without the record, any could be the one.
     const initialCheckpoints = oldestFirst.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION);
     for (const { id } of initialCheckpoints)
       reasons.set(id, "the record of the newest generation is damaged, and may name it");

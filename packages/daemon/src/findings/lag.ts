@@ -11,7 +11,10 @@ import { defaultMembershipConfig, type Member } from "@patina/membership";
 /** What an agent currently knows about its connections to the other members. */
 export interface Connectivity {
   readonly self: NodeId;
-  /** How up to date the replica is. Its `stalled` lists the members whose changes have stopped arriving. */
+  /**
+   * How up to date the replica is. Its `stalled` lists the members whose changes have stopped arriving. `isStuck` means
+   * that the fault is probably on this agent's side, for example because most members are running but stalled.
+   */
   readonly freshness: Freshness;
   readonly members: readonly Member[];
   /** Members with an open stream. */
@@ -71,7 +74,7 @@ export function datagramFault(connectivity: Connectivity): string | undefined {
 }
 
 /**
- * An agent that has no stream to any live member is not ready, so that a load balancer prefers other agents. The same
+ * A stuck agent without a stream to any member is not ready, so that a load balancer prefers other agents. The same
  * fault may affect every agent, so the agent with the lowest node id stays ready, and clients still have one to use.
  */
 export function whyCutOff({ self, freshness, members, reachable, now }: Connectivity): string[] {

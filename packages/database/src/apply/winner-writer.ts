@@ -36,9 +36,14 @@ export class WinnerWriter {
     this.#parts = parts;
   }
 
+  /**
+   * `incoming.state` has the row's encoded values, and is undefined for a deletion. The losing `local` row, if any, is
+   * `stored` in its table, kept aside because its table is `unknown`, or a `tombstone`.
+   */
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: origin, state } = incoming;
     const { epoch, hlc, version } = stamp;
+    // Update the ownership records. The epoch counts the row's changes of owner, and a new one ends any dispute.
     this.#parts.owners.noteMerged(this.#parts.db, row, localClock(local)?.epoch);
     const hash = state === undefined ? 0n : rowHash(row.table, row.key, stamp, state);
     const oldHash = (local.stored?.clock ?? local.unknown?.clock)?.hash ?? 0n;
@@ -56,7 +61,8 @@ export class WinnerWriter {
     { stored, tombstone }: LocalRow,
     clock: HashedClock,
   ): ChangedRow | undefined {
-    if (rows === undefined) {
+    const isTableUnknown = rows === undefined;
+    if (isTableUnknown) {
       this.#writeUnknown(row, state, clock, tombstone);
       return undefined;
     }

@@ -61,6 +61,8 @@ export class HandoffWrites {
     // Claiming a row that this worker already owns has an effect only if another worker contests it.
     const isContested = isClaim && this.#owners.conflictLog.isContested(db, table.name, keyBytes, before.epoch);
     if (update.length === 0 && !isContested) return undefined;
+
+    // The row may also have values of columns that this agent's schema lacks.
     const unknownColumns = unknownColumnsLeft(table, values, current.unknownColumns);
     const app = rows.appOf(key, current.values);
     return {
@@ -70,8 +72,8 @@ export class HandoffWrites {
       before,
       values,
       unknownColumns,
-      epoch: before.epoch,
-      hlc: undefined,
+      epoch: before.epoch, // The epoch counts changes of owner. The ownership rules raise it afterwards.
+      hlc: undefined, // The row gets the timestamp of its transaction.
       hasTombstone: false,
       state: encodeState(table, values, unknownColumns),
       appBefore: app,

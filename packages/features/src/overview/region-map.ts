@@ -19,7 +19,7 @@ export class RegionMap implements AppMap {
   #classes: ReadonlyMap<string, string> = new Map();
   /** The apps' names, sorted for the binary search in `appsAfter`. */
   #names: readonly string[] = [];
-  #wasCurrent = false;
+  #wasWholeFleet = false;
   #reading: Promise<void> | undefined;
   #keptUntilMs = -Infinity;
 
@@ -28,9 +28,12 @@ export class RegionMap implements AppMap {
     this.#tables = tables;
   }
 
-  /** False if the map may lack apps, because the worker is behind its region or was behind at the last reading. */
+  /**
+   * False if the map may lack apps. `isWholeFleet` means that the worker's replica is current, and that its peers agree
+   * that there is no other region. That must be true now, and must have been true when the apps were read.
+   */
   get isComplete(): boolean {
-    return this.#wasCurrent && this.#tables.isWholeFleet();
+    return this.#wasWholeFleet && this.#tables.isWholeFleet();
   }
 
   get size(): number {
@@ -65,10 +68,10 @@ export class RegionMap implements AppMap {
 
   async #read(): Promise<void> {
     const beganMs = monotonicMs();
-    const wasCurrent = this.#tables.isWholeFleet();
+    const wasWholeFleet = this.#tables.isWholeFleet();
     this.#classes = await this.#tables.appClasses();
     this.#names = [...this.#classes.keys()].sort();
-    this.#wasCurrent = wasCurrent;
+    this.#wasWholeFleet = wasWholeFleet;
     this.#keptUntilMs = beganMs + REUSE_FACTOR * (monotonicMs() - beganMs);
   }
 }

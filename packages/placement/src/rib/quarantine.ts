@@ -1,6 +1,6 @@
 /**
  * Holds the rows of the global index that a router keeps out of its in-memory map, so that one bad row cannot break
- * every router. Each entry has the reason, and the row's last valid state, which the map keeps serving. Entries are
+ * every router. Each entry has the reason, and the row's last valid value, which the map keeps serving. Entries are
  * plain data, so that they can be saved across a restart.
  *
  * A row that was being applied when the process crashed is a "suspect". It stays in quarantine until it changes, even
@@ -15,16 +15,17 @@ export interface QuarantinedRow<T = Route | RegionState> {
   readonly app: string | undefined;
   readonly region: string;
   readonly reason: string;
-  /** Identifies this state of the row. A changed row is checked again. */
+  /** Identifies the version of the row that was quarantined. A changed row is checked again. */
   readonly state: string;
   /** The origin that wrote the row. */
   readonly origin: string;
   readonly sinceMs: number;
+  /** The last valid value, if there was one: a `Route` for an app's row, or a `RegionState` for a region's row. */
   readonly lastGood: T | undefined;
 }
 
 /**
- * The most rows that are listed. Further rows are only counted, and their last valid states stay in the map until a
+ * The most rows that are listed. Further rows are only counted, and their last valid values stay in the map until a
  * restart.
  */
 const QUARANTINED_MAX = 1000;

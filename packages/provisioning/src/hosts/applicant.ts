@@ -68,9 +68,9 @@ export function assertNoOtherNode({ etc, data }: Directories, cluster: string, n
   });
 }
 
-export function chooseWorkerName({ name, hostname }: Enrolment, config: string): string {
-  const previousName = existsSync(config)
-    ? loadConfig(config, {}, z.looseObject({ worker: z.string().optional() })).worker
+export function chooseWorkerName({ name, hostname }: Enrolment, configPath: string): string {
+  const previousName = existsSync(configPath)
+    ? loadConfig(configPath, {}, z.looseObject({ worker: z.string().optional() })).worker
     : undefined;
   const chosen = name ?? previousName ?? hostname.replace(/\..*/, "");
   if (MACHINE_NAME.test(chosen)) return chosen;
@@ -91,7 +91,8 @@ export function chooseAddress(enrolment: Enrolment, home: string): string | unde
 }
 
 /**
- * Whether an address belongs to this host. A signer cannot tell a host with a second address from a copy of its disk.
+ * Whether an address belongs to this host. A signer may report that this node is already running at another address.
+ * Only the host can tell whether that is a second address of its own, or another host with a copy of its disk.
  */
 export async function isLocalAddress(address: unknown): Promise<boolean> {
   if (typeof address !== "string") return false;

@@ -48,7 +48,8 @@ export class StoreKeys {
     const currentKey = this.present();
     const preparedKey = this.prepared(store);
     if (preparedKey === undefined) return;
-    // `names` survives a rotation, so it differs only between unrelated keys.
+    // Save the current key, unless the prepared one is the same key or a rotation of it. The secret in `names`, which
+    // hides the names of objects, tells these cases apart, because a rotation never changes it.
     if (currentKey !== undefined && currentKey.names !== preparedKey.names)
       writeSecret(join(this.#dir, `former-${keyFileNameOf(currentKey)}`), textOfKeyRing(currentKey));
     moveDurably(this.pathFor(store), this.path);

@@ -12,8 +12,9 @@ import type { NodeId, Now } from "@patina/base";
 export class Absences {
   readonly absentSince = new Map<NodeId, number>();
   /**
-   * The nodes whose current absence has been recorded as a departure. If only this member cannot reach a node, the node
-   * withdraws the record, and this member must not write it again.
+   * The absent nodes that have been marked as departed in the replicated member table. `Eviction` fills this set, so
+   * that it marks a node only once per absence. A running node that only this member cannot reach removes the mark, and
+   * would otherwise be marked again and again.
    */
   readonly recorded = new Set<NodeId>();
   readonly #downSince = new Map<NodeId, number>();

@@ -2,7 +2,11 @@
  * Lets `Reconciliation` request a full version vector from only one peer at a time. Peers normally send short reports,
  * which list only the writers (origins) that were active recently. A member that joins or returns differs from all its
  * peers in the other origins too, and a hundred full reports would block it for seconds. The other peers are therefore
- * postponed, and compared again once this member has caught up.
+ * postponed, and compared again once this member has caught up. For example:
+ *
+ * 1. The short reports of A and B are not enough. `mayAsk` allows a request to A, and postpones B.
+ * 2. A sends its full report, and then the missing versions. B is waiting, so `onAnswered` has A compared again.
+ * 3. A's short report is now enough, so this member has caught up. `onMatched` returns B for a new comparison.
  */
 import type { NodeId, Now } from "@patina/base";
 

@@ -31,15 +31,18 @@ export interface Share {
   readonly rows: number;
 }
 
-/** A row that has yet to be written. `seq` is its position in the plan, and `bytes` holds its encoded values. */
+/** A row that has yet to be written. `seq` is its position in the plan. */
 export interface WaitingRow {
   readonly seq: number;
   readonly outcome: Action;
+  /** The encoded values to write or, for a deletion, the row's current values. */
   readonly bytes: Buffer;
   readonly unlessAfter: string;
 }
 
 const TO_WRITE = "outcome IN ('insert', 'update', 'delete')";
+/** The row's agent was unavailable, or rejected the write. Rows with any other reason are left alone on purpose. */
+const FAILURES: readonly Outcome[] = ["owner-absent", "refused"];
 
 export class Plan {
   readonly #db = new Database("");
@@ -47,6 +50,7 @@ export class Plan {
   readonly #add: PreparedStatement;
 
   constructor() {
+    // The transaction needs no commit, because the database is discarded when it is closed.
     this.#db.exec(`BEGIN;
       CREATE TABLE rows (seq INTEGER PRIMARY KEY, tbl, owner, outcome, detail, unless_after, key, present, wanted);
       CREATE INDEX by_share ON rows (tbl, owner)`);
@@ -111,7 +115,7 @@ export class Plan {
     );
     const sum = (outcomes: readonly Outcome[]): number =>
       counts.reduce((total, { outcome, rows }) => total + (outcomes.includes(outcome) ? rows : 0), 0);
-    return { counts, shown, changes: sum(ACTIONS), unwritten: sum(["owner-absent", "refused"]) };
+    return { counts, shown, changes: sum(ACTIONS), unwritten: sum(FAILURES) };
   }
 
   close(): void {

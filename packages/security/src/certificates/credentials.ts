@@ -38,8 +38,8 @@ const CURVE = "prime256v1";
 
 /**
  * Throws `config-invalid` unless the certificate uses P-256, matches the key, names a member, and is signed by a CA in
- * `ca`. A certificate that has expired or is not valid yet is accepted, and its node runs without peers until it has a
- * valid one.
+ * `ca` or by an intermediate CA in its own file. A certificate that has expired or is not valid yet is accepted, and
+ * its node runs without peers until it has a valid one.
  */
 export function parseCredentials(texts: CredentialTexts): Credentials {
   const authorities = authoritiesIn(texts);

@@ -1,9 +1,11 @@
 /**
- * Gathers the apps that a subscriber has named in an `ask` request to a feed. Each app takes one of three ways:
+ * Builds the response to an `ask` request, in which a subscriber (another agent) asks for the current state of some
+ * apps. Each app is delivered in one of three ways:
  *
- * - If the app is subscribed, its pending update is sent ahead of the response.
- * - Otherwise, its state is embedded in the response.
- * - If it is too large or not ready, the response lists it as `owed`, and it has to arrive through a subscription.
+ * - If the subscriber follows the app, the pending update in its outbox is sent ahead of the response.
+ * - Otherwise, the app's state is embedded in the response.
+ * - If the state is too large, not ready, or still being transferred, the response lists the app as `owed`. It then has
+ *   to arrive through a subscription.
  */
 import { messageOf } from "@patina/base";
 import { machineCount } from "../wire/parts.js";
@@ -28,9 +30,9 @@ export function gatherReplies(
   const owed: string[] = [];
   let chars = 0;
   for (const app of apps) {
-    const state = outbox.flush(app);
-    if (state === "sent") continue;
-    const mayEmbed = state === "unfollowed" && chars < limits.chars;
+    const delivery: "sent" | "in-transfer" | "unfollowed" = outbox.flush(app);
+    if (delivery === "sent") continue;
+    const mayEmbed = delivery === "unfollowed" && chars < limits.chars;
     const text = mayEmbed ? serialiseApp(source, app, format, limits.machines) : undefined;
     chars += text?.length ?? 0;
     if (text !== undefined && text.length <= limits.appChars) replies.push(text);

@@ -1,6 +1,6 @@
 /**
- * Holds a feed's topics, each of which is one app in one format, and decides when their subscribers ("readers") are
- * notified of a change:
+ * Decides when the subscribers ("readers") of an agent's feed are told that an app has changed. Those that want the
+ * same app in the same format share a topic, which reads the app's state from the feed's source once for all of them.
  *
  * 1. `changed` puts the app into a backlog.
  * 2. When the backlog reaches the app, its topics read it again, and their subscribers queue an update.
@@ -30,6 +30,10 @@ const LARGE_MACHINES = 5000;
 /** The value of an app in `#coolingDown` until it changes again. */
 const NO_CHANGE_WAITING = undefined;
 
+function hasInitialState(topic: Topic<TopicReader>): boolean {
+  return topic.isRead;
+}
+
 export class Topics {
   /** The subscribers to all apps. */
   readonly listers = new Set<TopicReader>();
@@ -48,7 +52,7 @@ export class Topics {
     this.#options = options;
     this.#backlog = new Backlog({
       clock: options.clock,
-      rests: true,
+      rests: true, // The backlog pauses between its rounds, but passes on an isolated change at once.
       work: (app, sinceMs) => this.#passOnChange(app, sinceMs, false),
     });
   }
@@ -85,8 +89,11 @@ export class Topics {
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
     // On a router, an app's initial state arrives as a change, and must not wait for a pause.
-    for (const { isRead, readers } of topics) if (!isRead) for (const reader of readers) reader.mayBegin(app);
-    if (this.listers.size === 0 && !topics.some(({ isRead }) => isRead)) return;
+    for (const topic of topics) {
+      if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
+    }
+    const needsUpdate = this.listers.size > 0 || topics.some(hasInitialState);
+    if (!needsUpdate) return;
     if (!this.#coolingDown.has(app)) this.#backlog.add(app);
     else this.#coolingDown.set(app, this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs());
   }
@@ -111,12 +118,14 @@ export class Topics {
     const topics = this.#byApp.get(app) ?? [];
     let workMs = 0;
     for (const topic of topics) {
-      if (topic.isRead) topic.read();
+      if (hasInitialState(topic)) topic.read();
       for (const reader of topic.readers) reader.changed(app, sinceMs, isLate);
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
-    if (!topics.some(({ isRead, isWithheld }) => isRead && isWithheld)) this.#withheld.delete(app);
+    // `read` sets `isWithheld` if the source is still waiting for the app's new state.
+    const keepsEarlierState = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
+    if (!keepsEarlierState) this.#withheld.delete(app);
     else if (!this.#withheld.has(app)) this.#withheld.set(app, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
     this.#startCooldown(app, topics, workMs);

@@ -26,7 +26,7 @@ export function fieldsPatch(before: Fields, after: Fields, except?: string): Fie
   return { ...(set.length > 0 && { set }), ...(drop.length > 0 && { drop }), ...(within.length > 0 && { within }) };
 }
 
-/** Goes through a map, since a machine may be called `__proto__`. */
+/** Returns the patched object. It is built in a `Map`, because keys include machine ids, which may be `__proto__`. */
 export function applyToFields(before: Fields, { set = [], drop = [], within = [] }: FieldsPatch): Fields {
   if (set.length + drop.length + within.length === 0) return before;
   const fields = new Map(Object.entries(before));

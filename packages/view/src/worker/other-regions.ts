@@ -48,11 +48,14 @@ export function otherRegions(
   const staleReason = link.whyStale(entry, nowMs);
   const isLive = staleReason === undefined;
 
-  // Wait for the app's initial state, or for whole rows if only some columns have arrived.
+  // Endpoint lists need only some columns, so the cached state may be unusable for a caller that needs whole rows. That
+  // caller waits until `rowsUntilMs`. With nothing to wait for, the deadline is `NOT_AWAITED`, which has always passed.
   const waitMs = 2 * viewConfig.firstReplyMs;
   const rowsUntilMs = need === "rows" && isLive ? rowsAwaitedUntilMs(entry, waitMs) : NOT_AWAITED;
-  if (part === undefined || nowMs < rowsUntilMs) {
-    const waitUntilMs = link.isAwaited(entry) ? entry.atMs + waitMs : rowsUntilMs;
+  const awaitsWholeRows = nowMs < rowsUntilMs;
+  if (part === undefined || awaitsWholeRows) {
+    const mayInitialStateArrive = link.isAwaited(entry);
+    const waitUntilMs = mayInitialStateArrive ? entry.atMs + waitMs : rowsUntilMs;
     const isPending = nowMs < waitUntilMs;
     const expiresAtMs = isPending ? waitUntilMs : Infinity;
     return { ...allMissing(staleReason ?? "no router has answered yet"), isPending, expiresAtMs };
@@ -70,7 +73,8 @@ export function otherRegions(
   const lastKnown = withPresentAges(part, entry.atMs, need, nowMs);
   const regions = lastKnown.regions.map((region): PlacedRegion => {
     if (!hasRows(region)) return region;
-    const ageMs = Math.max(silentMs + mirror.slowerMs(region.region), region.ageMs);
+    const regionsExtraLagMs = mirror.slowerMs(region.region);
+    const ageMs = Math.max(silentMs + regionsExtraLagMs, region.ageMs);
     return { ...region, grade: "stale", source: "kept", ageMs, note: staleReason };
   });
   const expiresAtMs = Math.min(lastKnown.expiresAtMs, whenTooOld(silentMs, keepMs, nowMs));
@@ -81,7 +85,10 @@ export function allMissing(reason: string): OtherRegions {
   return { regions: [], missing: [{ region: ALL_OTHERS, reason }], expiresAtMs: Infinity };
 }
 
-/** Brings the ages up to date. A region that was carried over from an earlier router is dropped at its `ageMaxMs`. */
+/**
+ * Brings the regions' ages up to date. After a switch of routers, the worker keeps its last known machines in regions
+ * for which the new router has none. Such a region has an `ageMaxMs`, and is dropped here once it is older than that.
+ */
 function withPresentAges(part: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
   const received: readonly KeptRegion[] = part.regions;
   const regions: PlacedRegion[] = [];

@@ -33,9 +33,12 @@ const WAIT_DEFAULT_MS = 1000;
 
 export interface RegionalParts {
   readonly daemon: Daemon;
+  /** The publisher, which tells the routers which apps this region has. */
   readonly border: BorderDriver;
+  /** Tracks the state of all workers in the region. */
   readonly workers: WorkerParts;
   readonly appReader: AppReader;
+  /** The caches and feeds with which this agent resolves apps. Its `parts` reads an app's state in this region. */
   readonly worker: WorkerView;
   readonly endpointRules: EndpointRules;
   readonly routers: Routers;
@@ -116,12 +119,12 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { wa
     const name = c.req.param("app");
     const limit = limitOf(c);
     const waited = await awaitRequestedWrite(c, waiting);
-    const placement = appReader.app(name);
-    if (placement === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
+    const appSummary = appReader.app(name);
+    if (appSummary === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
       // The app cannot be called absent, because other agents of the region may have rows that this one lacks.
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
-    if (placement === undefined) {
+    if (appSummary === undefined) {
       // The region has the final say on whether it has an app. The router needs the generation in order to accept this
       // response.
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
@@ -134,7 +137,7 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { wa
     const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
     const paging = leftOut === 0 ? {} : { left_out: leftOut, next };
     const ageMs = Math.max(parts.ageMsOf(found.machines), staleMsOf(daemon));
-    return { region, generation, ...placement, age_ms: ageMs, ...waited, ...paging, ...found };
+    return { region, generation, ...appSummary, age_ms: ageMs, ...waited, ...paging, ...found };
   });
 }
 

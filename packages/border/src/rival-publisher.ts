@@ -11,17 +11,21 @@ interface LastHeartbeat {
   /** Undefined if the router has no heartbeat. */
   readonly publisher: string | undefined;
   readonly ageMs: number;
+  /** Another agent whose heartbeats take turns with the publisher's. Routers of earlier releases never report one. */
   readonly alternatesWith: string | undefined;
 }
 
 /**
- * How long a rival is remembered. Two publishers overwrite each other's heartbeat, so a router of an earlier release
- * does not show the rival at every check.
+ * How long a rival, or a member's joining or leaving, is remembered. Two publishers overwrite each other's heartbeat,
+ * so a router that reports only the last one does not show the rival at every check.
  */
 const REMEMBERED_MS = 60_000;
 
 /** A heartbeat's age is only as exact as two hosts' clocks. */
 const MARGIN_MS = 5000;
+
+/** A `sinceMs` that precedes every heartbeat, so that the candidate need not send another. */
+const CONFIRMED_AT_ONCE = -Infinity;
 
 export class RivalPublisher {
   /**
@@ -43,7 +47,7 @@ export class RivalPublisher {
       const api = [alternatesWith, publisher].find((it) => isOnOtherSide(it));
       if (api !== undefined) {
         // The router has already seen several of its heartbeats, so this rival counts at once.
-        this.#candidate = { api, sinceMs: -Infinity, beatMs: nowMs };
+        this.#candidate = { api, sinceMs: CONFIRMED_AT_ONCE, beatMs: nowMs };
         return;
       }
     }

@@ -9,6 +9,10 @@
  *
  * Each component registers its cleanup with `closing`, which runs in reverse order when the agent stops or the start
  * fails.
+ *
+ * Two groups of components are optional. Without an object store for checkpoints, there is no `agentStore` (which
+ * tracks the store in use), no `objects` (its client) and no `backups`. A plaintext cluster has no `security` (the
+ * certificates and keys loaded at the start) and no `watch`.
  */
 import type { DataDir } from "@patina/data-dir";
 import type { LiveQueriesHost } from "@patina/queries";
@@ -39,7 +43,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const time = await openTime(config, security, closing);
   const data = await openData({ config, log, closing }, security);
   const { agentStore, objects, generation, restoreCheck, dataDir, fallbackCopy } = data;
-  const blackBox = new BlackBox();
+  const blackBox = new BlackBox(); // Shared memory through which a watchdog sees whether the main thread is blocked.
   const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
   const database = openDatabase({ config, schemaFiles, dataDir, blackBox, generation });
   closing.add(() => database.close());
@@ -54,7 +58,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
   const maintenance = openMaintenance({ dataDir, driver, closing });
-  // `watch` reloads the certificates and keys when their files change. A cluster that uses plaintext has none.
+  // `watch` reloads the certificates and keys when their files change, so later components get it as their `security`.
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
   if (watch !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, watch, log);

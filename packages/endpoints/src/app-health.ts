@@ -18,8 +18,11 @@ export const NO_MACHINES: AppHealth = { passing: 0, failing: 0, silent: 0 };
 export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINES): AppHealth {
   const health = { ...before };
   for (const { isStarted, check, reason } of machines) {
-    if (!isStarted && !isFailing(check)) continue;
+    // A failed check takes a machine out of the started state, so only its check tells it from a stopped machine.
+    const isStopped = !isStarted && !isFailing(check);
+    if (isStopped) continue;
     // `reason` is set if the machine's worker, registrar or region makes it unhealthy, whatever its own state is.
+    // `canFailOpen` matches an unreachable worker or registrar. Reasons such as a drain leave the machine uncounted.
     if (reason === undefined) health[isStarted ? "passing" : "failing"]++;
     else if (canFailOpen(reason) || reason === "unconfirmed") health.silent++;
   }

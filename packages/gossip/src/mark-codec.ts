@@ -1,8 +1,13 @@
 /**
  * Encodes and decodes the bodies of the three frames with which members measure replication lag, for `frame-codec.ts`.
- * A `mark-want` asks a peer for its latest transaction. The `mark` response contains marks, each of which says how
- * current the peer is with one writer. A `lapses` frame passes on other members' reports of expired leases. See
- * "Freshness" in PROTOCOL.md.
+ *
+ * 1. A member sends `mark-want` to a peer. Its `stamp` is the member's time, which the responses echo.
+ * 2. The peer responds with a `mark` frame. Each mark in it says: "I have the transactions of this writer (`origin`) up
+ *    to number `head`, which was its latest at most `ageMs` ago." The frame also lists the `heads` that have just
+ *    advanced, and the peer's _lapses_: leases whose expiry it could not write, for example on a full disk.
+ * 3. In a large cluster, a `lapses` frame follows, which passes on the lapses of other members.
+ *
+ * See "Freshness" in PROTOCOL.md.
  */
 import {
   type ByteReader,
@@ -24,9 +29,13 @@ export const MARKS_MAX = 8;
 export const LAPSES_MAX = 48;
 // The bits of a `mark` frame's flags byte. Bits 0 to 2 are booleans, and bits 3 to 6 each stand for an expired lease.
 // For example, 0b0_0010_001 comes from a stale replica whose second lease has expired.
+/** The sender's whole replica may lack changes. */
 const STALE = 1;
+/** Replication has stalled, and the fault appears to be on the sender's side. */
 const STUCK = 2;
+/** The sender has just started, so its lapses may be incomplete. */
 const PARTIAL = 4;
+/** One bit for each of the three registrars, and one for all schedulers together. */
 const LEASES = { shift: 3, mask: 0b1111 } as const;
 
 export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter {

@@ -34,48 +34,64 @@ export type MovePlan =
   /** The machine is already moving to a different region than the requested one. */
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
 
-/** `places` has each region's row and note for the machine's id. A note's `region` is the other end of its move. */
+/**
+ * Each of `places` is one region's row and note for the machine's id, either of which may be missing. While the machine
+ * leaves iad for fra, iad's place has `region: "iad"`, and its note has `region: "fra"`, the other end of the move.
+ */
 export function planMove(places: readonly MachineAt[], request: MoveRequest): MovePlan {
   const survey = new Survey(places, request.isWhole);
   const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
+  // `machine` is the place whose row is the machine now. Old rows that a move has left behind do not qualify.
   const [machine, ...otherMachines] = survey.machines().filter((it) => isSameApp(it.app, request.app));
   if (machine !== undefined && otherMachines.length > 0)
     return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
-  // An id can be reused. A "head" is the latest note of one of the machines ("lives") that have had the id.
-  const heads = survey.heads().filter((head) => isSameApp(appOfNote(head), app));
-  // Continue a move that the source has already begun.
-  const leaving = heads.find((head) => head === machine && head.note.state === "leaving" && hasNotedRow(head));
-  if (leaving !== undefined && leaving.region !== to.region) return arrive(survey, leaving, to);
-  // The request is for the region that the machine is leaving. Cancel that move, although its destination was not read.
-  if (leaving !== undefined && survey.at(leaving.note.region) === undefined)
-    return keepMachineAt(survey, leaving, leaving, leaving.note.region);
-  const settling = settleUnfinished(survey, heads, to, machine);
+  // An id can be reused, so several machines ("lives") may have had it. These places have the latest note of each.
+  const latestNotes = survey.heads().filter((place) => isSameApp(appOfNote(place), app));
+
+  // Case 1: the source has begun a move. `hasNotedRow` checks that its note is about the row that it has now.
+  const source = latestNotes.find((place) => place === machine && place.note.state === "leaving" && hasNotedRow(place));
+  if (source !== undefined) {
+    if (source.region !== to.region) return arrive(survey, source, to);
+    // The request is to stay in the source. Settling would wait for an unread destination, so cancel the move here.
+    const isDestinationUnread = survey.at(source.note.region) === undefined;
+    if (isDestinationUnread) return cancelMoveFrom(survey, source);
+  }
+
+  // Case 2: an unfinished move is in the way.
+  const settling = settleUnfinished(survey, latestNotes, to, machine);
   if (settling !== undefined) return settling;
-  if (machine === undefined) return release(survey, to, app);
+
+  // Case 3: begin the move, if there is anything to move.
+  if (machine === undefined) return unblockId(survey, to, app);
   return machine === to ? { kind: "done" } : leave(survey, machine, to);
+}
+
+/** Replaces the source's note `leaving` with a newer note `here`, so that its row remains the machine. */
+function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
+  return keepMachineAt(survey, source, source, source.note.region);
 }
 
 /** Returns undefined if no unfinished move is in the way. One that only waits for an unreachable region is not. */
 function settleUnfinished(
   survey: Survey,
-  heads: readonly NotedAt[],
+  latestNotes: readonly NotedAt[],
   to: MachineAt,
   machine: MachineAt | undefined,
 ): MovePlan | undefined {
-  const settling = settleLives(survey, heads);
+  const settling = settleLives(survey, latestNotes);
   if (settling === undefined || settling.kind === "unread") return undefined;
   // Only an old row is left. A request to move the machine implies that it is running, so that row can count again.
   if (settling.kind === "orphaned") return step(settling.revival);
   if (settling.kind === "step" && wouldDeleteRequestedRow(settling.step, to, machine))
-    return keepMachineAt(survey, to, to, to.note.region);
+    return cancelMoveFrom(survey, to);
   return settling;
 }
 
 /**
- * Whether the step would delete an unfinished move's old row in the requested destination. The move is then cancelled
- * instead, so that this row counts again.
+ * Detects a request to turn back halfway. A machine from iad has arrived in fra, and only iad's old row remains to be
+ * deleted. If the request is now for iad, that row must be kept, and the move is cancelled instead.
  */
 function wouldDeleteRequestedRow(
   { kind, region, note }: MoveStep,
@@ -117,10 +133,10 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
 }
 
 /**
- * The machine no longer exists anywhere. Unblocks its id in the destination, where a new row then counts as a new
- * machine.
+ * Handles a machine that no longer exists anywhere. If it once left the requested region, the note `gone` there would
+ * make a new row with its id look like a leftover. This replaces the note, so that such a row counts as a new machine.
  */
-function release(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
+function unblockId(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
   if (!isNoted(to) || hasExpired(to)) return { kind: "absent" };
   const isIdBlocked = to.note.state === "gone" && isSameApp(appOfNote(to), app);
   if (!isIdBlocked || !survey.isWhole) return { kind: "absent" };

@@ -44,8 +44,11 @@ export function keepMachineAt(survey: Survey, head: NotedAt, place: MachineAt, f
 }
 
 /**
- * The part of a step that says where it is taken, and on which row it depends. Workers may update a row while it moves,
- * so by default the row's write time is a condition only if the region's note is not about that row.
+ * Builds the fields that all steps share, from `place`, which is one region's row and note. `read` is the step's
+ * precondition: the row must still have the same app and, unless `toleratesUpdates` is set, the same write time.
+ *
+ * Workers may update a machine while it moves. By default, updates are therefore tolerated if the region's note is
+ * about this very row (`hasNotedRow`).
  */
 export function stepAt(
   place: MachineAt,
@@ -58,13 +61,13 @@ export function stepAt(
   return { region, app, read: toleratesUpdates ? { app: rowApp } : { app: rowApp, writtenMs } };
 }
 
-/** The first note of a life. */
+/** The note for a machine's first move. `life` is the region's time, but never earlier than the row's last write. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], region: string): MoveNote {
   const life = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
   return { number, state, region, life, ...(state === "leaving" && { origin: place.region }) };
 }
 
-/** A further note of the same life. */
+/** A later note about the same machine as `noted`, from which it inherits `life` and `origin`. */
 export function followingNote(noted: RegionNote, number: number, state: MoveNote["state"], region: string): MoveNote {
   const { life, origin } = noted.note;
   return { number, state, region, ...(life !== undefined && { life }), ...(origin !== undefined && { origin }) };

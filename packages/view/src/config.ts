@@ -31,8 +31,8 @@ export interface LinkConfig {
   /** The shortest wait before hedging. */
   readonly hedgeMinMs: number;
   /**
-   * The pause before reconnecting to an agent, which doubles with each failure. A client's request needs only the
-   * minimum.
+   * The pause before reconnecting to an agent, which doubles with each failure. While a client is waiting, the pause is
+   * always the minimum.
    */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
@@ -129,13 +129,13 @@ export interface ViewConfig {
   /** The most machines of one app in one region. Started machines are kept first. */
   readonly appMachinesMax: number;
   /**
-   * A worker whose replica has been stale for this long reads its own region through a router. By then, the other half
-   * of an evenly split region knows that it is stale too.
+   * A worker whose replica has been stale for this long reads ("borrows") its own region's apps through a router. If a
+   * partition splits the region evenly, both halves are stale, and this delay lets the other half notice that first.
    */
   readonly borrowAfterMs: number;
   /**
-   * If no router has current data, the relayed apps are kept up to this age, so that a router's restart does not bring
-   * deleted machines back.
+   * If no router has current data, the borrowed apps are kept up to this age. During a router's restart, the worker
+   * would otherwise fall back to its stale replica, which may still list deleted machines.
    */
   readonly borrowedKeepMs: number;
 }

@@ -66,7 +66,7 @@ export class RegionParts {
     });
     daemon.onEvent((event) => {
       if (event.kind === "changed") this.#onRows(event.rows);
-      if (this.#isTracking) this.#noteSynced();
+      if (this.#isTracking) this.#notifyIfSyncChanged();
     });
   }
 
@@ -89,19 +89,21 @@ export class RegionParts {
     if (placement === undefined) {
       this.#oversized.forget(app);
       this.#rowCache.forget(app);
-      // A null class states that the app is absent, which only an agent that has caught up can know.
+      // An app's class says whether it is serving or on standby here. Null states that the app is absent, which only
+      // an agent that has caught up can know.
       if (!hasSynced) return { app, failure: `this agent has not caught up with region ${name} yet` };
       return { app, part: { generation, class: null, machines: [] } };
     }
 
-    const { machines: allMachines, leftOut: unreadCount, isShortened } = this.#rowCache.listed(app);
-    const unavailable = availability.about(allMachines, workerColumns(database));
+    // An oversized app loses the machines that do not fit into the cache, and then those beyond the list's limit.
+    const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.listed(app);
+    const unavailable = availability.about(cachedMachines, workerColumns(database));
     const machines = truncateMachines(
-      { instances: allMachines, ...unavailable },
+      { instances: cachedMachines, ...unavailable },
       defaultViewConfig.appMachinesMax,
       rules,
     );
-    const leftOut = unreadCount + allMachines.length - machines.length;
+    const leftOut = uncachedCount + cachedMachines.length - machines.length;
     const moves = movesOf(database, app);
     this.#oversized.record(app, leftOut, isShortened);
     const hostAddresses = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
@@ -111,8 +113,8 @@ export class RegionParts {
     if (hostAddresses !== undefined) optionalFields.nodes = hostAddresses;
     if (Object.keys(moves).length > 0) optionalFields.moves = moves;
     if (leftOut > 0) optionalFields.left_out = leftOut;
-    if (isShortened) optionalFields.shortened = true;
-    const age = this.#ageFields(allMachines);
+    if (isShortened) optionalFields.shortened = true; // The rows lack their long values, to save memory.
+    const age = this.#ageFields(cachedMachines);
     return { app, part: { generation, class: placement.class, machines, ...unavailable, ...optionalFields, ...age } };
   }
 
@@ -183,7 +185,7 @@ export class RegionParts {
 
   /** Runs every second, and announces the changes that no event signals. */
   #tick(): void {
-    this.#noteSynced();
+    this.#notifyIfSyncChanged();
     const workersWithNewLag = this.#lateWorkers.refresh();
     if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
@@ -197,7 +199,7 @@ export class RegionParts {
   }
 
   /** Announces a change of all apps when the agent catches up with its region, or stops being caught up. */
-  #noteSynced(): void {
+  #notifyIfSyncChanged(): void {
     if (this.#hadSynced === this.#inputs.daemon.hasSynced) return;
     this.#hadSynced = !this.#hadSynced;
     this.#notify(ALL_APPS);

@@ -33,7 +33,8 @@ export function assertSameId(step: Step): void {
 
 /** Rejects a step if the row has changed since the command read it and planned the step. */
 export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, machine: MachineAt): void {
-  // `read` describes the row on which the step was planned, and is null if there was none.
+  // `read` describes the row on which the step was planned. It is null if there was no row, and undefined if the
+  // command is of an earlier release.
   const { id, read } = step;
   if (read === undefined) return assertSafeLegacyStep(database, step, machine);
   if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
@@ -41,13 +42,17 @@ export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, mac
 }
 
 /**
- * The command of an earlier release sends no `read`, and deletes every other row with this id. Its note carries a copy
- * of the row at the destination, which shows whether that row really replaces this one.
+ * The command of an earlier release sends `depart` for every row with this id outside the destination, even if that row
+ * is an unrelated machine. The deletion is allowed only if the destination has a row that replaces ours: either this
+ * region has itself begun the move, or both rows belong to the same app. `machine` is this region's row and note.
  */
 function assertSafeLegacyStep(database: AgentDatabase, { kind, table, id, note }: NotedStep, machine: MachineAt): void {
   if (kind !== "depart" || machine.row === undefined) return;
-  const isLeaving = machine.note?.state === "leaving" && machine.note.number === note.number;
-  if (note.row !== undefined && (isLeaving || appOf(database, table, note.row) === machine.app)) return;
+  const { row: destinationRow, number: moveNumber } = note;
+  if (destinationRow !== undefined) {
+    const hasBegunThisMove = machine.note?.state === "leaving" && machine.note.number === moveNumber;
+    if (hasBegunThisMove || appOf(database, table, destinationRow) === machine.app) return;
+  }
   throw new AppError(
     "bad-request",
     `${id} stays in ${machine.region}, since ${note.region} has no row that replaces it`,

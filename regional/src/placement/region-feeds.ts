@@ -34,7 +34,9 @@ export function openRouterFeed(
       replyOf: (app) => parts.replyOf(app),
       status: () => ({
         generation,
+        // This is the delay in sending changes on. The replica's own age is reported in `stale_ms`.
         lag_ms: 0,
+        // The workers that were most recently drained or removed.
         excluded: availability.excluded,
         ...(!daemon.hasSynced && { behind: true }),
         // This worker reaches less than half of its region.
@@ -42,10 +44,11 @@ export function openRouterFeed(
         // Even so, it knows from the routers which hosts are running.
         ...(workers.hasRollCall && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs !== undefined && { stale_ms: staleMsOf(daemon) }),
-        // Some member is late or stale.
+        // Some member of the region lags in replication. If it is the publisher, the routers' index may be outdated.
         ...(daemon.freshness.isUneven && { uneven: true }),
       }),
-      // An agent with an unwritable disk cannot catch up, and its old data is better than no response.
+      // The list of all apps is withheld until the agent has caught up. An agent with an unwritable disk cannot catch
+      // up, so it sends its old list, which is better than no response.
       apps: () => (parts.hasSynced() || daemon.database.refusesWrites ? appNames(daemon, appReader) : undefined),
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
     },
@@ -59,10 +62,10 @@ export function openRouterFeed(
 export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined;
-    const reply = parts.replyOf(app);
-    const replacement = borrowed.replacementFor(app, reply.part);
-    if (replacement === undefined) return reply;
-    const { part, staleMs } = replacement;
+    const fromReplica = parts.replyOf(app);
+    const fromRouter = borrowed.replacementFor(app, fromReplica.part);
+    if (fromRouter === undefined) return fromReplica;
+    const { part, staleMs } = fromRouter;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
   };
   const feed = new Feed({

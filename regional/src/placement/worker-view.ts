@@ -65,6 +65,8 @@ export interface WorkerView {
 
 /** The delay before `unreachable-routers` is reported. It is long enough for all routers to restart. */
 const FAILING_SECONDS = 30;
+/** What listeners receive instead of an app's name when any app may have changed. */
+const ALL_APPS = undefined;
 
 /** Creates and starts the components. They are closed when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
@@ -73,6 +75,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const parts = new RegionParts({ ...options, ownAddress: advertise });
   const waiting = new WriteWaiter(daemon);
   const feed = openRouterFeed(options, parts, waiting);
+  // While gossip fails, the probe tries the peers' HTTP ports, to tell a blocked gossip port from a broken network.
   const probe = new PeerProbe(daemon);
   const source = new WorkerSource({
     clock,
@@ -98,6 +101,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
+  // Saves the other regions' machines, so that a restarted worker can serve them even if no router is reachable.
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
   const watchFeed = openWatchFeed(parts, source, daemon.database.cluster.generation);
   daemon.onStop(async () => {
@@ -135,14 +139,13 @@ function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSo
   });
 }
 
-/**
- * Describes this worker's region to `WorkerSource`. Listeners are called with undefined when all apps may have changed.
- */
+/** Gives `WorkerSource` this region's apps, and the facts from which it decides whether to rely on the replica. */
 function ownRegion(
   { daemon, appReader, workers, routers }: WorkerViewOptions,
   parts: RegionParts,
   probe: PeerProbe,
 ): OwnRegion {
+  // DNS ignores case, so `names` finds the real spellings of a lower-case name, such as `Shop` for `shop`.
   const listeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, appReader, parts, (name) => listeners.forEach((listener) => listener(name)));
   const writes = new OwnWrites(daemon);
@@ -156,16 +159,17 @@ function ownRegion(
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.database.refusesWrites,
+    // In a roll call, the routers tell a worker that reaches few of its peers which hosts are running.
     hasRollCall: () => workers.hasRollCall,
     reachesNoPeer: () => probe.reachesNone,
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
-      workers.onCutOff(() => listener(undefined));
-      routers.onWholeFleetChanged(() => listener(undefined));
-      probe.onChanged(() => listener(undefined));
+      workers.onCutOff(() => listener(ALL_APPS));
+      routers.onWholeFleetChanged(() => listener(ALL_APPS));
+      probe.onChanged(() => listener(ALL_APPS));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
-          listener(undefined, "age");
+          listener(ALL_APPS, "age");
       });
       listeners.add(listener);
       parts.onChanged(listener);

@@ -23,6 +23,8 @@ export function ignoreUnknownMember(thrown: unknown): undefined {
 /**
  * Returns the worker's state, its region and a client for that region. Throws `bad-request` if several regions have the
  * name. If none has it, throws `member-unknown`, or `region-unreachable` if a region could not be searched.
+ *
+ * The agent on the worker itself is tried last, because it may be about to fail. `prefersOwnAgent` tries it first.
  */
 export async function findWorker(fleet: Fleet, worker: string, options: Flags, prefersOwnAgent?: boolean) {
   const path = { name: worker };

@@ -6,7 +6,8 @@
  * - A fleet that was discovered over the network lacks the key of its checkpoint store. `storeOfIdentity` looks for the
  *   key beside the user's certificates, and `withStoreOf` adds it to the fleet.
  *
- * A discovered fleet's `successors` maps each cluster that is down to the stores to which it may have moved.
+ * A cluster that is down cannot name its store, so discovery uses the store that it saw last time. The fleet may have
+ * changed stores since. `fleet.successors` therefore lists further stores to try, for each cluster that is down.
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -39,9 +40,9 @@ export async function storeOfIdentity(identity: string | undefined, fleet: Fleet
   const key = join(identity, "../checkpoint-key.json");
   const fleetFile = join(identity, "../fleet.json");
   const keyFile = existsSync(key) ? key : undefined;
-  const isAnyDown = Object.keys(fleet.successors ?? {}).length > 0;
+  const isAnyClusterDown = Object.keys(fleet.successors ?? {}).length > 0;
   // The directory is needed only for its key, or to find the store of a cluster that is down.
-  const isDirectoryNeeded = keyFile !== undefined || isAnyDown;
+  const isDirectoryNeeded = keyFile !== undefined || isAnyClusterDown;
   if (!existsSync(fleetFile) || !isDirectoryNeeded) return undefined;
   const { checkpoints: store } = Object(readJsonFile(fleetFile, { code: "config-invalid" })) as {
     checkpoints?: unknown;
@@ -49,22 +50,22 @@ export async function storeOfIdentity(identity: string | undefined, fleet: Fleet
   if (typeof store !== "string") return undefined;
   // The directory belongs to this fleet if it names the same store.
   if (isSameStore(store, fleet.checkpoints)) return { store, keyFile };
-  if (!isAnyDown) return undefined;
-  // A cluster that is down may be remembered with a former store, so matching agents' URLs are then enough.
+  if (!isAnyClusterDown) return undefined;
+  // While a cluster is down, the discovered store may be outdated. The directory then only has to list the same agents.
   const listsSameAgents = (await directoryOf(fleet, dirname(fleetFile))) !== undefined;
   return listsSameAgents ? { store, keyFile } : undefined;
 }
 
 /**
- * Adds the checkpoint key to a discovered fleet, since agents do not reveal it. `givenKey` overrides the directory's
- * key. The directory's store is also added to `successors`, the stores to which a cluster that is down may have moved.
+ * Adds the checkpoint key to a discovered fleet, since agents do not reveal it. `onDisk` is the store and key that
+ * `storeOfIdentity` found, and `givenKey` overrides that key. The store is also added to each list of `successors`.
  */
-export function withStoreOf(directory: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
+export function withStoreOf(onDisk: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
   const keyFileFor = (store: string | undefined): string | undefined =>
-    givenKey ?? (isSameStore(store, directory?.store) ? directory?.keyFile : undefined);
+    givenKey ?? (isSameStore(store, onDisk?.store) ? onDisk?.keyFile : undefined);
   const successors = Object.entries(fleet.successors ?? {}).map(([cluster, locations]) => {
     const stores = new Set(locations.map(({ store }) => store));
-    if (directory !== undefined) stores.add(directory.store);
+    if (onDisk !== undefined) stores.add(onDisk.store);
     return [cluster, [...stores].map((store) => ({ store, keyFile: keyFileFor(store) }))] as const;
   });
   return { ...fleet, checkpoint_key_file: keyFileFor(fleet.checkpoints), successors: Object.fromEntries(successors) };

@@ -36,7 +36,6 @@ export class Retries {
 
   /** Calls `attempt` until it succeeds or the retries are used up, and then throws the last attempt's error. */
   async run<T>(attempt: Attempt<T>, explain: Explain, attemptMs = this.#limits.attemptMs): Promise<T> {
-    const { attempts, outageMs } = this.#limits;
     let outageDeadline: AbortSignal | undefined;
     let earlier: unknown;
     for (let count = 1; ; count++) {
@@ -47,20 +46,26 @@ export class Retries {
       } catch (thrown) {
         const error = explain(thrown, earlier);
         earlier = thrown;
-        // Two kinds of failure are retried: an outage of the store, and a one-off failure of this request. Only an
-        // outage is retried beyond the usual number of attempts.
+        // Two kinds of failure are retried: a one-off failure of this request, and an outage of the store.
         const isOneOff = isOneOffFailure(thrown); // For example, a write conflict or bytes corrupted in transit.
         if (!isOneOff && !isOutage(error)) throw error;
-        const isDown = !isOneOff;
-        // The server may close a keep-alive connection at any time, so allow one retry even if retries are turned off.
-        const attemptsMax = this.#expectsRecovery && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
-        outageDeadline ??= AbortSignal.timeout(outageMs);
-        // The outage has lasted too long. Later requests, such as those that clean up, must not each wait for it again.
-        if (isDown && outageDeadline.aborted) this.#expectsRecovery = false;
-        const waitsForRecovery = isDown && this.#expectsRecovery;
-        if (count >= attemptsMax && !waitsForRecovery) throw error;
+        const hasAttemptsLeft = count < this.#attemptsMaxAfter(thrown);
+        outageDeadline ??= AbortSignal.timeout(this.#limits.outageMs);
+        if (isOneOff) {
+          if (!hasAttemptsLeft) throw error;
+        } else {
+          // If an outage lasts too long, later requests, such as those that clean up, must not wait for it again.
+          if (outageDeadline.aborted) this.#expectsRecovery = false;
+          if (!hasAttemptsLeft && !this.#expectsRecovery) throw error;
+        }
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
     }
+  }
+
+  /** A working server may close a keep-alive connection at any time, so that gets a retry even if retries are off. */
+  #attemptsMaxAfter(thrown: unknown): number {
+    const { attempts } = this.#limits;
+    return this.#expectsRecovery && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
   }
 }

@@ -26,15 +26,14 @@ export interface SqlLimits {
   readonly live: typeof defaultLiveQueriesConfig;
 }
 
-export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMemory()): SqlLimits {
-  const memoryBytesMax = processMemoryLimit(query, defaultReaderPoolConfig.memoryBytesMax, machineBytes);
+export function sqlLimits(query: DaemonConfig["query"], hostBytes = hostMemory()): SqlLimits {
+  const memoryBytesMax = processMemoryLimit(query, defaultReaderPoolConfig.memoryBytesMax, hostBytes);
   const readers = { ...defaultReaderPoolConfig, workers: query.readers, deadlineMs: query.deadline_ms, memoryBytesMax };
   // The deadline includes the time in the queue, so it must let a write wait behind another that uses all its time.
   const deadlineMs = Math.max(defaultReaderPoolConfig.deadlineMs, query.deadline_ms, 2 * query.write_deadline_ms);
   // `runBytesMax` limits the memory for running a live query, and `bytesTotalMax` the rows of all live queries.
-  const runBytesMax = processMemoryLimit(query, defaultLiveQueriesConfig.runBytesMax, machineBytes);
-  const processBytes = query.memory_mib === undefined ? machineBytes * MEMORY_SHARE : runBytesMax;
-  const bytesTotalMax = Math.min(defaultLiveQueriesConfig.bytesTotalMax, Math.floor(processBytes * LIVE_ROWS_SHARE));
+  const runBytesMax = processMemoryLimit(query, defaultLiveQueriesConfig.runBytesMax, hostBytes);
+  const bytesTotalMax = liveRowsLimit(query, hostBytes);
   return {
     readers,
     writer: { ...readers, workers: 1, spareWorkers: 0, queriesQueuedMax: WRITES_QUEUED_MAX, deadlineMs },
@@ -42,10 +41,16 @@ export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMe
   };
 }
 
+/** On a host with 512 MiB, a process may use up to 128 MiB, so the rows of live queries get at most 32 MiB. */
+function liveRowsLimit(query: DaemonConfig["query"], hostBytes: number): number {
+  const processBytes = query.memory_mib === undefined ? hostBytes * MEMORY_SHARE : query.memory_mib * MIB;
+  return Math.min(defaultLiveQueriesConfig.bytesTotalMax, Math.floor(processBytes * LIVE_ROWS_SHARE));
+}
+
 /** The configured limit in bytes, or else the default. A host with 512 MiB caps the default at 128 MiB. */
-function processMemoryLimit(query: DaemonConfig["query"], defaultBytes: number, machineBytes: number): number {
+function processMemoryLimit(query: DaemonConfig["query"], defaultBytes: number, hostBytes: number): number {
   if (query.memory_mib !== undefined) return query.memory_mib * MIB;
-  const bytes = Math.min(defaultBytes, machineBytes * MEMORY_SHARE);
+  const bytes = Math.min(defaultBytes, hostBytes * MEMORY_SHARE);
   return Math.floor(bytes / MIB) * MIB;
 }
 
@@ -53,6 +58,6 @@ function processMemoryLimit(query: DaemonConfig["query"], defaultBytes: number, 
  * The memory of the host or container. Without a container limit, `constrainedMemory` returns zero, undefined or a huge
  * number, depending on Node's version.
  */
-function machineMemory(): number {
+function hostMemory(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Infinity);
 }

@@ -16,11 +16,11 @@ import { parseSchema } from "../tables/schema.js";
 
 /**
  * Finds the rows that are deleted in `sound`, a database without future timestamps, but that survive in `db` because of
- * a timestamp above `now`. Returns the writes that delete them again. A deletion from before the writer's last correct
- * timestamp is skipped, because the writer must have recreated the row after it.
+ * a timestamp (`hlc`) above `now`. Returns the writes that delete them again.
  */
 export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
   const origins = new Origins(db);
+  // A host writes under one or more origins, whose ids all begin with its node id.
   const lastCorrectTimestamp = sound
     .prepare("SELECT max(hlc) FROM _patina_origins WHERE origin LIKE ? || '%'")
     .pluck()
@@ -30,9 +30,13 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
   for (const table of userTables) {
     for (const { key, keyBytes, clock } of rowsFromFuture(db, table, now)) {
       const tombstone = readTombstone(sound, table.name, keyBytes);
-      // Skip rows that were not deleted, or whose epochs differ: a change of owner decides regardless of the time.
-      if (tombstone?.epoch !== clock.epoch) continue;
-      const correctUntil = lastCorrectTimestamp.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
+      if (tombstone === undefined) continue; // The row was not deleted.
+      // A row's epoch rises when its owner changes. The higher epoch always wins, so the wrong clock played no part.
+      if (tombstone.epoch !== clock.epoch) continue;
+      // If the writer's clock was still correct at 11:00, it wrote this row later, and rightly overrode a deletion from
+      // 10:00. The time is null if `sound` has no write of that host, and the row is then kept too.
+      const writerNode = originNode(origins.originOf(clock.origin));
+      const correctUntil = lastCorrectTimestamp.get(writerNode) as Hlc | null;
       if (correctUntil === null || tombstone.hlc <= correctUntil) continue;
       const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
       deletions.push({ table: table.name, values, deleted: true, asOwner: true });

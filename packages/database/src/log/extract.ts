@@ -88,7 +88,7 @@ export class Extractor {
     return { changes, empty: availableVersions.intersect(Ranges.of(1, lastIncluded)).subtract(sent) };
   }
 
-  /** Yields versions in order. Versions without keys in the log are skipped, except for the last one of each range. */
+  /** Yields versions in order. Those without keys in the log are skipped, and `extract` reports them as empty. */
   *#rebuildVersions(
     origin: OriginId,
     availableVersions: Ranges,
@@ -109,7 +109,8 @@ export class Extractor {
         next = to + 1;
       }
       yield* this.#fromLog(origin, originIndex, [next, last], recent);
-      yield { version: last, change: undefined, lookups: 1 }; // Even an empty range costs a lookup.
+      // This entry only charges one lookup for the range, so that many empty ranges also use up the budget.
+      yield { version: last, change: undefined, lookups: 1 };
     }
   }
 

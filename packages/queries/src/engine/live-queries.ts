@@ -4,6 +4,7 @@
  *
  * 1. `open` creates the query. Clients with the same text and parameters share it.
  * 2. `join` attaches a client. The first client causes a _whole run_, which executes the full SQL in a child process.
+ *    The query is _current_ once that run has finished, and the changes made during it have been applied.
  * 3. `onChanges` takes the keys of changed rows, and updates the affected queries. If possible, that happens _by key_,
  *    by rereading only those rows, and otherwise by a whole run. The changes of each result are stored in the
  *    _journal_, from which clients resume, and are then handed out.

@@ -48,9 +48,9 @@ export async function compareOnce(
   // `isPlain` leaves out the proxies and gateways of Consul's service mesh.
   const comparedInConsul = consulEntries.filter(({ Service }) => isPlain(Service));
   const nodes = patina.isOfConsulNodes ? await readConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes") : undefined;
-  const consulHosts = new Set(nodes?.flatMap(nodeNameAndAddress));
+  const consulNodes = new Set(nodes?.flatMap(nodeNameAndAddress));
   const comparedInPatina = patinaEntries.filter(
-    ({ Node }) => nodes === undefined || nodeNameAndAddress(Node).some((name) => consulHosts.has(name)),
+    ({ Node }) => nodes === undefined || nodeNameAndAddress(Node).some((name) => consulNodes.has(name)),
   );
   const ips = await ipsOfNames(comparedInPatina, new Set(comparedInConsul.map(hostOf)));
   const inConsul = comparedInConsul.map((it) => instanceOf(it, hostOf(it)));
@@ -71,15 +71,15 @@ export async function compareOnce(
  */
 async function ipsOfNames(
   entries: readonly Entry[],
-  consulHosts: ReadonlySet<string>,
+  consulAddresses: ReadonlySet<string>,
 ): Promise<Map<string, string | undefined>> {
   const names = [...new Set(entries.map(hostOf))].filter(
-    (host) => !consulHosts.has(host) && !isIpv4(host) && !isIpv6(host),
+    (host) => !consulAddresses.has(host) && !isIpv4(host) && !isIpv6(host),
   );
   return new Map(
     await mapLimited(
       names,
-      async (name) => [name, (await addressesOfName(name)).find((ip) => consulHosts.has(ip))] as const,
+      async (name) => [name, (await addressesOfName(name)).find((ip) => consulAddresses.has(ip))] as const,
     ),
   );
 }

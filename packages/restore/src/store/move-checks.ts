@@ -18,52 +18,53 @@ import type { MoveStore } from "./move-request.js";
 import type { RunningHost } from "./survey.js";
 
 /**
- * Checks that every cluster in the old store belongs to this fleet, because the move record stops the checkpoints of
- * all of them.
+ * Checks that every cluster in the old store belongs to this fleet, because committing the move stops all checkpoints
+ * to that store, including those of any other fleet.
  */
 export async function refuseForeign(
   move: MoveStore,
-  source: ObjectStore,
+  oldStore: ObjectStore,
   running: readonly RunningHost[],
 ): Promise<void> {
-  for (const cluster of (await listAllCheckpoints(source)).keys()) {
-    if (move.retired.includes(cluster)) continue;
+  for (const cluster of (await listAllCheckpoints(oldStore)).keys()) {
+    if (move.retired.includes(cluster)) continue; // A former region of this fleet.
     if (!clustersOf(move.fleet).includes(cluster)) {
       throw new AppError(
         "store-foreign",
-        `${source.url} has checkpoints of ${cluster}, which this fleet does not know`,
+        `${oldStore.url} has checkpoints of ${cluster}, which this fleet does not know`,
         {
           hint: "Another fleet may use this store, and the move would stop its checkpoints. If not, delete that cluster's folder under v1/.",
         },
       );
     }
+    // Another fleet may have a cluster of the same name, so the checkpoints must match this fleet's CAs or node ids.
     const { authorities, nodes } = move.claimantOf(cluster);
     const members = running.flatMap((host) => (host.cluster === cluster ? host.node : []));
-    const ownership = await checkOwnership(source, cluster, { authorities, nodes: [...nodes, ...members] });
-    if (ownership !== "own") throw foreignStore(source, cluster);
+    const ownership = await checkOwnership(oldStore, cluster, { authorities, nodes: [...nodes, ...members] });
+    if (ownership !== "own") throw foreignStore(oldStore, cluster);
   }
 }
 
 /** Detects two URLs for the same empty store, by writing an object through one and looking for it through the other. */
-export async function refuseSameStore(former: ObjectStore, next: ObjectStore): Promise<void> {
-  if (await hasCheckpoints(former)) return;
+export async function refuseSameStore(oldStore: ObjectStore, newStore: ObjectStore): Promise<void> {
+  if (await hasCheckpoints(oldStore)) return;
   const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;
-  await next.putIfAbsent(key, Buffer.from('{"fmt":1}'));
-  if ((await former.head(key)) === undefined) return;
-  throw new AppError("store-differs", `${next.url} is the same store as ${former.url}`, {
+  await newStore.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+  if ((await oldStore.head(key)) === undefined) return;
+  throw new AppError("store-differs", `${newStore.url} is the same store as ${oldStore.url}`, {
     hint: "Move to an empty bucket or prefix.",
   });
 }
 
 /** Verifies each cluster's newest checkpoint in the new store. A cluster without any checkpoint passes. */
-export async function refuseDamagedCopy({ fleet }: MoveStore, fresh: ObjectStore): Promise<void> {
+export async function refuseDamagedCopy({ fleet }: MoveStore, newStore: ObjectStore): Promise<void> {
   for (const cluster of clustersOf(fleet)) {
-    const report = await verifyCheckpoint(fresh, cluster, "latest", { data: true }).catch((thrown: unknown) => {
+    const report = await verifyCheckpoint(newStore, cluster, "latest", { data: true }).catch((thrown: unknown) => {
       if (asAppError(thrown).code !== "checkpoint-unknown") throw thrown;
     });
     const finding = report?.findings[0];
     if (finding === undefined) continue;
-    const message = `the newest checkpoint of ${cluster} cannot be restored from ${fresh.url}: ${finding.object} is ${finding.problem}`;
+    const message = `the newest checkpoint of ${cluster} cannot be restored from ${newStore.url}: ${finding.object} is ${finding.problem}`;
     throw new AppError("checkpoint-damaged", message, {
       hint: "The fleet still uses its former store. Take a new checkpoint with `patina checkpoint create`, or restore that cluster if its agents wait, and run the command again.",
     });

@@ -33,6 +33,7 @@ export async function differingRows(
   selected: SelectedTable,
   bounds: Bounds,
 ): Promise<Iterable<WantedRow>> {
+  // `where` selects the rows to undo: `where.past` in the checkpoint, and `where.present` in the running region.
   const { table, where } = selected;
   const key = table.key.map(quoteName);
   // `_patina_now` holds each of the region's hashes (`_patina_has`) with its page, which is an index into `ranges`.
@@ -89,9 +90,11 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
 }
 
 /**
- * An undo keeps the writes in `bounds.earlier`, a range of timestamps before the requested time, because the checkpoint
- * may lack them. This makes the range start after `pastHlc`, the row's timestamp in the checkpoint. Dropping a column
- * erases values without changing timestamps, and such a row would otherwise be kept instead of reverted.
+ * Narrows the range of writes that the undo keeps for one row. An undo to 12:05 may use a checkpoint from 12:00. The
+ * writes that the checkpoint may lack, up to 12:05, must then be kept, and `bounds.earlier` is their time range.
+ *
+ * That range must not include `pastHlc`, the row's timestamp in the checkpoint. Dropping a column erases values without
+ * changing timestamps, so the erased row would otherwise look like a write to keep, and would not be reverted.
  */
 function boundsAfter(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
   const { earlier } = bounds;

@@ -1,6 +1,6 @@
 /**
- * The agents ("peers") at the other end of a link, and the rules for choosing between them. One peer is the primary,
- * from which the link reads its subscribed apps. This class decides in which order the peers are asked, which are
+ * A link connects a router to a region, or a worker to the routers. Several agents ("peers") can serve it, but it reads
+ * its subscribed apps from only one, the primary. This class decides in which order the peers are asked, which are
  * dropped, and when another peer should replace the primary. `Link` carries out the switch.
  */
 import type { Connect } from "../wire/messages.js";
@@ -43,12 +43,14 @@ export class Peers<Part> {
   }
 
   /**
-   * The addresses that may be asked. If a region stops listing the primary, the primary is flagged as `isUnlisted`, but
-   * stays until a better agent responds. The two halves of a split region take turns at listing their own agents, and
-   * endpoint lists would otherwise flip between them.
+   * Returns the addresses that may be asked, which are those that the cluster lists, and updates `primary.isUnlisted`.
+   *
+   * A link to a region also keeps an unlisted primary, until a better agent responds. In a network partition, the two
+   * halves of the region take turns at listing only their own agents, and the link would otherwise flip between them.
    */
   candidates(): readonly string[] {
     const listed = this.#options.agents();
+    // Only a link to a region has this option.
     const isLinkToRegion = this.#options.isRegionSilent !== undefined;
     if (this.primary === undefined || !isLinkToRegion) return listed;
     this.primary.isUnlisted = !listed.includes(this.primary.api);
@@ -63,22 +65,21 @@ export class Peers<Part> {
   shouldReplacePrimary(peer: Peer<Part>, nowMs: number): boolean {
     const { primary } = this;
     const { leaveAfterMs, compareEveryMs } = this.#options.config;
-    if (peer.isBehind) return false;
+    if (peer.isBehind) return false; // It has not caught up with its cluster.
     if (primary === undefined || primary.isBehind) return true;
     if (!this.isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
     // `flaws` counts an agent's problems, such as a stale replica or unreachable regions.
-    return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
+    const hasPrimaryHadTimeToRecover = nowMs - primary.flawedSinceMs >= compareEveryMs;
+    return peer.flaws < primary.flaws && hasPrimaryHadTimeToRecover;
   }
 
-  /**
-   * Whether there is a primary that has no unanswered request, or has sent something within this time plus a round
-   * trip.
-   */
+  /** Whether there is a primary, and it has been silent for at most `withinMs` plus a round trip. */
   isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
     const { primary } = this;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
-    // An idle link receives nothing for seconds, so the silence counts from the oldest unanswered request.
+    // An idle link asks nothing for seconds, which is not the primary's fault. Of the silence before the oldest
+    // unanswered request, at most one ping interval therefore counts, as on a busy link.
     const sinceLastByteMs = nowMs - primary.heardMs;
     const silentMs = Math.min(sinceLastByteMs, primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs);
     return silentMs <= patienceMs;

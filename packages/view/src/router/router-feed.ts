@@ -1,7 +1,9 @@
 /**
- * Supplies the feed through which workers subscribe to apps at a router. A worker gets each app's state in all regions
- * except its own, from the router's cache (the view), together with the lag of the router's links. A worker with a
- * stale replica can instead request `only` its own region, which `relay.ts` handles.
+ * Supplies the feed through which workers subscribe to apps at a router. A worker's `format` says what it wants:
+ *
+ * - A worker in iad normally asks for apps `without` iad, which it has in its own replica. It gets the other regions
+ *   from the router's cache (the view), together with the lag of the router's links to those regions.
+ * - While its replica is stale, it also asks for `only` iad. The router then relays what its link to iad receives.
  *
  * The feed calls `hold` when a worker subscribes, `replyOf` for the app's first state and after each change, and
  * `release` at the end. It calls `status` and `regions` to answer each of the worker's pings.
@@ -40,7 +42,7 @@ export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
   readonly #heldApps: HeldApps;
-  readonly #needs = new WeakMap<AppFormat, "endpoints" | "rows">();
+  readonly #detailByFormat = new WeakMap<AppFormat, "endpoints" | "rows">();
   #cachedStatus: { readonly untilMs: number; readonly status: Status } | undefined;
   /** The cached result of `regions()`. `of` is the map from which the list was built. */
   #cachedRegions: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
@@ -52,36 +54,37 @@ export class RouterFeed implements FeedSource {
     this.#heldApps = new HeldApps({
       view,
       config,
+      // `links.view` is the router's map of apps to regions. Only a complete map shows that no region has an app.
       isUnknown: (app) => !view.isKnown(app) && links.view.complete,
       onChanged: (app) => this.feed.changed(app),
     });
   }
 
   hold(app: string, format: AppFormat, reader: object): void {
-    this.#heldApps.hold(app, this.#needOf(format), reader);
+    this.#heldApps.hold(app, this.#detailFor(format), reader);
     if (format.only !== undefined) this.#options.source.relay(app, format.only);
   }
 
   release(app: string, format: AppFormat, reader: object): void {
     if (format.only !== undefined) this.#options.source.endRelay(app, format.only);
-    this.#heldApps.release(app, this.#needOf(format), reader);
+    this.#heldApps.release(app, this.#detailFor(format), reader);
   }
 
   replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
     // The view reports an app's next change only after the app has been read, so read it even for a relay.
-    const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#needOf(format));
+    const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#detailFor(format));
     if (format.only !== undefined) return relayedReply(links.find(format.only), app, clock.monotonicMs());
-    if (isPending) return undefined;
-    const isOther = ({ region }: { readonly region: string }): boolean => region !== format.without;
-    const sinceMs = clock.monotonicMs() - madeMs;
-    const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
+    if (isPending) return undefined; // The router is itself still waiting for the app.
+    const isOtherRegion = ({ region }: { readonly region: string }): boolean => region !== format.without;
+    const cachedForMs = clock.monotonicMs() - madeMs;
+    const regions = placement.regions.filter(isOtherRegion).map((region) => aged(region, cachedForMs));
     // `blind` tells the worker that the app may run in further regions. `names` has other spellings of its name.
     const optionalFields = {
       ...(hasPartialMap ? { blind: true as const } : {}),
       ...(names === undefined ? {} : { names }),
     };
-    return { app, part: { regions, missing: placement.missing.filter(isOther), ...optionalFields } };
+    return { app, part: { regions, missing: placement.missing.filter(isOtherRegion), ...optionalFields } };
   }
 
   status({ only }: AppFormat): Status {
@@ -106,12 +109,12 @@ export class RouterFeed implements FeedSource {
    * Whether the router needs whole rows for this worker. A worker with different endpoint rules may read columns that
    * the router does not normally fetch.
    */
-  #needOf(format: AppFormat): "endpoints" | "rows" {
-    const cached = this.#needs.get(format);
+  #detailFor(format: AppFormat): "endpoints" | "rows" {
+    const cached = this.#detailByFormat.get(format);
     if (cached !== undefined) return cached;
     const hasEnoughColumns = format.columns !== undefined && hasColumns(this.#options.links.columns, format.columns);
-    const need = hasEnoughColumns ? "endpoints" : "rows";
-    this.#needs.set(format, need);
-    return need;
+    const detail = hasEnoughColumns ? "endpoints" : "rows";
+    this.#detailByFormat.set(format, detail);
+    return detail;
   }
 }

@@ -74,13 +74,16 @@ export class Transit {
 
   /** Returns an upper bound for the time in transit of a line that arrived at `nowMs`. */
   delayMs({ openMs }: AgeLine, nowMs: number): number {
-    this.#roundTripMs ??= Math.max(0, nowMs - openMs - this.#originMs);
-    // Let the origin advance by at most the clocks' drift, so that drift does not add up to a false delay on a long
-    // watch.
-    const driftedMs = this.#originMs + (openMs - this.#previousOpenMs) * DRIFT_MAX;
-    this.#originMs = Math.min(driftedMs, nowMs - openMs - this.#roundTripMs);
+    // The origin would be this if the line had arrived instantly. It exceeds the real origin by the line's delay.
+    const apparentOriginMs = nowMs - openMs;
+    this.#roundTripMs ??= Math.max(0, apparentOriginMs - this.#originMs);
+    // If the agent's clock runs slow, the lines of a long watch seem ever more delayed. The origin therefore advances
+    // as fast as clocks can drift, but never so far that this line's delay would be less than the round trip.
+    const driftedOriginMs = this.#originMs + (openMs - this.#previousOpenMs) * DRIFT_MAX;
+    const latestOriginMs = apparentOriginMs - this.#roundTripMs;
+    this.#originMs = Math.min(driftedOriginMs, latestOriginMs);
     this.#previousOpenMs = openMs;
-    return nowMs - openMs - this.#originMs;
+    return apparentOriginMs - this.#originMs;
   }
 }
 

@@ -42,6 +42,7 @@ export async function serveApi(
   // `direct` is the tier's fast path around the routes. It is skipped until the agent has caught up with its peers,
   // because only the normal routes can report that state.
   const direct: DirectRoute = (url, request) => (hasCaughtUp() ? handlers?.direct?.(url, request) : undefined);
+  // `anonymous` is the permission that a listener gives to callers without a credential.
   const protocol: Listener["protocol"] = ({ anonymous }) =>
     httpProtocol(app, { ...handlers, direct, guard, anonymous });
 
@@ -60,7 +61,10 @@ export async function serveApi(
   }
 }
 
-/** Reports findings about saved rows, which the agent set aside before a restore replaced its data. */
+/**
+ * Reports the rows that the agent saved to files before a restore replaced its data. Rows that an operator rolled back
+ * on purpose get only a `reminder`. Any others are a `fault`, because they may be writes that nobody meant to lose.
+ */
 function watchSavedRows({ findings, dataDir, database }: DaemonParts): SalvageFiles {
   const files = new SalvageFiles(dataDir.path, database.cluster.name, () => findings.checkAll());
   findings.watch("salvaged-rows", () => files.fault);

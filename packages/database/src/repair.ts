@@ -44,7 +44,10 @@ export class Repairs {
     return outcome;
   }
 
-  /** Sets the digest of a bucket to the sum of its rows. False if the digest has changed since they were added up. */
+  /**
+   * Corrects a bucket's stored checksum from `expected` to `found`, which the caller has computed from the actual rows.
+   * Returns false if the stored checksum has changed in the meantime.
+   */
   rebase(table: string, bucket: number, { expected, found }: Pick<Bucket, "expected" | "found">): boolean {
     const { digest, guard, engine } = this.#context;
     const rebase = (): boolean => digest.rebase(table, bucket, expected, found);
@@ -58,6 +61,7 @@ function repairRows(
   localRows: readonly BucketRow[],
   peerRows: readonly BucketRow[],
 ): Repaired {
+  // A row is sound if it still matches its hash.
   const soundPeerRows = new Map(
     peerRows.filter(({ isSound }) => isSound).map((row) => [rowId(rows.table.name, row.key), row]),
   );

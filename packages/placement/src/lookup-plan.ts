@@ -39,7 +39,7 @@ export interface RouterView {
   readonly expected?: readonly string[];
   /** Round trips measured by this router. */
   readonly rttMs?: (region: string) => number | undefined;
-  /** Undefined for a region that this router counts as live. */
+  /** Whether the region is unreachable (`lost`), or only just back (`returning`). Undefined if it is live. */
   readonly contactOf?: (region: string) => Contact | undefined;
   /** True for a live region in which fewer than half of the agents are left. */
   readonly isMinority?: (region: string) => boolean;
@@ -57,9 +57,10 @@ export interface Ask {
   readonly region: string;
   /** The URLs of the region's agents. If there are none, the region is not asked. */
   readonly apis: readonly string[];
+  /** How current the index is for this region: `fresh`, `stale` or `expired`. Only a response can be `live`. */
   readonly grade: Exclude<Grade, "live">;
   readonly ageMs: number;
-  /** The class from the index; undefined for a region without a route. */
+  /** `serving` if the index says that the app has a started machine there, or `standby`. Undefined without a route. */
   readonly class: PlacementClass | undefined;
   /** A response from an older generation is ignored, because a restore has replaced that data. */
   readonly generation: number;
@@ -70,6 +71,7 @@ export interface Ask {
   readonly nearerThan?: readonly string[];
 }
 
+/** A region that may have the app, but whose machines the result lacks. */
 export interface Missing {
   readonly region: string;
   readonly reason: string;
@@ -95,7 +97,7 @@ export interface Plan {
   readonly complete: boolean;
   readonly requireLive: boolean;
   readonly maxAgeMs: number;
-  /** How old a cached answer may be; 0 for none. Callers without an age limit get current answers. */
+  /** How old a cached response may be. 0 bypasses the cache, and is the default unless the caller sets `maxAgeMs`. */
   readonly keptMaxMs: number;
   readonly wait: Token | undefined;
   readonly instancesMax: number;

@@ -28,21 +28,23 @@ export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
 /** Runs until `stop`. Throws `name-taken` if another Kubernetes cluster has rows under this name. */
 export async function keepClusterRegistered(
   parts: ClusterParts,
-  place: ApiServerOptions,
+  apiServer: ApiServerOptions,
   stop: AbortSignal,
 ): Promise<void> {
-  const { client, source, stateDir, say } = parts;
-  const cluster = new Cluster(place, say);
+  const { client, source: sourceName, stateDir, say } = parts;
+  const cluster = new Cluster(apiServer, say);
   // `Registrar` requires the health check components, but Kubernetes runs the checks, so they stay idle and write no
   // file.
-  const reports = new TtlReports({ dir: stateDir, worker: source }, say);
+  const reports = new TtlReports({ dir: stateDir, worker: sourceName }, say);
   const registrar = new Registrar({
     name: "kubernetes",
     source: cluster,
-    rows: new OwnRows(client, NO_WORKER, source, async (columns) =>
-      refuseForeignRows(client, clusterOfSource(source) ?? "", cluster.origin, columns),
+    // Each row records the identity (`origin`) of its Kubernetes cluster. If another cluster has written rows under
+    // the same name, this check throws an `OriginError`, so that those rows are not deleted.
+    rows: new OwnRows(client, NO_WORKER, sourceName, async (columns) =>
+      refuseForeignRows(client, clusterOfSource(sourceName) ?? "", cluster.origin, columns),
     ),
-    lease: new Lease(client, source),
+    lease: new Lease(client, sourceName),
     health: new HealthChecks({ worker: NOWHERE, earlier: new Map(), reports }),
     earlier: new Map(),
     worker: NOWHERE,

@@ -3,7 +3,11 @@
  * implements them with SQLite.
  *
  * Each database writes under an id, its origin, and numbers its transactions as versions. A replica holds a version
- * once it has received and recorded it. The other terms are explained in ops/guide/inside/replication.md.
+ * once it has received and recorded it. `Heads` maps each origin to one version, and an `Hlc` is a timestamp.
+ *
+ * A peer rebuilds old changes from its current rows. If version 9 has overwritten a row of version 5, the peer sends
+ * version 5 without that row. Version 9 is then a dependency: the receiver's rows are incomplete until it holds that
+ * version too. ops/guide/inside/replication.md describes the whole protocol.
  */
 import type {
   ApplyOutcome,
@@ -25,7 +29,10 @@ import type {
   WriteOutcome,
 } from "@patina/base";
 
-/** The cluster's replicated member table. A node that is listed there is enlisted, and tombstones are kept for it. */
+/**
+ * The cluster's replicated member table. A node enlists by adding itself, and stays enlisted until it is evicted, even
+ * if it departs (leaves or dies). The others keep their records of deleted rows (tombstones) for every enlisted node.
+ */
 export interface MembersPort {
   /** All enlisted nodes, whether they are up or not. */
   roster(): readonly NodeId[];
@@ -147,10 +154,7 @@ export interface DatabasePort {
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[];
   /**
    * Applies the changes and records their versions as held, in one transaction. Throws `store-failed` if nothing was
-   * committed.
-   *
-   * A peer that rebuilds old changes from its current rows omits rows that later versions have overwritten.
-   * `dependencies` lists those later versions, and this replica is incomplete until it holds them too.
+   * committed. `dependencies` lists the later versions that have overwritten rows of these changes.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;
   /** True while every `commit` and `apply` would fail, as on a full disk. */

@@ -12,7 +12,7 @@ import type { RowWrite } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import {
   AbsenceTracker,
-  absenceOf,
+  absenceOf as absenceRecordOf,
   type AbsenceRecord,
   type AbsentHost,
   removedNodes,
@@ -60,6 +60,7 @@ export class AutoRemoval {
     const nowMs = this.#daemon.now().monotonicMs;
     for (const [id, atMs] of this.#lastFailureMsByHost)
       if (nowMs - atMs > RETRY_AFTER_MS) this.#lastFailureMsByHost.delete(id);
+    // `isUndivided` means that the routers see no other side of a partition, where the absent hosts could be running.
     const due = this.#absenceTracker
       .due(this.#absentHosts(), limitSeconds * 1000, nowMs, () => this.#routerReports.isUndivided())
       .filter(([{ id }]) => !this.#lastFailureMsByHost.has(id));
@@ -76,15 +77,16 @@ export class AutoRemoval {
     return [...this.#workers.withAbsentHosts].flatMap((worker) => {
       const orders = database.orders.of(worker);
       return database.workerRows.hosts(worker).flatMap(({ nodes }): AbsentWorkerHost[] => {
-        // A host may have had several node ids, and is absent only if all of them are.
-        const absences = nodes.flatMap((node) => this.#workers.absenceOf(node) ?? []);
+        // A host may have had several node ids, and is absent only if this agent has lost contact with all of them.
+        const lostContacts = nodes.flatMap((node) => this.#workers.absenceOf(node) ?? []);
         const isHandledByOperator =
           orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
-        if (isHandledByOperator || absences.length < nodes.length) return [];
-        // Unlike `absences`, which this agent has observed, these are the region's replicated records of the absence.
-        const records = nodes.map((node) => absenceOf(orders, node));
-        const sinceMs = Math.max(this.#cutOffUntilMs, ...absences.map((it) => it.sinceMs));
-        const isDeparted = absences.every(({ isRecorded }) => isRecorded);
+        if (isHandledByOperator || lostContacts.length < nodes.length) return [];
+        const sinceMs = Math.max(this.#cutOffUntilMs, ...lostContacts.map((it) => it.sinceMs));
+        // The region confirms a departure if the agent stopped cleanly, or if most members have lost contact with it.
+        const isDeparted = lostContacts.every(({ isRecorded }) => isRecorded);
+        // `#write` gives all of a host's nodes the same record, so the first stands for all, unless a node has none.
+        const records = nodes.map((node) => absenceRecordOf(orders, node));
         const record = records.includes(undefined) ? undefined : records[0];
         return [{ id: nodes.join(), worker, nodes, sinceMs, isDeparted, record }];
       });
@@ -128,7 +130,9 @@ export class AutoRemoval {
     // A row that another worker wrote may be meant for any of several hosts (`claimants`), so it is deleted only with
     // the last of them.
     const isGone = (node: string): boolean =>
-      nodes.includes(node) || removedNodes(orders).includes(node) || absenceOf(orders, node)?.droppedIn !== undefined;
+      nodes.includes(node) ||
+      removedNodes(orders).includes(node) ||
+      absenceRecordOf(orders, node)?.droppedIn !== undefined;
     const rows = workerRows.filter(
       ({ claimants }) => claimants.some((node) => nodes.includes(node)) && claimants.every(isGone),
     );

@@ -1,8 +1,11 @@
 /**
  * Carries out an operator's commands on workers: drain, resume, remove and adopt. Each command is recorded as an
  * "order", a replicated row of administrative state in `_patina_orders`, which any agent of the region can write. To
- * "lift" an order is to clear it. In an adoption, a host takes over the machine rows of former hosts that had the same
- * worker name.
+ * "lift" an order is to clear it.
+ *
+ * A worker is a name, which can outlive its host. If the server `w1` is replaced, the worker `w1` has a former and a
+ * current host, each with its own node ids. The operator can then remove the former host's machine rows, or have the
+ * current host adopt them.
  */
 import { AppError, coordinatorOf, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
@@ -110,9 +113,12 @@ export class LifeCycle {
     const hosts = this.#daemon.database.workerRows.hosts(worker);
     // If no host is running, the order waits for the name's latest holder.
     const holder = running ?? holderAt(hosts, Infinity)?.nodes.at(-1);
-    if (holder === undefined || hosts.length < 2) return undefined;
+    const hasFormerHosts = hosts.length > 1;
+    if (holder === undefined || !hasFormerHosts) return undefined;
     await this.order(worker, `adoption/${holder}`, undefined);
-    return running !== undefined && this.#adoption.hasTakenOver(worker, holder) ? holder : undefined;
+    // The holder has taken over once no former host gets traffic any more. Until then, it has no rows to adopt.
+    const canAdoptNow = running !== undefined && this.#adoption.hasTakenOver(worker, holder);
+    return canAdoptNow ? holder : undefined;
   }
 
   /** Carries out an adoption order that is addressed to this host. Call it every second. */

@@ -77,7 +77,10 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   addLeaseRoutes(app, registrars, self);
 }
 
-/** A host drains and resumes itself around a reboot, which it may do only while it holds its worker name. */
+/**
+ * A host drains and resumes itself around a reboot. It uses the separate order `shutdown`, so that booting does not
+ * lift an operator's `drain`. If the host no longer holds its worker name, both routes throw `ownName.refusal`.
+ */
 function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void {
   const { lifeCycle, ownName } = parts.workers;
   const { events, database } = parts.daemon;
@@ -117,7 +120,8 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
   const { events } = parts.daemon;
   serve(app, API.getRegion, () => {
-    const isCutOff = parts.workers.workers.cutOffSinceMs !== undefined || !parts.daemon.hasSynced;
+    const isInMinority = parts.workers.workers.cutOffSinceMs !== undefined;
+    const isCutOff = isInMinority || !parts.daemon.hasSynced;
     return { ...regionState(parts), cut_off: isCutOff };
   });
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));

@@ -41,7 +41,8 @@ export class DeltaParents {
     const { objects, database, divergence, onVanished } = this.#options;
     const announced = this.#announcedParents(level, nowMs);
     const baseTakenAtMs = announced.findLast((note) => note.level === "base")?.atMs ?? 0;
-    if (!divergence.isSound(baseTakenAtMs)) return undefined;
+    const hasDivergedSinceBase = !divergence.isSound(baseTakenAtMs);
+    if (hasDivergedSinceBase) return undefined;
     const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));
     if (id === undefined) return undefined;
     if (this.#parent?.id === id) return this.#parent;
@@ -68,6 +69,7 @@ export class DeltaParents {
 
   /** Returns the announced checkpoints on which a delta of this level may build, oldest first. */
   #announcedParents(level: Level, nowMs: number): CheckpointNote[] {
+    // A note's `manifest` is a checkpoint's id. A `verified` note announces a test restore, and no new checkpoint.
     return this.#options.database.checkpoints
       .list()
       .filter((note) => note.level !== "verified" && this.#canBeParent(note.manifest, level, nowMs))

@@ -3,10 +3,12 @@
  * a move marker under `sealing/` in the old store. The encryption layer above this wrapper lists that folder before its
  * first request anyway, so finding the marker costs no extra request.
  *
- * The wrapper also keeps a restore during a move from starting the same generation in both stores. It accepts a
- * generation's record only if there is still no marker after the record was written or read. The move lists the records
- * after writing the marker, so every accepted record reaches the new store. The new store in turn accepts no new
- * generation until the move is done.
+ * A restore starts a new generation of a cluster by writing a numbered record to the store. During a move, two restores
+ * could use the same number, one in each store. Two rules prevent that:
+ *
+ * - In the old store, a record counts only if there is still no marker after the record was written or read. The move
+ *   writes its marker before it lists the records to copy, so every record that counts reaches the new store.
+ * - The new store accepts no new generation until the move is done.
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";

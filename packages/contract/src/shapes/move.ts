@@ -1,7 +1,8 @@
 /**
  * The API schemas with which `patina move` moves a machine (an instance of an app) to another worker. Within a region,
  * the single step `take` is enough. Between regions, the command sends `leave` to the source, `arrive` to the
- * destination, and `depart` to the source. Each region records its progress in a note beside the machine's row.
+ * destination, and `depart` to the source. Each region records its progress in a note beside the machine's row. The
+ * step `stay` updates only that note, for example to mark the move as finished.
  */
 import { z } from "zod";
 import { lazy, named } from "../schema.js";
@@ -11,8 +12,8 @@ import { NEWER, row } from "./values.js";
 export const MOVED_TABLE = "machines";
 
 /**
- * One step of `patina move`. `note` is the region's new record of the move, and `seen` is the version of the record
- * that the command last read.
+ * One step of `patina move`. The command first reads the region's `moveState`. It then sends the new `note`, together
+ * with what it has read: the old note's version (`seen`), and the row (`read`). Each is null if the region had none.
  */
 export const moveStep = lazy(() => {
   const machineFields = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
@@ -20,7 +21,7 @@ export const moveStep = lazy(() => {
     ...machineFields,
     note: z.strictObject(moveNoteFields()),
     seen: z.string().nullable(),
-    // The app to record in the note, and the row as the command last read it. Earlier releases send neither.
+    // The app to record in the note. Earlier releases send neither `app` nor `read`.
     app: z.string().optional(),
     read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
   };

@@ -1,8 +1,11 @@
 /**
- * Moves data out of the regular tables during a schema migration, into two side tables that users do not see: the
- * "unknown rows" (`_patina_aside`) and the "unknown columns" (`_patina_extras`). Data moves out when its table or
- * column has to be recreated, or when it belongs to a dropped table or column whose name is in use again. A row's
- * content and its `clock` (timestamp and hash) stay the same, so peers notice no difference.
+ * Takes data out of users' tables during a schema migration, without deleting it. Replicas compare the hashes of their
+ * rows, so each row must keep its content and its `clock` (timestamp and hash). The data therefore moves to side tables
+ * that users do not see: whole rows to the "unknown rows" (`_patina_aside`), and single values to the "unknown columns"
+ * (`_patina_extras`).
+ *
+ * Data moves out when its table or column has to be recreated, or when a dropped name is in use again. For example, if
+ * the column `port` is dropped and later added again, the old column's values must not appear in the new one.
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";

@@ -30,7 +30,7 @@ export class RegionBackups {
   }
 
   /**
-   * If the region is down, which is when checkpoints matter most, this reads the router's own object store, which
+   * If the region is down, which is when checkpoints matter most, this reads this agent's own object store, which
    * usually has them.
    */
   async restorePoints(region: string): Promise<RestorePoints> {
@@ -71,13 +71,15 @@ export class RegionBackups {
 
   /**
    * Finds out why an unreachable region's agents are waiting to start. They leave a note in their object store, which
-   * is usually the router's too.
+   * is usually this agent's too.
    */
   async waitingReason(region: string): Promise<string | undefined> {
     const read = async () => (await this.#openOwnStore()).waiting(region, systemNow().wallMs);
     const note = this.#waitingReasons.get(region) ?? new Latest(read, WAITING_EVERY_MS);
     this.#waitingReasons.set(region, note);
     await note.refresh(PATIENCE_MS);
-    return note.ageMs < 2 * WAITING_EVERY_MS ? note.last?.value : undefined;
+    // If the store is slow or failing, the previous result is shown for one more interval.
+    const isRecent = note.ageMs < 2 * WAITING_EVERY_MS;
+    return isRecent ? note.last?.value : undefined;
   }
 }

@@ -2,9 +2,9 @@
  * Sends the keys of changed rows from the main thread to the thread that updates live queries (SQL subscriptions), on
  * behalf of `LiveQueriesHost`. Only one batch is in flight, and further keys accumulate until the thread has replied.
  *
- * The replies also decide when clients get a _mark_, the line which says that their rows are consistent. If no keys are
- * queued when a reply arrives, the thread has applied every commit, so all queries that are not in a full run are
- * consistent. While clients are still waiting for a mark, empty batches are sent to get further replies.
+ * A batch may contain only part of a transaction, so clients wait for a _mark_, a line which says that their rows are
+ * consistent. If no keys are queued when a reply arrives, the thread has applied every commit, and marks are sent. The
+ * exception is a query in a _full run_, which is recomputing its whole result. The reply lists those as `running`.
  */
 import type { ChangedRow } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";

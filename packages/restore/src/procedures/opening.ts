@@ -61,11 +61,12 @@ export async function withOpening<T>(
   { running, generation }: { readonly running: readonly RunningAgent[]; readonly generation: number },
   use: (opening: Opening) => Promise<T>,
 ): Promise<T> {
+  // `source` is another fleet's store, from which the data is copied.
   const isCopy = restore.source !== undefined;
   const completeOpening = async (data: RestoredData): Promise<T> => {
     const replicas = await currentRecords(restore, objects, running, data.database);
-    // If no current replica is available, the checkpoint's own tokens and drains stay. A copy from another fleet never
-    // keeps them.
+    // `replicas` has the current tokens, drains and events of each replica that could be read. If there is none,
+    // passing undefined keeps the checkpoint's tokens and drains. Those of another fleet are never kept.
     const replacesRecords = replicas.length > 0 || isCopy;
     const tokens = replacesRecords ? validTokens(replicas) : undefined;
     const orders = replacesRecords ? mergeOrders(replicas, await presentMs(objects)) : undefined;
@@ -83,13 +84,14 @@ export async function withOpening<T>(
     });
     return use({ ...data, parent: isCopy ? undefined : data.branches[0]?.at(-1), origin, atMs });
   };
+  // `from` selects the checkpoint. Only a rebuild of the global index has none.
   if (restore.from === undefined) return withRebuiltIndex(restore, objects, running, completeOpening);
   return withCheckpointData(restore, restore.from, objects, running, completeOpening);
 }
 
 /**
  * The restore's own entry in the event log. It is part of the opening, so an agent has it if and only if it has
- * switched.
+ * switched to the restored data.
  */
 function eventRows(
   { asked: requester, from, source }: RestoreCluster,

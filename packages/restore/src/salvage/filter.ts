@@ -18,8 +18,8 @@ export interface SalvageFilters {
 
 export class RowFilter {
   /**
-   * True once a deletion with a purged tombstone (`forgotten`) has been skipped. Its writer and time are unknown, so it
-   * could be the very mistake that the filters are meant to exclude.
+   * True once a deletion has been skipped because the filters could not be checked against it. It could be the very
+   * mistake that the filters are meant to exclude.
    */
   hasUndecided = false;
   readonly #filters: SalvageFilters;
@@ -40,10 +40,12 @@ export class RowFilter {
     const { table: tables, origin: only, exceptOrigin = [], since = -Infinity, until = Infinity } = this.#filters;
     this.#seenOrigins.add(origin);
     if (tables !== undefined && !tables.includes(table)) return false;
+    // A deletion is `forgotten` if its record (tombstone) had been purged. Its writer is then unknown, and `at` is only
+    // the latest time at which it can have happened. That can prove "before `until`", but never "after `since`".
     if (forgotten === true) {
-      const filtersByWriter = only !== undefined || exceptOrigin.length > 0;
-      const filtersByTime = since > -Infinity || Date.parse(at) >= until;
-      if (filtersByWriter || filtersByTime) {
+      const needsWriter = only !== undefined || exceptOrigin.length > 0;
+      const needsExactTime = since > -Infinity || Date.parse(at) >= until;
+      if (needsWriter || needsExactTime) {
         this.hasUndecided = true;
         return false;
       }

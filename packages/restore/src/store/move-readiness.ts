@@ -16,22 +16,26 @@ export interface Destination {
 
 /**
  * The destination must be unused, or hold this same move's copy, because two histories in one store could not be told
- * apart. `isCommitted` says whether the old store, `from`, already has its move record.
+ * apart. A move first records `begun` in the destination, then commits by writing a move record to the old store
+ * (`from`), and finally records `done` in the destination. An interrupted move may continue after any of these steps.
  */
 export function whyDestinationUnusable(
   { url, arrival, hasCheckpoints }: Destination,
   from: string,
   isCommitted: boolean,
 ): AppError | undefined {
-  // A finished move from the same store counts only if the old store confirms it with its move record.
-  const isSameMove = arrival.from === from && (arrival.state === "begun" || isCommitted);
+  const isFromOldStore = arrival.from === from;
+  if (isCommitted) {
+    if (isFromOldStore) return undefined;
+    return new AppError("store-differs", `${url} has no copy of ${from}, although the move record there names it`, {
+      hint: `Check the URL's credentials and endpoint. If that copy is lost, delete sealing/moved-* in ${from}, and move again.`,
+    });
+  }
   const isUnused = arrival.state === "none" && !hasCheckpoints;
-  if (isSameMove || (isUnused && !isCommitted)) return undefined;
-  const what = isCommitted ? `has no copy of ${from}, although the move record there names it` : "is in use already";
-  return new AppError("store-differs", `${url} ${what}`, {
-    hint: isCommitted
-      ? `Check the URL's credentials and endpoint. If that copy is lost, delete sealing/moved-* in ${from}, and move again.`
-      : "Move to an empty bucket or prefix. Another key needs one too, since objects are never overwritten.",
+  const hasThisMoveBegun = isFromOldStore && arrival.state === "begun";
+  if (isUnused || hasThisMoveBegun) return undefined;
+  return new AppError("store-differs", `${url} is in use already`, {
+    hint: "Move to an empty bucket or prefix. Another key needs one too, since objects are never overwritten.",
   });
 }
 

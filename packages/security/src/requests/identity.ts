@@ -21,8 +21,8 @@ const VALID_MS = 60_000;
 const TOKEN_CHARS_MAX = 8192;
 
 /**
- * Returns an `authorization` header that can be used for requests to `host` for half a minute. Members also pass
- * `port`.
+ * Returns an `authorization` header for requests to `host`. Reuse it for only half of `VALID_MS`, because the receiver
+ * checks its age by another clock. Agents also pass the target's `port`.
  */
 export async function signIdentity(
   { certificate, key }: Pick<Credentials, "certificate" | "key">,

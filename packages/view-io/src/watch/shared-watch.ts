@@ -18,16 +18,18 @@ export class SharedWatch {
   /** The snapshot from which the latest update was built. */
   #snapshot: AppSnapshot | undefined;
   /** Set while a change of the app waits for its update: the time up to which the history has every change. */
-  #currentAtMs: number | undefined;
+  #completeUntilMs: number | undefined;
 
   constructor(app: string, historyId: string, question: WatchQuestion) {
     this.history = new AppWatch(app, historyId, defaultWatchConfig, question);
+    // `first` asks for whichever region would get the traffic. That can be any region, so all of them count.
     this.#regions = question.regions === "first" ? undefined : question.regions;
   }
 
+  /** From the first call until the next `update`, the list's age grows with the clock. */
   markOutdated(nowMs: number): void {
-    if (this.#currentAtMs !== undefined) return;
-    this.#currentAtMs = nowMs - (this.ageMs(nowMs) ?? 0);
+    if (this.#completeUntilMs !== undefined) return;
+    this.#completeUntilMs = nowMs - (this.ageMs(nowMs) ?? 0);
   }
 
   update(snapshot: AppSnapshot, viewpoint: Viewpoint, nowMs: () => number): void {
@@ -36,13 +38,13 @@ export class SharedWatch {
     const regions = placement.regions.map((region) => aged(region, nowMs() - madeMs));
     this.history.update({ placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion }, viewpoint);
     this.#snapshot = snapshot;
-    this.#currentAtMs = undefined;
+    this.#completeUntilMs = undefined;
   }
 
   /** Undefined before the first update. */
   ageMs(nowMs: number): number | undefined {
     if (this.#snapshot === undefined) return undefined;
-    if (this.#currentAtMs !== undefined) return Math.ceil(nowMs - this.#currentAtMs);
+    if (this.#completeUntilMs !== undefined) return Math.ceil(nowMs - this.#completeUntilMs);
     return this.#snapshot.ageMs(nowMs, this.#regions);
   }
 }

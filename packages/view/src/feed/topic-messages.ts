@@ -39,10 +39,10 @@ export class TopicMessages {
   readonly #format: AppFormat;
   readonly #clock: Clock;
   /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
-  #whole: Text | undefined;
+  #presentState: Text | undefined;
   #patches: WeakMap<AppVersion, Text> | undefined;
   /** A long whole state that new subscribers share for `PIECES_KEEP_MS`. It may belong to an earlier version. */
-  #pieces: OutgoingUpdate | undefined;
+  #sharedLongState: OutgoingUpdate | undefined;
 
   constructor(app: string, format: AppFormat, clock: Clock) {
     this.#app = app;
@@ -52,7 +52,7 @@ export class TopicMessages {
 
   /** Call it when the app has a new version. */
   invalidate(): void {
-    this.#whole = undefined;
+    this.#presentState = undefined;
     this.#patches = undefined;
   }
 
@@ -61,6 +61,7 @@ export class TopicMessages {
     this.#patches = new WeakMap([[from, this.#serialise({ patch })]]);
   }
 
+  /** Returns the patch from a subscriber's version to the present one, and caches it if there are other subscribers. */
   patch(from: AppVersion, present: AppVersion, subscriberCount: number): OutgoingUpdate {
     const text = this.#patches?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
     if (subscriberCount > 1) {
@@ -70,19 +71,22 @@ export class TopicMessages {
     return { text, version: present, isEarlier: false };
   }
 
-  /** Cached pieces of an earlier version are used if a patch can follow them. */
+  /**
+   * Returns the message with the whole state, and caches it if there are other subscribers. A long message that patches
+   * can follow is reused for `PIECES_KEEP_MS`, and any other message only until the app changes.
+   */
   wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
-    const pieces = this.#pieces;
+    const pieces = this.#sharedLongState;
     if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.version !== present };
     const { part, failure } = present.reply;
     const fields = { part: part && inFormat(part, this.#format), failure, base: present.isBase || undefined };
-    const update = { text: this.#whole ?? this.#serialise(fields), version: present, isEarlier: false };
+    const update = { text: this.#presentState ?? this.#serialise(fields), version: present, isEarlier: false };
     if (subscriberCount < 2) return update;
     const isInPieces = typeof update.text !== "string";
     if (isInPieces && present.isBase) {
-      this.#pieces = update;
-      this.#clock.after(PIECES_KEEP_MS, () => (this.#pieces = undefined));
-    } else this.#whole = update.text;
+      this.#sharedLongState = update;
+      this.#clock.after(PIECES_KEEP_MS, () => (this.#sharedLongState = undefined));
+    } else this.#presentState = update.text;
     return update;
   }
 

@@ -10,6 +10,7 @@ import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
 import type { Composed, Need } from "../app-snapshot.js";
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
+import type { MirrorEntry } from "../link/mirror.js";
 import { regionAgeOf } from "../sources/ages.js";
 import {
   agesOf,
@@ -22,6 +23,7 @@ import {
   unreachable,
   whyReplaced,
 } from "../sources/region-answers.js";
+import type { RegionPart } from "../wire/messages.js";
 
 export interface CollectOptions {
   readonly clock: Clock;
@@ -50,16 +52,13 @@ export class CollectedRegions {
 
   /** `ask` names the region, and the generation that its data must have after a restore. */
   add(ask: Ask, link: RegionLink): void {
-    const { clock, config, viewConfig } = this.#options;
+    const { clock, config } = this.#options;
     const entry = link.mirror.get(this.#app);
     const nowMs = clock.monotonicMs();
     if (entry === undefined) return;
     const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, entry.part);
 
-    // Wait for the app's initial state, or for whole rows if only some columns have arrived.
-    const mayAwaitRows = this.#need === "rows" && staleReason === undefined;
-    const rowsUntilMs = mayAwaitRows ? rowsAwaitedUntilMs(entry, viewConfig.firstReplyMs) : NOT_AWAITED;
-    const waitUntilMs = link.isAwaited(entry) ? entry.atMs + viewConfig.firstReplyMs : rowsUntilMs;
+    const waitUntilMs = this.#waitUntilMs(link, entry, staleReason);
     if (nowMs < waitUntilMs) {
       this.awaited.add(ask.region);
       return this.expireBy(waitUntilMs);
@@ -76,6 +75,16 @@ export class CollectedRegions {
     this.answers.push(answer);
     // Rebuild the snapshot as soon as the region's last known machines expire.
     if (answer.outcome === "unreachable" && answer.last) this.expireBy(keptUntilMs(ask, link, retention) + 1);
+  }
+
+  /** Until when the region counts as awaited. `NOT_AWAITED` is a time that has always passed. */
+  #waitUntilMs(link: RegionLink, entry: Readonly<MirrorEntry<RegionPart>>, staleReason: string | undefined): number {
+    const { firstReplyMs } = this.#options.viewConfig;
+    // Until the app's initial state arrives, `atMs` is when it was requested.
+    if (link.isAwaited(entry)) return entry.atMs + firstReplyMs;
+    // A live region may have sent only some columns so far. A caller that needs whole rows waits for the rest.
+    if (this.#need === "rows" && staleReason === undefined) return rowsAwaitedUntilMs(entry, firstReplyMs);
+    return NOT_AWAITED;
   }
 
   expireBy(atMs: number): void {

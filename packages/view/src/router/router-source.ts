@@ -42,10 +42,10 @@ export class RouterSource implements ViewSource {
   readonly #options: RouterSourceOptions;
   readonly #subscriptions: RegionalSubscriptions;
   /**
-   * The apps without a healthy machine. In a large fleet, the index's reliability changes with almost every heartbeat,
-   * and only these apps need rebuilding then.
+   * The apps without a healthy machine. Only they use fallback regions, which depend on where the index may be outdated
+   * (its reliability). In a large fleet, that changes with almost every heartbeat, too often to rebuild every app.
    */
-  readonly #unserved = new Set<string>();
+  readonly #appsNeedingFallback = new Set<string>();
   readonly #listeners = new Set<(app: string | undefined) => void>();
   /** The regions whose heartbeats were overdue at the last check, joined for comparison. */
   #overdue = "";
@@ -54,6 +54,7 @@ export class RouterSource implements ViewSource {
     this.#options = options;
     this.#subscriptions = new RegionalSubscriptions(options.links);
     options.links.onChanged((app) => {
+      // A notification without an app is about the index's reliability.
       if (app === undefined) this.#onReliabilityChanged();
     });
   }
@@ -67,8 +68,9 @@ export class RouterSource implements ViewSource {
     for (const ask of plan.asks) this.#collect(app, ask, collected);
 
     const isServed = !needsFallback(plan, collected.answers);
-    if (isServed) this.#unserved.delete(app);
-    else this.#unserved.add(app);
+    if (isServed) this.#appsNeedingFallback.delete(app);
+    else this.#appsNeedingFallback.add(app);
+    // A region whose first state is still awaited may have a healthy machine, so the fallback waits for it.
     const fallback = isServed || collected.awaited.size > 0 ? [] : plan.fallback;
     for (const ask of fallback) this.#collect(app, ask, collected);
 
@@ -110,7 +112,7 @@ export class RouterSource implements ViewSource {
     else subscriptions.needingRows.delete(app);
     if (need !== undefined) return subscriptions.subscribeIn(app, subscriptions.regions(app));
     subscriptions.unsubscribe(app);
-    this.#unserved.delete(app);
+    this.#appsNeedingFallback.delete(app);
   }
 
   get machines(): number {
@@ -135,7 +137,8 @@ export class RouterSource implements ViewSource {
   }
 
   /**
-   * Call it when an app's routes have changed. A subscription extends to the app's new regions before any client asks.
+   * Call it when the index's entries for an app (its routes) have changed. A subscription extends to the app's new
+   * regions before any client asks.
    */
   onRoutes(app: string): void {
     if (this.#subscriptions.has(app)) {
@@ -174,7 +177,7 @@ export class RouterSource implements ViewSource {
   /** Invalidates the apps without a healthy machine, or all apps if the set of overdue regions has changed. */
   #onReliabilityChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
-    const apps = overdue === this.#overdue ? [...this.#unserved] : [...this.#subscriptions.apps()];
+    const apps = overdue === this.#overdue ? [...this.#appsNeedingFallback] : [...this.#subscriptions.apps()];
     this.#overdue = overdue;
     for (const app of apps) for (const listener of this.#listeners) listener(app);
   }

@@ -20,11 +20,11 @@ export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number |
 }
 
 /**
- * Sets `shortened` according to the caller's need. Missing columns or values matter only to a caller that needs whole
- * rows.
+ * Rows can be incomplete in two ways: the subscriber requested only some columns (`short`), or the region left out the
+ * long values of a very large app (`shortened`). A caller that needs whole rows sees both cases as `shortened`. Neither
+ * case matters to other callers, so the flag is removed for them.
  */
 export function partFor(need: Need, part: RegionPart): RegionPart {
-  // `short` means that the rows have only the requested columns. `shortened` tells the caller that rows are incomplete.
   if (need === "rows") return part.short === true ? { ...part, shortened: true } : part;
   const { shortened, ...unmarkedPart } = part;
   return shortened === undefined ? part : unmarkedPart;
@@ -41,7 +41,10 @@ export function rowsAwaitedUntilMs(
   return part?.short === true ? rowsSinceMs + withinMs : NOT_AWAITED;
 }
 
-/** The components of a part's age. */
+/**
+ * A part's age is the most by which it can be out of date. It is the sum of two delays: how far the responding agent is
+ * behind its region (`behindMsOf`), and how far this end of the link is behind that agent (`linkMs`).
+ */
 export interface Ages {
   /**
    * The link's age. It is 0 for a response that the region gives now, and where the link's age is counted elsewhere.
@@ -59,7 +62,10 @@ export function agesOf(link: RegionLink, entry: Readonly<MirrorEntry<RegionPart>
   return { linkMs, heldMs: nowMs - entry.atMs, staleMs: link.staleness.msAt(nowMs) };
 }
 
-/** How far the responding agent may be behind its region. A part that states no age does not grow older by itself. */
+/**
+ * How far the responding agent may be behind its region. An agent states `age_ms` only while it has not caught up, so
+ * only then does the time since the part's arrival count.
+ */
 function behindMsOf({ age_ms: ageMs = 0 }: RegionPart, { heldMs, staleMs }: Ages): number {
   return Math.max(staleMs, ageMs === 0 ? 0 : Math.ceil(ageMs + heldMs));
 }

@@ -23,10 +23,7 @@ export function Verdict(props: {
   const appFindings = findings.filter(({ subject }) => subject === APPS);
   const causes = findings.filter(({ subject }) => subject !== APPS);
   const hasUnhealthyApps = appFindings.some(({ severity }) => severity !== "note");
-  // An app may have been scaled to zero on purpose, so that note must not take the headline from a fault.
-  const causeOutranksApps = !hasUnhealthyApps && causes[0]?.severity !== "note";
-  const isCauseFirst = appFindings.length === 0 || causeOutranksApps;
-  const headlineFindings = isCauseFirst ? [...causes.slice(0, 1), ...appFindings] : appFindings;
+  const headlineFindings = hasUnhealthyApps ? appFindings : headlineWhileAppsAreHealthy(appFindings, causes);
   const others = causes.filter((it) => !headlineFindings.includes(it));
   const worst = SEVERITIES.find((severity) => findings.some((it) => it.severity === severity)) ?? "note";
   const linkOf = (finding: Finding): JSX.Element | undefined => {
@@ -67,6 +64,16 @@ export function Verdict(props: {
       )}
     </>
   );
+}
+
+/**
+ * A note about apps, such as one that was scaled to zero, may be no fault at all. The first cause therefore leads the
+ * headline, unless it is only a note too.
+ */
+function headlineWhileAppsAreHealthy(appNotes: Finding[], [firstCause]: readonly Finding[]): Finding[] {
+  if (firstCause === undefined) return appNotes;
+  if (firstCause.severity === "note" && appNotes.length > 0) return appNotes;
+  return [firstCause, ...appNotes];
 }
 
 /** Chooses the view that shows more about a finding: the list of apps, a worker or a region. Routers have no view. */

@@ -21,7 +21,9 @@ export type CompiledCall = Typed & { readonly aggregated?: readonly string[] };
 
 type TypeTest = (from: SqlType, to: SqlType) => boolean;
 
-const ANY_TYPE = "*";
+/** A parameter that accepts every type. It differs from `any`, which is the type of a value without a declared type. */
+const WILDCARD = "*";
+const MICROSECOND_DIGITS = 6;
 
 /** Converts a call's arguments to the types of the signature that fits them, and fills in that signature's SQL. */
 export function compileBySignature(call: Call, given: readonly Typed[]): CompiledCall {
@@ -29,14 +31,16 @@ export function compileBySignature(call: Call, given: readonly Typed[]): Compile
   const args = given.map((arg, i) => {
     const type = parameterType(takes, i);
     if (type === "json" && typeOf(arg) === "text") return { sql: jsonText(arg.sql), type };
-    return type === ANY_TYPE ? withDefaultType(arg) : coerce(arg, type);
+    return type === WILDCARD ? withDefaultType(arg) : coerce(arg, type);
   });
   const sqls = args.map((arg) => arg.sql);
   const [first] = given.map(withDefaultType);
+  // The result type `same` copies the first argument's type with its details: the number of decimal places (`scale`),
+  // and whether an interval is the difference of two times (`isElapsed`).
   const hasTypeOfFirst = result === "same";
   const shape = {
     type: hasTypeOfFirst ? (first?.type ?? "text") : result,
-    scale: hasTypeOfFirst ? first?.scale : scaleOfCall(call),
+    scale: hasTypeOfFirst ? first?.scale : decimalPlacesOf(call),
     isElapsed: hasTypeOfFirst && first?.isElapsed,
   };
   if (sql.includes("(#)")) return { ...shape, sql, aggregated: sqls };
@@ -45,8 +49,11 @@ export function compileBySignature(call: Call, given: readonly Typed[]): Compile
 }
 
 /** Returns the number of decimal places in a call's result, or undefined if the query's text does not determine it. */
-function scaleOfCall({ name, args: [first, second] }: Call): number | undefined {
-  if (name === "extract") return first?.kind === "string" && /^(epoch|second)$/i.test(first.text) ? 6 : 0;
+function decimalPlacesOf({ name, args: [first, second] }: Call): number | undefined {
+  if (name === "extract") {
+    const isInSeconds = first?.kind === "string" && /^(epoch|second)$/i.test(first.text);
+    return isInSeconds ? MICROSECOND_DIGITS : 0;
+  }
   if (!/^(round|trunc|ceil|ceiling|floor|sign)$/.test(name)) return undefined;
   if (second === undefined) return 0;
   return second.kind === "number" && Number(second.text) <= SCALE_MAX ? Number(second.text) : undefined;
@@ -69,13 +76,13 @@ function accepts({ takes, repeats }: Signature, types: readonly SqlType[], fits:
   if (!isCountRight) return false;
   return types.every((type, i) => {
     const wanted = parameterType(takes, i);
-    return wanted === ANY_TYPE || fits(type, wanted);
+    return wanted === WILDCARD || fits(type, wanted);
   });
 }
 
 /** Arguments beyond the listed parameters repeat the last type. */
-function parameterType(takes: Signature["takes"], index: number): SqlType | typeof ANY_TYPE {
-  return takes[index] ?? takes.at(-1) ?? ANY_TYPE;
+function parameterType(takes: Signature["takes"], index: number): SqlType | typeof WILDCARD {
+  return takes[index] ?? takes.at(-1) ?? WILDCARD;
 }
 
 /** A string literal or an untyped parameter has the type `unknown`, and takes whichever type is wanted. */

@@ -22,15 +22,16 @@ const SPELLINGS =
   `AI AliasNode AliasService CheckID DeregisterCriticalServiceAfter DisableRedirects DockerContainerID EnableTagOverride
   FailuresBeforeCritical FailuresBeforeWarning GRPC GRPCUseTLS H2PING H2PingUseTLS HTTP ID OSService OutputMaxSize ScriptArgs ServiceID
   SocketPath SuccessBeforePassing TaggedAddresses TCP TCPUseTLS TLSServerName TLSSkipVerify TTL UDP`.split(/\s+/);
-/** The registrar reports these too, although ignoring them changes no lookup. */
+/** Ignoring these fields changes no lookup, so they are listed as harmless, even though the registrar warns of them. */
 const HARMLESS_FIELDS = ["locality", "token", "id", "serviceid"];
-/** Only Patina has this field. */
-const OWN_FIELD = "weight";
+/** Patina's own `weight` is not listed, because Consul has no such field. Consul's `weights` is a different field. */
+const PATINA_ONLY_FIELD = "weight";
 
+/** `fields` says how a parser handles each field of a service or check definition, by its name in lower case. */
 export function fieldEntries(fields: Fields): Entries {
   const spelt = (key: string): string =>
     SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
-  const consulFields = Object.entries(fields).filter(([key]) => key !== OWN_FIELD);
+  const consulFields = Object.entries(fields).filter(([key]) => key !== PATINA_ONLY_FIELD);
   return Object.fromEntries(consulFields.map(([key, handling]) => [spelt(key), fieldEntry(key, handling)]));
 }
 
@@ -38,7 +39,8 @@ function fieldEntry(key: string, handling: Fields[string]): Entry {
   // A `followed` field is always honoured, and an `of-kind` field only in one kind of check.
   if (handling.kind === "followed") return carried(key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "");
   if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
-  // `only` lists where a field is ignored. If requests are not in that list, the field works in a request.
+  // A definition can come from a file or from an HTTP request. A `reported` field is ignored with a warning, but
+  // `only` can limit that to some sources. If requests are not among them, the field works in a request.
   if (handling.kind === "reported" && handling.only?.includes("request") === false)
     return carried(`only in a request, since ${handling.why}`);
   const treatment = HARMLESS_FIELDS.includes(key) ? harmless(handling.why) : unsupported(handling.why);
@@ -49,7 +51,7 @@ function fieldEntry(key: string, handling: Fields[string]): Entry {
 export function scopeEntries(selectedBy: "parameters" | "header"): Entries {
   const entries: Record<string, Entry> = {};
   for (const scope of Object.values(SCOPES)) {
-    // `own` has the values that select Patina's own services, such as `default`.
+    // Selecting a scope is refused, except with the values in `own`: `?ns=staging` fails, but `?ns=default` works.
     const accepted = scope.own.map((value) => `\`${value}\``).join(" and ");
     const note = scope.own.length === 0 ? scope.why : `${scope.why}, so it accepts ${accepted}`;
     const names = [scope[selectedBy] ?? []].flat();

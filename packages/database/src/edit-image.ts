@@ -49,8 +49,9 @@ export function queryImage(path: string, sql: string): SqlValue[][] {
 }
 
 /**
- * Returns the deletions that lost to rows with future timestamps in `path`. They are taken from `soundPath`, a database
- * without such timestamps.
+ * A host with a wrong clock can write rows with future timestamps, which then win even against later deletions. This
+ * returns the deletions that such rows in `path` have overridden. It finds them in `soundPath`, a database without
+ * future timestamps.
  */
 export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number): RowWrite[] {
   return withConnection(path, (db) =>
@@ -59,8 +60,8 @@ export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number
 }
 
 /**
- * Lowers all timestamps that are later than the editor's time to that time, and then writes `rows`. Unlike ordinary
- * writes, lowered timestamps cannot be uploaded as an incremental checkpoint.
+ * Lowers all future timestamps to `wallMs`, and then writes `rows` as `node`. Lowering a timestamp is not recorded as
+ * a change, so the result needs a full checkpoint rather than an incremental one.
  */
 export function restampImage(path: string, rows: readonly RowWrite[], { node, wallMs }: Editor): void {
   withConnection(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));
@@ -68,13 +69,14 @@ export function restampImage(path: string, rows: readonly RowWrite[], { node, wa
 }
 
 /**
- * Handles a restored image in which this host's rows were dropped by an automatic removal. The rows are saved from the
- * host's previous database, `formerPath`, so that its agent can rewrite them.
+ * A region can automatically remove an unreachable host, and delete ("drop") its rows, although the host is still
+ * running. If the image records that this host's rows were dropped, this saves copies of them from the host's previous
+ * database, `formerPath`, so that its agent can write them again.
  */
 export function keepDroppedRows(path: string, formerPath: string): void {
+  // Each drop is recorded in `ORDERS`, the table of administrative state. Without such a record, there is no work.
   const ordersTables = queryImage(path, `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`);
   if (ordersTables.length === 0) return;
-  // Each automatic removal of rows leaves a drop record in the table of orders (administrative state).
   const dropRecords = queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`);
   if (dropRecords.length === 0) return;
   withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.keepFrom(former)));

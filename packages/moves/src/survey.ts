@@ -43,7 +43,8 @@ export class Survey {
 
   /** The latest note of each life, the oldest life first. */
   heads(): NotedAt[] {
-    return this.notes.filter((noted) => this.notes.find((it) => isSameMachine(noted, it)) === noted).reverse();
+    const isLatestOfLife = (noted: NotedAt): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
+    return this.notes.filter(isLatestOfLife).reverse();
   }
 
   /** The regions whose row is a current machine, rather than the leftover of a move. */
@@ -57,22 +58,29 @@ export class Survey {
 
   /** Whether the region to which a machine has gone has no note of its arrival. */
   isArrivalLost({ note }: RegionNote): boolean {
-    const home = this.at(note.region);
-    return note.state === "gone" && home !== undefined && (home.note?.number ?? 0) < note.number;
+    const destination = this.at(note.region);
+    if (note.state !== "gone" || destination === undefined) return false;
+    // Both notes of one move have the same number, so a lower number belongs to an earlier move.
+    return (destination.note?.number ?? 0) < note.number;
   }
 
   /**
-   * Whether another app still needs this region's note. A region has only one note per id, which may be replaced only
-   * if no endpoint list and no open move depends on it.
+   * Whether an app other than `app` still needs this region's note. Two apps can use the same machine id, but a region
+   * has only one note per id, so a move of `app` would overwrite the other app's note.
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
     const isOfOtherApp = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
     // Both ends of a lost arrival are reserved until the arrival has been repeated.
-    const lost = this.heads().filter((head) => isOfOtherApp(head) && this.isArrivalLost(head));
-    if (lost.some((head) => head === place || head.note.region === place.region)) return true;
+    const unconfirmedDepartures = this.heads().filter((head) => isOfOtherApp(head) && this.isArrivalLost(head));
+    const startsOrEndsHere = (departure: NotedAt): boolean =>
+      departure === place || departure.note.region === place.region;
+    if (unconfirmedDepartures.some(startsOrEndsHere)) return true;
+
     if (!isNoted(place) || !isOfOtherApp(place)) return false;
+    // During a move and for ten minutes afterwards, lookups need the note to decide which region's row counts.
     if (isUnfinished(place.note) || isRecentMove(storedNoteAt(place), place.nowMs ?? Infinity)) return true;
-    // The note is also needed while any response names this region as a machine's first region.
+    // For a week after a machine's first move, the notes that lookups see also name the region that it first left
+    // (`origin`). That region's note is needed for as long as they do.
     return this.notes.some((it) => visibleNoteAt(it)?.origin === place.region);
   }
 }

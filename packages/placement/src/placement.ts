@@ -19,7 +19,7 @@ export type RegionDetails = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   readonly leftOut?: number;
   /** The rows lack some columns or long values, but have everything that endpoints need. */
   readonly shortened?: true;
-  /** The region's age applies only to these workers' writes. Its other machines are current. */
+  /** If set, only these workers' machines may be out of date, by `ageMs`. The other machines are current. */
   readonly lateWorkers?: readonly string[];
 };
 
@@ -33,9 +33,9 @@ export type RegionAnswer =
       readonly ageMs: number;
       /** The responding agent may lack changes to this app, and no better agent was available. */
       readonly isBehind?: boolean;
-      /** Why the region may have further machines, on any worker. */
+      /** If `machines` may be incomplete, the reason. The missing machines could be on any worker. */
       readonly lack?: string;
-      /** The region holds the write given by `wait`. */
+      /** With `wait`, a client names a write that the response must include. True if the region has that write. */
       readonly hasWaited?: boolean;
     })
   | {
@@ -57,21 +57,22 @@ export interface LastAnswer extends RegionDetails {
 
 export interface PlacedRegion extends RegionDetails {
   readonly region: string;
-  /** The class from the index; undefined if only the region itself reported the app. */
+  /** `serving` or `standby`, according to the index. Undefined if only the region itself reported the app. */
   readonly class?: PlacementClass | undefined;
+  /** `live` if the region answers. Otherwise `fresh`, `stale` or `expired`, by the age of its last heartbeat. */
   readonly grade: Grade;
   readonly ageMs: number;
   /** Whether this comes from the region's current response, from a cached response, or from the index alone. */
   readonly source: "region" | "kept" | "index";
   /** Empty for a region known only from the index. For an unreachable region, these are its last known machines. */
   readonly instances: readonly InstanceRow[];
-  /** Missing for a live region. */
+  /** Set while the region is `lost`, or is `returning` after an outage. */
   readonly contact?: Contact;
   /** Fewer than half of the region's agents are left. See `AS_MINORITY`. */
   readonly minority?: true;
   /**
-   * The regions that rank before this one although they are farther away. This region's size then decides how widely
-   * its traffic is spread over them.
+   * The farther regions that rank before this one, for example because it is lost. They take over its traffic, and
+   * the larger this region is, the more widely that traffic is spread.
    */
   readonly nearerThan?: readonly string[];
   /** A remark about this part of the answer. */

@@ -39,8 +39,10 @@ export class DatabaseView implements RegionView {
   get hasSynced(): boolean {
     const { hasSynced, freshness, database } = this.#daemon;
     if (!hasSynced || freshness.isStuck) return false;
+    if (!database.refusesWrites) return true;
     // An agent that cannot save changes steps back only if another member is available to publish.
-    return !(database.refusesWrites && this.#daemon.members().some(({ state }) => isUpFor("work", state)));
+    const canAnotherPublish = this.#daemon.members().some(({ state }) => isUpFor("work", state));
+    return !canAnotherPublish;
   }
 
   /**
@@ -64,9 +66,11 @@ export class DatabaseView implements RegionView {
   }
 
   /**
-   * The region's members. Those whose replication is stuck or stalled are reported as dead, so that the next agent
-   * takes over publishing. If this agent's own replica is stale, it does not blame stalled members, because the fault
-   * may be its own.
+   * The region's members. Two kinds are reported as dead, so that the next agent takes over publishing:
+   *
+   * - A `stuck` member says itself that it is not receiving changes.
+   * - A `stalled` member's changes have not arrived here for a long time. This does not count while this agent's whole
+   *   replica is stale, because the fault may then be its own.
    */
   members(): readonly RegionMember[] {
     const { staleSinceMs, stalled, stuck } = this.#daemon.freshness;

@@ -85,8 +85,12 @@ function readMachine(database: AgentDatabase, table: string, id: string): Machin
 }
 
 /**
- * Translates a step into writes. `take` claims an existing row for this worker, `arrive` writes a row that comes from
- * another region, and `depart` deletes the row. Every step except `take` also writes a note.
+ * Translates a step into writes:
+ *
+ * - `take` gives a row of this region to this worker, and needs no note.
+ * - `arrive` writes a row that comes from another region, and a note.
+ * - `depart` deletes the row, and writes a note.
+ * - `leave` and `stay` write only a note.
  */
 function stepWrites({ database }: Daemon, step: Step): RowWrite[] {
   const { table, id } = step;
@@ -95,7 +99,8 @@ function stepWrites({ database }: Daemon, step: Step): RowWrite[] {
   const current = database.readObject(table, { id });
   const column = database.apps.worker(table, WORKER_COLUMN);
   const ownerValues = column === undefined ? {} : { [column]: database.owners.self.worker };
-  // The conditions make the write fail if the row changes between this read and the commit.
+  // With `claim`, this worker may write a row that another worker owns. The conditions make the write fail if the row
+  // changes between this read and the commit.
   const claiming = (values: Values): RowWrite => {
     if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
     if (current.tag === undefined) return { table, values, claim: true };

@@ -5,14 +5,18 @@
  * A small app is one row of `apps`, which each change replaces. A large app's changes are appended to `patches`
  * instead, until they are as long as the app itself. For example, an app of 100 KiB is rewritten after 50 small
  * patches. The single row of `link` has the time of the last contact with a router, and the regions' locations.
+ *
+ * After a downgrade, an agent of 0.2.0 may use this file. It knows nothing of `patches`, which has two consequences:
+ *
+ * - It sees only the outdated state of a large app, so that app's row in `apps` is always flagged as stale.
+ * - It may replace the row and leave the patches behind, so each patch names the row that it applies to (`base`).
  */
 import type { Database } from "@patina/sqlite";
 import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } from "@patina/view";
 
 /**
  * All times are Unix milliseconds. `stale_since` is null while a router is keeping the app up to date; the app was then
- * current until `link.current_at`. A large app's changes are appended to `patches`, and its last patch has its times.
- * Agents of 0.2.0 read only `apps`, so a large app is always flagged as stale in that table.
+ * current until `link.current_at`. A large app's real `arrived` and `stale_since` are those of its last patch.
  */
 export const CREATE_TABLES = `
   CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
@@ -35,10 +39,7 @@ interface SavedApp {
 /** The saved state of a large app, against which its next patch is computed. */
 interface Patched {
   part: FleetPart;
-  /**
-   * The `arrived` value of the app's row in `apps`. A patch with a different base is obsolete, because an agent of
-   * 0.2.0 has since replaced that row.
-   */
+  /** The `arrived` value of the app's row in `apps`, which identifies that row. */
   readonly base: number;
   /** How many more characters of patches may be appended before the app is rewritten in full. */
   charsLeft: number;
@@ -57,7 +58,8 @@ export class FollowedTables {
       .raw();
     for (const baseRow of rows.iterate()) {
       const [app, text] = baseRow;
-      const patchRows = text.length < PATCHED_CHARS_MIN ? [] : patches.all(app);
+      const isSmallApp = text.length < PATCHED_CHARS_MIN;
+      const patchRows = isSmallApp ? [] : patches.all(app);
       let part = JSON.parse(text) as FleetPart;
       for (const [, patch] of patchRows) part = applyPatch(part, JSON.parse(patch) as PartPatch);
       const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
@@ -82,7 +84,8 @@ export class FollowedTables {
   writeInFull(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp, currentAtMs: number): void {
     const text = JSON.stringify(part);
     if (this.apps.has(app)) statements.remove(app);
-    if (text.length < PATCHED_CHARS_MIN) {
+    const isSmallApp = text.length < PATCHED_CHARS_MIN;
+    if (isSmallApp) {
       statements.putApp.run(app, text, arrivedMs, staleSinceMs);
       this.apps.set(app, "in-full");
       return;
@@ -105,6 +108,7 @@ export function expireApps(db: Database, oldestMs: number): void {
   // The apps that were current in the previous process have been stale since its last contact with a router.
   for (const table of ["apps", "patches"])
     db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
+  // Delete the patches whose row in `apps` has been replaced or deleted.
   db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
   const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
   db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);

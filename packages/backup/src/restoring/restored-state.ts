@@ -43,19 +43,22 @@ export async function withRestoredState<T>(
 ): Promise<T> {
   const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
   const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
-  const { ended } = await authoritiesOf(objects, cluster);
+  const { ended: caReplacementTimes } = await authoritiesOf(objects, cluster);
+  // `search` finds the checkpoints to try, and `guard` rejects those whose rows the cluster's members would refuse.
   const guard = new GuardedSearch(search, {
     cluster,
     revoked,
-    ended,
+    ended: caReplacementTimes,
     clock: { nowMs: stampsUntilMs, behindMs: 0 },
     say,
   });
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
     const attempt = { isRestored: false };
     try {
+      // Restore the first branch to a temporary file, and merge the other branches into it.
       return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
         await mergeBranches(database, branches, restore, guard);
+        // A rejected branch may have the only copy of other members' writes, so its acceptable parts are merged too.
         await mergeRelayed(database, guard, restore);
         attempt.isRestored = true;
         const damaged = await search.lossesOf(branches);

@@ -65,10 +65,13 @@ async function putPin(objects: ObjectStore, cluster: string, id: string): Promis
   });
 }
 
-/** Throws if the checkpoint is already due for deletion, because a pin cannot stop a sweep that has started. */
+/**
+ * Pruning first marks a checkpoint by putting it on a trash list, and may delete (sweep) it `GRACE_MS` later. A pin
+ * cannot stop a sweep that has started, so this throws if the checkpoint was marked about that long ago, or earlier.
+ */
 async function assertNotBeingDeleted(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   const nowMs = await objects.now();
-  // A sweep may start `GRACE_MS` after marking. One pin lifetime is subtracted as a safety margin.
+  // One pin lifetime is subtracted as a safety margin.
   const isNearlyPastGrace = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
   // Trash lists are large, so do not read them for a checkpoint that is too young to be on a list that is due.
   if (!isNearlyPastGrace(partsOfId(id)?.takenAtMs ?? 0)) return;

@@ -54,11 +54,16 @@ export const regionExplanation = named("RegionExplanation", () =>
       .nullable()
       .optional()
       .describe(`The state that receives traffic; null if any does. ${NEWER}`),
+    // The timestamp of the latest change to the app's rows.
     high_water: stamp(),
+    // The class that the region has published to the index.
     advertised: placementClass().nullable(),
     problem: z.string().optional().describe("Why the app cannot be published."),
+    // Whether this agent is the one that publishes the region's apps.
     publishes: z.boolean(),
+    // How many of the region's index rows routers have reported as wrong.
     doubts: z.int(),
+    // The remaining fields describe the state of this agent's replication, rather than the app.
     synced: z.boolean(),
     peers: z.int(),
     gaps: z.int(),

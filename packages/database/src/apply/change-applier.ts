@@ -37,7 +37,11 @@ export interface Effects {
   readonly conflicts: OwnershipConflict[];
 }
 
-/** A change is a complete version, only those of its rows that a snapshot brought, or a retry from quarantine. */
+/**
+ * - `complete`: the whole change has arrived through normal replication.
+ * - `snapshot`: some of its rows have arrived in a piece of a peer's snapshot, and later pieces may bring more.
+ * - `retry`: the change comes from the quarantine.
+ */
 type ApplyMode = "complete" | "snapshot" | "retry";
 
 interface Refusal {
@@ -58,7 +62,8 @@ export class ChangeApplier {
   /** Adds the change's effects to `batchEffects` and returns undefined, or returns why the change was rejected. */
   tryApply(change: Change, batchEffects: Effects, mode: ApplyMode): Refusal | undefined {
     const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
-    // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
+    // Rows name their writer (origin) by a number, which `indexOf` assigns on first use. That must happen outside the
+    // savepoint, so that rolling the change back does not undo it.
     const origin = origins.indexOf(change.origin, db);
     // The fence rejects writes that a restore has reverted.
     const refusal = fence.refusal(change);
@@ -88,7 +93,7 @@ export class ChangeApplier {
       onRow(row.table, row.key);
       const { merged, conflicts } = this.#merger.merge(change, origin, row);
       effects.conflicts.push(...conflicts);
-      if (merged === undefined) continue;
+      if (merged === undefined) continue; // The row did not win against the stored one.
       written.push(merged);
       if (merged.visible !== undefined) effects.rows.push(merged.visible);
     }
@@ -101,6 +106,7 @@ export class ChangeApplier {
   /** Puts a rejected change into quarantine, unless it is part of a snapshot or the quarantine is full. */
   #refuse(change: Change, origin: number, reason: string, mode: ApplyMode): Refusal {
     const { quarantine, limits } = this.#parts;
+    // The rejected rows of a snapshot arrive again later, through normal replication.
     if (mode === "snapshot") return { reason, isDeferred: false };
     const bytesMax = limits.quarantineBytesMax;
     // The size limit does not apply to a retried change, which was already in the quarantine.

@@ -24,6 +24,7 @@ const ERASED = "erased";
 
 /** The internal tables with per-row data, which is deleted together with a dropped table's rows. */
 const PER_ROW_TABLES = ["_patina_extras", "_patina_marks", "_patina_doubtful"];
+/** The keys that still need that data, because they have an unknown row (`_patina_aside`) or a record of deletion. */
 const REMAINING_KEYS =
   "SELECT key FROM _patina_aside WHERE tbl = @table UNION ALL SELECT key FROM _patina_tombstones WHERE tbl = @table";
 
@@ -46,8 +47,8 @@ export class Eraser {
     this.#batches = new BatchEraser(parts);
     const finishedIds = readFinishedDropIds(parts.db);
     const unfinishedDrops = drops.names.filter((it) => !finishedIds.includes(dropId(it)));
-    // If this member has the latest schema, a visible name has been reused, and its old data can be erased. Otherwise
-    // the name still refers to the old data, so the drop has to wait.
+    // A member that has not adopted the latest schema may still show the dropped data to users, so that drop waits.
+    // Under the latest schema, a dropped name is shown only if it has been reused, and its old data can be erased.
     this.#pending = unfinishedDrops.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
     this.#isWaitingForSchema = this.#pending.length < unfinishedDrops.length;
     // Forget finished drops that the history no longer lists, for example because the name was dropped again.
@@ -86,23 +87,28 @@ export class Eraser {
   }
 
   #finish(drop: Drop): void {
-    const { db, unknownData } = this.#parts;
+    const { db } = this.#parts;
     const [table, column] = splitName(drop.name);
-    if (column === undefined) {
-      db.prepare("DELETE FROM _patina_tombstones WHERE tbl = ? AND hlc < ?").run(table, drop.before);
-    }
-    // The SQLite table itself is removed only if its name has not been reused (`isDropped`).
-    if (column === undefined && drop.isDropped) {
-      const rows = this.#parts.rows.get(table);
-      // Rows that are left belong to a later table of the same name, so they are kept as unknown rows.
-      if (rows !== undefined) moveTableOut(db, rows.table, unknownData);
-      for (const sideTable of PER_ROW_TABLES)
-        db.prepare(`DELETE FROM ${sideTable} WHERE tbl = @table AND key NOT IN (${REMAINING_KEYS})`).run({ table });
-      db.prepare("DELETE FROM _patina_hidden WHERE tbl = ?").run(table);
-      this.hasErasedTable = true;
+    const isWholeTable = column === undefined;
+    if (isWholeTable) {
+      const { before: droppedAt, isDropped: isNameStillUnused } = drop;
+      db.prepare("DELETE FROM _patina_tombstones WHERE tbl = ? AND hlc < ?").run(table, droppedAt);
+      if (isNameStillUnused) this.#removeSqliteTable(table);
     }
     writeMeta(db, ERASED, [...readFinishedDropIds(db), dropId(drop)].join(","));
     this.#pending.shift();
+  }
+
+  #removeSqliteTable(table: string): void {
+    const { db, unknownData } = this.#parts;
+    const rows = this.#parts.rows.get(table);
+    // Any remaining rows were written after the drop, for a new table of the same name that this member's schema does
+    // not have. They are kept as unknown rows.
+    if (rows !== undefined) moveTableOut(db, rows.table, unknownData);
+    for (const sideTable of PER_ROW_TABLES)
+      db.prepare(`DELETE FROM ${sideTable} WHERE tbl = @table AND key NOT IN (${REMAINING_KEYS})`).run({ table });
+    db.prepare("DELETE FROM _patina_hidden WHERE tbl = ?").run(table);
+    this.hasErasedTable = true;
   }
 }
 

@@ -65,10 +65,12 @@ export class LocalWriter {
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
     const { origins, self, captured, plain, limits } = this.#parts;
-    const connection = writes.every(({ kind }) => kind !== "statements") ? plain : captured;
+    const hasUserSql = writes.some(({ kind }) => kind === "statements");
+    const connection = hasUserSql ? captured : plain;
     if (connection === captured) this.#parts.statements.prepare();
     const work = (db: Database): WriteOutcome[] => {
-      // The origin's index is assigned outside any savepoint, so that a failed write does not undo it.
+      // Rows name their writer (origin) by a number, which `indexOf` assigns on first use. That must happen outside
+      // any savepoint, so that a failed write does not undo it.
       origins.indexOf(self, db);
       return writes.map((write) => this.#runInSavepoint(connection, write, wallMs));
     };
@@ -131,13 +133,14 @@ export class LocalWriter {
   #authorize(db: Database, row: PendingRow, wallMs: number): PendingRow {
     const { owners, moves, dropped } = this.#parts;
     const { worker } = owners.self;
-    const { rows, key, values, isClaim = false } = row;
-    const isClaimForOtherWorker = isClaim && (rows.ownerOf(values) ?? worker) !== worker;
+    const { rows: tableRows, key, values, isClaim = false } = row;
+    const isClaimForOtherWorker = isClaim && (tableRows.ownerOf(values) ?? worker) !== worker;
     const isClaimForThisWorker = isClaim && !isClaimForOtherWorker;
-    const isCreation = row.before === undefined && row.state !== undefined;
+    const isDeletion = row.state === undefined;
+    const isCreation = row.before === undefined && !isDeletion;
     // A machine that has moved to another region must not be recreated here, unless this worker claims it for itself.
     const needsMoveCheck = isCreation && !isClaimForThisWorker;
-    if (needsMoveCheck) moves.assertHere(rows.table.name, key, rows.appOf(key, values) ?? "", wallMs);
+    if (needsMoveCheck) moves.assertHere(tableRows.table.name, key, tableRows.appOf(key, values) ?? "", wallMs);
     const withoutDroppedColumns = dropped.removeFrom(row);
     if (isClaimForOtherWorker) return claimForOther(owners, db, withoutDroppedColumns);
     return owners.authorize(db, withoutDroppedColumns);
@@ -168,6 +171,7 @@ function checkApps(pending: readonly PendingRow[], patterns: readonly string[]):
 
 /** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
 function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
+  // The claim is authorised as if it were for this worker, but the stored values name the real new owner.
   const valuesWithThisOwner = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
   return { ...owners.authorize(db, { ...row, values: valuesWithThisOwner }), values: row.values };
 }

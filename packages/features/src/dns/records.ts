@@ -2,6 +2,8 @@
  * Encodes the machines of one DNS name as A, AAAA and SRV records, from which `answers.ts` then picks those for each
  * response. Each record type is encoded on its first query and cached. Machines may be registered by host name instead
  * of IP address, and the records are encoded again whenever such a name resolves to different addresses.
+ *
+ * Encoded data (`Bytes`) is a string with one character per byte, so `+` joins the parts of a record.
  */
 import { isIP } from "node:net";
 import type { Endpoint } from "@patina/endpoints";
@@ -69,10 +71,10 @@ export class Records {
   #addresses: Partial<Record<"v4" | "v6" | "both", AddressSet>> = {};
   #services: ServiceSet | undefined;
 
-  constructor(app: string, places: Places, zone: Zone, hosts: HostNames) {
-    this.#regions = places;
+  constructor(app: string, regions: Places, zone: Zone, hosts: HostNames) {
+    this.#regions = regions;
     this.#zone = zone;
-    const names = places.flatMap(({ machines }) => machines.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
+    const names = regions.flatMap(({ machines }) => machines.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
     this.#hosts = names.length === 0 ? undefined : new MachineHosts(app, names, hosts);
   }
 
@@ -94,9 +96,7 @@ export class Records {
     this.#services = undefined;
   }
 
-  /**
-   * Returns the records for an A, AAAA or ANY query. Duplicates and other types are removed, so they use up no places.
-   */
+  /** Returns the records for an A, AAAA or ANY query. Each address appears once, so that a response wastes no room. */
   addresses(type: number): AddressSet {
     if (type === TYPE.A) return (this.#addresses.v4 ??= this.#encodeAddresses(type));
     if (type === TYPE.AAAA) return (this.#addresses.v6 ??= this.#encodeAddresses(type));

@@ -121,7 +121,8 @@ async function whyFailureIsHarmless(
   // The signer sets `runs_at` if this node is already running at another address.
   if (await isLocalAddress(details?.["runs_at"]))
     return "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.";
-  // Any such host tolerates a signer's outage. With a valid certificate, it also tolerates a misconfigured signer.
+  // A rejected token and a signer's outage (`TRANSIENT_CODES`) are always tolerated. With a valid certificate, so is a
+  // misconfigured signer: `SIGNER_SPECIFIC_CODES` has those errors in addition to the transient ones.
   const toleratedCodes = hasValidCertificate ? SIGNER_SPECIFIC_CODES : TRANSIENT_CODES;
   if (code !== "join-token-refused" && !toleratedCodes.has(code)) return undefined;
   return `This host has enrolled before, and keeps its files: ${message}`;

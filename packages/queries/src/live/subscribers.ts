@@ -5,6 +5,8 @@
  * - A new client gets the columns, and then fetches the rows in chunks, so that a slow client delays no other.
  * - A client that reconnects with `from`, the id of its last change, gets only the changes that it missed.
  * - If those changes have been dropped, a client that allows it (`mayReset`) gets a `reset` line, and starts over.
+ *
+ * A client is one subscription, and its caller is whoever opened it. The limits are shared fairly among the callers.
  */
 import { asAppError, messageOf, must } from "@patina/base";
 import { refuseSecrets } from "@patina/database/threads";
@@ -53,6 +55,7 @@ export class Subscribers {
     const beganMs = systemNow().monotonicMs;
     const hasSentSql = typeof request.query !== "string";
     const acceptsFreshStart = from === FROM_START || mayReset;
+    // A newly created query has no past changes, so it is useless to a client that insists on resuming.
     const mayCreate = hasSentSql && acceptsFreshStart;
     const id = this.#findQuery(request, caller, mayCreate);
     this.#clients.set(request.client, { id, caller });
@@ -70,8 +73,9 @@ export class Subscribers {
       const isStillWaiting = this.#clients.has(request.client);
       this.leave(request.client);
       if (!isStillWaiting || attempt === "retry") throw thrown;
-      // The existing query belonged to an older schema, and has ended. The retry opens a new one.
-      if (mayCreate && asAppError(thrown).code === "subscription-unknown") return this.join(request, reply, "retry");
+      // The query that was found may have ended, because it belonged to an older schema. One retry opens a new one.
+      const hasQueryEnded = asAppError(thrown).code === "subscription-unknown";
+      if (mayCreate && hasQueryEnded) return this.join(request, reply, "retry");
       throw thrown;
     }
   }

@@ -9,8 +9,7 @@
  * 4. A requests the versions that it lacks. If B lacks some too, A replies with its own holdings.
  * 5. B's response ends with a `repaired` frame. If there may be more to fetch, A starts again (`onRepaired`).
  *
- * Three other components learn from each comparison: `TombstoneGc` which versions the peer has on disk (durable),
- * `StaleDiskCheck` whether this database is an old copy, and `MergePlanner` whether a merge is needed.
+ * Along the way, this class tells `tombstoneGc`, `diskCheck` and `planner` what it has learnt about the peer.
  */
 import { type Heads, type Holdings, NO_HOLDING, type NodeId, type Now, type Rng } from "@patina/base";
 import {
@@ -53,21 +52,27 @@ export interface ReconciliationParts {
 export class Reconciliation {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
+  /** Purges the records of deleted rows. It needs to know which versions each peer has on disk (`isDurable`). */
   readonly #tombstoneGc: TombstoneGc;
+  /** Detects that this database is an old copy, which shows if a peer has writes of this member that it lacks. */
   readonly #diskCheck: StaleDiskCheck;
+  /** Decides when to merge, which means reading a snapshot of all of a peer's rows instead of single versions. */
   readonly #planner: MergePlanner;
   /** Times the rounds, and picks their peers. */
   readonly #antiEntropy: AntiEntropy;
   readonly #requests: VersionRequests;
   readonly #catchUp: CatchUp;
-  /** The later versions that received changes depend on, because they omit rows that those have overwritten. */
+  /**
+   * A peer may send version 5 without a row that version 9 has overwritten. This member then depends on version 9.
+   * Until that arrives, `remindWriter` asks for it in each comparison with the member that wrote it.
+   */
   readonly dependencies: DependencyExchange;
   /** Peers that held the same versions at the last comparison. */
   readonly #peersWithSameVersions = new Set<NodeId>();
   /** Whether a peer had the same rows at the last comparison of the same versions. */
   readonly #hadSameRows = new Map<NodeId, boolean>();
   readonly #reports: Reports;
-  /** Allows a request for full holdings to only one peer at a time, and postpones the other peers. */
+  /** Full holdings are costly to process, so only one peer at a time is asked for them. The others are postponed. */
   readonly #fullReports: FullReportLimiter;
   /** `held.revision` when a peer was last asked for all missing versions. */
   #revisionAtRequest: number | undefined;
@@ -186,9 +191,9 @@ export class Reconciliation {
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
     if (!hasVersionsBeyond(theirs, this.#database.held)) this.#fullReports.onDone(from);
     const effects = this.#onReport(from, theirs, () => theirs, now);
-    return !isReply && hasVersionsBeyond(this.#database.holdings(), theirs)
-      ? [...effects, this.#reports.current(from, AS_REPLY)]
-      : effects;
+    if (isReply) return effects;
+    const isPeerBehind = hasVersionsBeyond(this.#database.holdings(), theirs);
+    return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
   }
 
   /**
@@ -216,7 +221,7 @@ export class Reconciliation {
     return this.#reports.repeatInFull(from, flags);
   }
 
-  /** Compares again with the peers whose full reports were postponed, now that one peer has needed no full report. */
+  /** Once a comparison needs no full report, this member has largely caught up, so the postponed peers get a turn. */
   #comparePostponed(matchedPeer: NodeId): ReplicaEffect[] {
     return this.#fullReports.onMatched(matchedPeer).map((peer) => this.#reports.sum(peer, INVITING_REPLY));
   }
@@ -229,13 +234,14 @@ export class Reconciliation {
     const { held } = this.#database;
     this.#hasDiffered = true;
     this.#antiEntropy.onAnswer(from, now);
-    const reportEffects = this.#diskCheck.onHoldings(from, theirs, hasVersionsBeyond(theirs, held), now);
+    const isPeerAhead = hasVersionsBeyond(theirs, held);
+    const reportEffects = this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now);
     reportEffects.push(...this.#planner.onHoldings(from, theirs, now));
     const requests = this.want(from, this.#requests.findGaps(from, theirs, now), now);
     if (requests.length > 0) this.#revisionAtRequest = held.revision;
     const effects = [...reportEffects, ...requests];
-    if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings))
-      effects.push(...this.#reportSynced(from, now));
+    const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings);
+    if (hasCaughtUp) effects.push(...this.#reportSynced(from, now));
     return [...effects, ...this.dependencies.remindWriter(from)];
   }
 
@@ -270,7 +276,7 @@ export class Reconciliation {
     now: Now,
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
-    if (this.#planner.isCopying) return [];
+    if (this.#planner.isCopying) return []; // The snapshot that is being merged brings nearly all versions anyway.
     return this.#requests.request(from, gaps, now, timeoutMs);
   }
 }

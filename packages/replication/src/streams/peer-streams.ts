@@ -119,7 +119,7 @@ export class PeerStreams {
   onOpened(id: StreamId, direction: "in" | "out", authenticatedNode?: NodeId): Effect[] {
     if (direction === "in") {
       this.#add(id, direction, undefined, authenticatedNode);
-      return [this.#awaitGreeting(id)];
+      return [this.#closeUnlessReadyInTime(id)];
     }
     const stream = this.#streams.get(id);
     if (stream === undefined) return [{ kind: "close-stream", stream: id, reason: "unwanted" }];
@@ -147,6 +147,8 @@ export class PeerStreams {
     const refused = findGreetingFault(stream, hello, this.#self.nodeId, this.#cluster);
     if (refused !== undefined) return { effects: this.close(id, refused.reason), refused };
     if (hello.node === this.#self.nodeId) {
+      // The other end claims this node's id. The stream never becomes ready, but stays open, so that
+      // `duplicate-self.ts` can find out which of the two processes started later.
       stream.hasOwnNodeId = true;
       return { effects: stream.direction === "in" ? this.#greet(stream) : [] };
     }
@@ -174,13 +176,14 @@ export class PeerStreams {
     this.#reachable = undefined;
     this.#postponeRedial(stream);
     stream.lanes.add("control", reasonFrame);
-    return [...sendQueued(stream), this.#awaitGreeting(id, this.#config.refusalTimeoutMs)];
+    return [...sendQueued(stream), this.#closeUnlessReadyInTime(id, this.#config.refusalTimeoutMs)];
   }
 
   hasOwnNodeId(id: StreamId): boolean {
     return this.#streams.get(id)?.hasOwnNodeId === true;
   }
 
+  /** Whether this agent has rejected the stream by calling `refuse`. */
   isRefused(id: StreamId): boolean {
     return this.#streams.get(id)?.isRefused === true;
   }
@@ -216,10 +219,10 @@ export class PeerStreams {
       this.#schedule.resetBackoff(node);
       return { effects: queuedDials, node };
     }
-    const { wasFirstRedial, timers } = this.#schedule.onFailure(node);
+    const { wasFirstRedial, timers: redialTimers } = this.#schedule.onFailure(node);
     // Tell the failure detector only once per outage that nothing is listening.
     const unreachableReport: Effect[] = isConnectionRefused && wasFirstRedial ? [{ kind: "unreachable", node }] : [];
-    return { effects: [...unreachableReport, ...queuedDials, ...timers], node };
+    return { effects: [...unreachableReport, ...queuedDials, ...redialTimers], node };
   }
 
   /** Sends the next frames after this many bytes have left. `caughtUp` is the node if it was lagging until now. */
@@ -235,7 +238,7 @@ export class PeerStreams {
     return this.#streamTo(node)?.lanes.isLagging === true;
   }
 
-  /** Whether the last dial to this address was refused, which suggests that no agent is listening there. */
+  /** Whether the last dial to this address got TCP's "connection refused", so probably no agent is listening there. */
   hasRefused(address: string): boolean {
     return this.#addressesWithoutListener.has(address);
   }
@@ -306,8 +309,8 @@ export class PeerStreams {
   }
 
   /** Records whether a failed dial to this address ended with "connection refused". */
-  #noteFailedDial(address: string, isRefused: boolean): void {
-    if (!isRefused) return void this.#addressesWithoutListener.delete(address);
+  #noteFailedDial(address: string, isConnectionRefused: boolean): void {
+    if (!isConnectionRefused) return void this.#addressesWithoutListener.delete(address);
     this.#addressesWithoutListener.add(address);
     const [oldest = ""] = this.#addressesWithoutListener;
     if (this.#addressesWithoutListener.size > REFUSING_MAX) this.#addressesWithoutListener.delete(oldest);
@@ -319,7 +322,7 @@ export class PeerStreams {
     const stream = this.#add(id, "out", node, undefined);
     stream.address = address;
     if (node !== undefined) this.#outgoingStreamIds.set(node, id);
-    return [{ kind: "open-stream", stream: id, node, address }, this.#awaitGreeting(id)];
+    return [{ kind: "open-stream", stream: id, node, address }, this.#closeUnlessReadyInTime(id)];
   }
 
   #add(id: StreamId, direction: "in" | "out", node: NodeId | undefined, authenticatedNode: NodeId | undefined): Stream {
@@ -343,7 +346,7 @@ export class PeerStreams {
   }
 
   /** Sets the greeting timeout. Without it, an address that hangs or is not a member would never be dialled again. */
-  #awaitGreeting(stream: StreamId, afterMs = this.#config.greetingTimeoutMs): Effect {
+  #closeUnlessReadyInTime(stream: StreamId, afterMs = this.#config.greetingTimeoutMs): Effect {
     return { kind: "wake", afterMs, timer: { kind: "greeting", stream } };
   }
 

@@ -15,13 +15,9 @@ import { refuseOtherStore } from "./same-store.js";
 
 /**
  * Describes a command that adds or deletes checkpoints. A command that only reads need not prove that the store belongs
- * to the fleet.
+ * to the fleet. The proof is `claimant`, the CAs and node ids in the operator's files, and the `running` agents' ids.
  */
 interface Change extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
-  /**
-   * A restore also checks that the agents use this store, or they would never see it. Pruning checks ownership without
-   * recording it, because it may lack the permission to write.
-   */
   readonly work: "restore" | "prune";
   readonly running: readonly RunningAgent[];
 }
@@ -40,7 +36,10 @@ export async function openFleetStore(
   const { work, claimant, running, isDryRun = false } = change;
   const objects = isDryRun ? readOnly(opened, cluster) : opened;
   const isRestoring = work === "restore" && !isDryRun;
+  // The running agents must use this same store, or they would never see the restore.
   if (isRestoring) await refuseOtherStore({ cluster, claimant }, objects, running);
+  // Only a real restore records the fleet as the store's owner. Pruning may lack the permission to write, so its check
+  // of the ownership is always a dry run.
   await refuseForeignStore({ cluster, claimant, isDryRun: !isRestoring }, objects, running);
   return objects;
 }

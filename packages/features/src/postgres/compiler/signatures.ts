@@ -4,11 +4,15 @@
  * call's arguments. The notation is:
  *
  *   a|b    several functions with the same signature
- *   *      any type; the result type `same` is the type of the first argument
+ *   *      an argument of whatever type
+ *   any    not a wildcard, but the type of a SQLite column that declares none
+ *   same   a result with the type of the first argument
  *   …      the preceding type, any number of times
  *   @      the function's name
  *   $1 $*  one argument, or all; a line without SQL passes all arguments to SQLite's function of the same name
  *   (#)    the arguments of an aggregate or window function, with their clauses
+ *
+ * For example, the line `round|trunc(numeric) numeric = patina_@($1, 0)` turns `trunc(x)` into `patina_trunc(x, 0)`.
  */
 import type { SqlType } from "../values/sql-types.js";
 
@@ -43,6 +47,7 @@ const AGGREGATES = `
   lag|lead|first_value|last_value(*) same = @(#)
   nth_value(*, int8) same = @(#)`;
 
+/** SQLite's `random()` has 64 bits. Shifting it and dividing by 2^52 + 1 gives PostgreSQL's range: 0 to below 1. */
 const NUMBERS = `
   abs(float8) same
   ceil|ceiling|floor|trunc|sign(float8) float8

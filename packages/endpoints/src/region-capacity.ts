@@ -10,7 +10,10 @@ import type { ListedMachine } from "./judge.js";
 import { canFailOpen, isFailing } from "./out.js";
 
 export interface RegionCapacity {
-  /** The number of machines that may get traffic, including those to which the app fails open. */
+  /**
+   * The number of machines that may get traffic, including demoted ones. If an app has no healthy machine, it "fails
+   * open" to those whose worker or registrar is unreachable, and they count too.
+   */
   readonly used: number;
   /** The number of addresses of healthy and demoted machines. */
   readonly passing: number;
@@ -25,18 +28,20 @@ export function countCapacity(
   machines: readonly ListedMachine[],
   departedWorkers: ReadonlySet<string>,
 ): RegionCapacity {
-  const getsTraffic = machines.some(({ isUsed }) => isUsed);
-  const used = getsTraffic ? machines.filter((machine) => machine.isUsed || isDemoted(machine)) : [];
-  const passing = countAddresses(used.filter((machine) => isPassing(machine) || isDemoted(machine)));
-  const demoted = used.some(isDemoted) ? passing - countAddresses(used.filter(isPassing)) : 0;
+  // `isUsed` marks the machines that may get traffic. Without any, no neighbour can stand in for a demoted one.
+  const canTakeTraffic = machines.some(({ isUsed }) => isUsed);
+  const available = canTakeTraffic ? machines.filter((machine) => machine.isUsed || isDemoted(machine)) : [];
+  const passing = countAddresses(available.filter((machine) => isPassing(machine) || isDemoted(machine)));
+  const demoted = available.some(isDemoted) ? passing - countAddresses(available.filter(isPassing)) : 0;
   const counted = countAddresses(machines.filter((machine) => isMeantToServe(machine, departedWorkers)));
-  return { used: used.length, passing, demoted, counted };
+  return { used: available.length, passing, demoted, counted };
 }
 
 function isDemoted({ reason }: ListedMachine): boolean {
   return reason === "unconfirmed";
 }
 
+/** `reason` says why a machine is unhealthy, for example because its worker is drained. */
 function isPassing({ reason }: ListedMachine): boolean {
   return reason === undefined;
 }

@@ -13,6 +13,7 @@ const LOOPBACK = /^(127\.[\d.]+|\[::1\]|(.+\.)?localhost)$/;
 export function routerPlacementFindings(clusters: readonly ClusterFacts[]): Finding[] {
   const regions = clusters.filter((it) => it.cluster !== GLOBAL && hasStarted(it));
   if (regions.length < 2) return [];
+  // `routerHosts` lists those of a cluster's hosts that run a router. In the global tier, that is every host.
   const allRouterHosts = clusters.find(({ cluster }) => cluster === GLOBAL)?.routerHosts ?? [];
   const regionsWithRouters = regions.filter((it) => allRouterHosts.some((host) => it.routerHosts?.includes(host)));
   const [region] = regionsWithRouters;

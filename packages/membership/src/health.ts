@@ -20,6 +20,7 @@ const STEPS_MAX = TIMERS_AVERAGED - 1;
 
 export class LocalHealth {
   readonly #config: MembershipConfig;
+  /** Lifeguard's score, before the two added rules are applied. */
   #score = 0;
   #averageLateMs = 0;
   #outcomes: boolean[] = []; // Whether each of the last `isolationWindow` probes succeeded.
@@ -31,7 +32,9 @@ export class LocalHealth {
 
   /** 0 is the best. The probe interval is multiplied by 1 + this score. */
   get score(): number {
-    return this.isIsolated ? this.#config.localHealthMax : Math.max(this.#score, this.slowdown - 1);
+    if (this.isIsolated) return this.#config.localHealthMax;
+    const overloadScore = this.slowdown - 1;
+    return Math.max(this.#score, overloadScore);
   }
 
   /** Multiplies the gossip interval and the ack and suspicion timeouts. It is 1 unless the host is overloaded. */
@@ -45,6 +48,7 @@ export class LocalHealth {
   noteDelay(lateMs: number, clusterSize: number): void {
     const { overloadStepMs, overloadFromMembers } = this.#config;
     const boundedMs = Math.max(0, Math.min(lateMs, STEPS_MAX * overloadStepMs));
+    // A small cluster need not slow down: its gossip is cheap, and it detects failures on time despite the load.
     const countedMs = clusterSize < overloadFromMembers ? 0 : boundedMs;
     this.#averageLateMs += (countedMs - this.#averageLateMs) / TIMERS_AVERAGED;
   }

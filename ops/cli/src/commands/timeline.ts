@@ -1,6 +1,9 @@
 /**
  * Implements `patina timeline`, which answers "what has changed recently?" during an incident. It prints one list that
  * combines operators' actions, outages of regions and workers, and changes to apps.
+ *
+ * A timeline can be incomplete in three ways: `more` counts the entries beyond the limit, `gaps` names the clusters
+ * whose app changes may be incomplete, and `missing` names those that did not respond. Only the last fails the command.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { EXIT, messageOf } from "@patina/base";
@@ -54,8 +57,8 @@ async function timeline(flags: Flags): Promise<void> {
 }
 
 /**
- * Fetches the fleet's timeline from a router. The command must also work during a router outage, so it then queries
- * each region and merges the results.
+ * Fetches the fleet's timeline with `askJournals`, which asks an agent that knows the whole fleet, normally a router.
+ * The command must also work during a router outage, so it then queries each region and merges the results.
  */
 async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const ask = async (agent: PatinaClient): Promise<Timeline> => agentTimeline(agent, flags);

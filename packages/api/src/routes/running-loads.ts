@@ -24,7 +24,7 @@ export class RunningLoads {
   readonly #limits: BulkLimits;
   /** Makes the loads take turns, so that only one of them is writing at a time. */
   readonly #writeQueue = pLimit(1);
-  /** One entry for each running load: the key that identifies its caller (`share`). */
+  /** One entry for each running load: the key that identifies its caller. */
   readonly #runningCallers: string[] = [];
 
   constructor(agent: RowWriter, limits: BulkLimits) {
@@ -35,18 +35,19 @@ export class RunningLoads {
   async run(c: Context, action: RowAction): Promise<Written | Response> {
     const limits = this.#limits;
     const condition = conditionOf(c);
-    refuseTagsOfMany(condition);
+    refuseTagsOfMany(condition); // An ETag belongs to one row, so it cannot be a condition for a whole load.
     const onError = parseOnError(c);
-    const { share } = leaseOf(c);
+    // The lease says who has sent the request. Its `share` is the id of the caller's credential, or else its address.
+    const { share: callerKey } = leaseOf(c);
     // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
-    const callerHasLoad = this.#runningCallers.includes(share);
+    const callerHasLoad = this.#runningCallers.includes(callerKey);
     const loadsMax = callerHasLoad ? limits.loadsMax : 2 * limits.loadsMax;
     if (this.#runningCallers.length >= loadsMax) {
       throw new AppError("too-many", `${this.#runningCallers.length} loads are under way on this agent`, {
         hint: "Wait for one of them, or ask another agent.",
       });
     }
-    const { apps } = leaseOf(c).caller;
+    const { apps } = leaseOf(c).caller; // A credential may be limited to the rows of certain apps.
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
       row: rowOptions(c, action, condition),
@@ -56,7 +57,7 @@ export class RunningLoads {
       onError,
     });
     const summary = (): Written => ({ ...progressFields(load, onError), actor_id: this.#agent.origin });
-    this.#runningCallers.push(share);
+    this.#runningCallers.push(callerKey);
     try {
       await load.run(bodyChunks(c, limits.idleMs));
       return summary();
@@ -67,7 +68,7 @@ export class RunningLoads {
       // Earlier transactions of the load stay committed, so the error also reports how far the load got.
       return problemResponse(error, { detail: messageWithLine, ...summary() });
     } finally {
-      this.#runningCallers.splice(this.#runningCallers.indexOf(share), 1);
+      this.#runningCallers.splice(this.#runningCallers.indexOf(callerKey), 1);
     }
   }
 }

@@ -44,7 +44,7 @@ export interface BeginFrom extends Pick<StartOptions, "nodeDir" | "say" | "onRes
   readonly opened?: GenerationRecord;
   /** If set, rows of the old database that were written after this checkpoint are saved to a file. */
   readonly fence?: Manifest | undefined;
-  /** The search that chose the branches. */
+  /** The search that chose the branches. It also knows the checkpoints that it rejected, such as a revoked host's. */
   readonly guard?: GuardedSearch;
   /**
    * The ids of rejected checkpoints, whose additional rows are saved to files. The default is those that `guard`
@@ -71,6 +71,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
     dataDir: nodeDir,
     replace: true,
     quarantineName: quarantineNameIn(nodeDir, generation),
+    // If an interrupted restore has left a finished database, it is reused only if it has the right generation.
     isDone: (image) => generationIn(image) === generation,
     prepare: async (image, deltas) => {
       await buildDatabase(begin, image, deltas);
@@ -97,11 +98,12 @@ async function buildDatabase(begin: BeginFrom, image: string, deltas: readonly F
   await salvageRefused(objects, image, [...rejectedNow, ...rejectedByOperatorsRestore], say);
 }
 
-/** Step 3: token revocations, this worker's rows if an automatic removal has dropped them, and the node's files. */
+/** Step 3. Revoked tokens stay revoked, and the node keeps its rows and files. */
 async function carryOver({ objects, nodeDir, say }: BeginFrom, image: string): Promise<void> {
   const revocations = revocationsIn(nodeDir, say);
   const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
   revokeIn(image, revocations, writer);
+  // If the region removed this worker automatically while it was away, the checkpoint lacks the worker's rows.
   keepOwnRows(nodeDir, image, say);
   await keepOwnFiles(nodeDir, dirname(image));
 }

@@ -37,7 +37,7 @@ const TURNS_MAX = 3;
  */
 const CLAIM_TTL_MS = 2 * 60_000;
 /** A claim expires sooner while deltas have no usable base, because no new data is backed up until there is one. */
-const NEEDED_CLAIM_TTL_MS = 30_000;
+const URGENT_CLAIM_TTL_MS = 30_000;
 
 const NEVER_TRIED = -1;
 
@@ -63,7 +63,7 @@ export class DueCheckpoints {
   async takeDelta(): Promise<void> {
     const due = await this.#levels.dueDelta();
     if (due === undefined) return;
-    if (!(await this.#isFirstTry("delta"))) return;
+    if (!(await this.#beginAttempt("delta"))) return;
     if (!(await this.#waitForTurn(due))) return;
     // A member that was ahead in the order may have taken the checkpoint during the wait.
     if (!isSame(due, await this.#levels.dueDelta()) || this.#closing.signal.aborted) return;
@@ -83,16 +83,16 @@ export class DueCheckpoints {
     const due = await this.#levels.dueBase();
     // If this member is already taking a base at an operator's request, that base will do.
     if (due === undefined || taking.isTakingBase) return;
-    if (!(await this.#isFirstTry("base"))) return;
+    if (!(await this.#beginAttempt("base"))) return;
     // A base is urgent if no delta can be built on the newest one. Members then do not wait for their turns.
     const isUrgent = this.#levels.isBaseUrgent;
     if (!isUrgent && !(await this.#waitForTurn(due))) return;
     if (!isSame(due, await this.#levels.dueBase()) || this.#closing.signal.aborted) return;
-    if (await this.#claim(due, isUrgent ? NEEDED_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
+    if (await this.#claim(due, isUrgent ? URGENT_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
   }
 
-  /** Records an attempt, and returns whether it is the first of its kind in the current `d0` period. */
-  async #isFirstTry(kind: "delta" | "base"): Promise<boolean> {
+  /** Records an attempt. Returns false if there has already been one of this kind in the current `d0` period. */
+  async #beginAttempt(kind: "delta" | "base"): Promise<boolean> {
     const period = await this.#levels.periodOf("d0");
     if (this.#tried[kind] === period) return false;
     this.#tried[kind] = period;

@@ -47,8 +47,8 @@ export class RowMerger {
   }
 
   /**
-   * Converts the local row to the form that `resolve` compares. As for the incoming row, there is no owner while the
-   * local schema lacks the table, or defines it with a different key.
+   * Converts the local row to the form that `resolve` compares. `rows` gives access to the row's table. It is undefined
+   * if the local schema lacks the table or gives it another key, and the owner of a live row is then unknown.
    */
   #localState(local: LocalRow, { row: { table, key }, rows }: IncomingRow): RowState | undefined {
     // A live row is either `stored` in its table, or is kept as `unknown` because the schema has no place for it.
@@ -58,7 +58,8 @@ export class RowMerger {
     const { db, owners, origins } = this.#parts;
     const { epoch, hlc, origin, version } = clock;
     const stamp = { epoch, hlc, origin: origins.originOf(origin), version };
-    // The ownership mark holds the hand-over timestamp (`cut`), and the last owner of a deleted row.
+    // The ownership mark holds the last owner of a deleted row. If the row has changed owners, it also holds the `cut`:
+    // the timestamp of the last write that the new owner had seen.
     const mark = owners.marks.read(db, table, key, epoch);
     if (stored === undefined && unknown === undefined) {
       return { stamp, owner: mark?.owner, cut: mark?.cut, isDeleted: true };

@@ -28,11 +28,15 @@ export function extractorOf(
   db: Database,
   origins: Origins,
 ): { readonly extractor: Extractor; readonly tables: ReadonlyMap<string, Table> } {
+  // Rows are read from their tables, and from the side tables for "unknown" data, for which the schema has no place.
   const unknownData = { columns: new UnknownColumns(db), rows: new UnknownRows(db) };
   const tables = tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
   const rows = rowsOf(db, tables, unknownData);
   const { rows: unknownRows } = unknownData;
   const reader = new LogReader(db, rows, unknownRows, new OwnershipMarks(db));
+
+  // Changes that could not be applied are kept in quarantine. They are extracted too, but without the rows that later
+  // writes have superseded.
   const dropped = new DroppedNames(readDrops(db));
   const supersededRows = new SupersededRows({
     db,
@@ -42,6 +46,8 @@ export function extractorOf(
     origins,
     rowsMax: defaultDatabaseLimits.transactionRowsMax,
   });
+
+  // The fence knows which writes a restore has reverted.
   const fence = new GenerationFence(db, origins);
   const extractor = new Extractor(reader, origins, new Quarantine(db, origins), fence, supersededRows);
   return { extractor, tables: new Map(tables.map((table) => [table.name, table])) };

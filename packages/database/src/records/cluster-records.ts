@@ -91,20 +91,26 @@ export const NAME_RECORDS = {
   formerName: { ...inWorkersTable("<node>/<name...>"), lifetime: "for ever", restore: "as-checkpointed" },
 } as const satisfies Record<string, RecordKind>;
 
-/** Administrative state, with its details in the column `detail`. `OrderDetails` explains what each kind means. */
+/** Administrative state, with its details in the column `detail`. */
 export const ORDER_RECORDS = {
   drain: { ...inOrdersTable("drain"), details: emptyCodec, lifetime: "until a resume or a removal" },
   shutdown: { ...inOrdersTable("shutdown"), details: textCodec, lifetime: "until its host boots, or a successor runs" },
   removal: { ...inOrdersTable("removal"), details: nodesCodec, lifetime: "until a resume" },
+  /** The worker is about to join another region, so its machines stay listed after its agent has stopped. */
   transfer: { ...inOrdersTable("transfer"), details: nodesCodec, lifetime: "counts for an hour" },
+  /** The region's setting for how long a worker may stay away before it is removed. */
   autoRemove: { ...inOrdersTable("auto-remove"), details: secondsCodec, lifetime: "until it is set to `never`" },
+  /** The times at which the node took the worker name over from another host. */
   tenure: { ...inOrdersTable("tenure/<node>"), details: timesCodec, lifetime: "for ever" },
+  /** How long a host has been away, and how far its automatic removal has progressed. */
   absence: { ...inOrdersTable("absence/<node>"), details: absenceCodec, lifetime: "until its host returns" },
+  /** Tells a removed node to delete the rows that only it knows of. */
   clearing: {
     ...inOrdersTable("clearing/<node>"),
     details: emptyCodec,
     lifetime: "until its host has obeyed, or a resume",
   },
+  /** Tells a node to take over the rows of former hosts with its worker name. */
   adoption: {
     ...inOrdersTable("adoption/<node>"),
     details: emptyCodec,

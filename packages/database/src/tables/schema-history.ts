@@ -39,7 +39,7 @@ export interface SchemaVersion {
 
 /** Every version, the latest first. Empty if no schema was ever applied. */
 export function schemaHistory(db: Database): SchemaVersion[] {
-  return storedVersions(db)
+  return historyRows(db)
     .filter(({ version }) => version > 0)
     .map(({ version, sql, author, listed }) => ({ version, sql, author, dropped: [...listed.keys()] }))
     .reverse();
@@ -49,31 +49,35 @@ export function schemaHistory(db: Database): SchemaVersion[] {
  * A row of the table: a schema version or, with a number below zero, the record of a drop or an addition
  * (`drop-records.ts`).
  */
-interface StoredVersion extends Omit<SchemaVersion, "dropped"> {
+interface HistoryRow extends Omit<SchemaVersion, "dropped"> {
   /**
-   * Maps each dropped name to whether its drop has a separate record, which the row encodes by listing the name twice.
+   * Maps each dropped name to whether its drop has a separate record. The column `dropped` lists such a name twice,
+   * which releases without records read as one drop. For example, `a,b,b` means that only the drop of `b` has a record.
    */
   readonly listed: ReadonlyMap<string, boolean>;
   readonly hlc: Hlc;
 }
 
 /** Every row of the table, the oldest version first. */
-function storedVersions(db: Database): StoredVersion[] {
+function historyRows(db: Database): HistoryRow[] {
   // A new file has no schema table yet.
   if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(rowsTable(SCHEMAS_TABLE.name)) === undefined)
     return [];
   const rows = db.prepare(VERSIONS).raw().safeIntegers(true).all();
   return (rows as [bigint, string, string, string, Hlc][]).map(([version, sql, author, dropped, hlc]) => {
     const names = dropped === "" ? [] : dropped.split(",");
-    // A name's second occurrence overwrites the entry of its first with `true`.
-    const listed = new Map(names.map((name, i) => [name, names.indexOf(name) < i]));
+    const listed = new Map<string, boolean>();
+    for (const name of names) {
+      const isRepeated = listed.has(name);
+      listed.set(name, isRepeated);
+    }
     return { version: Number(version), sql, author, listed, hlc };
   });
 }
 
 /** The dropped names in the latest version, and whether the drop of each has a record. */
 export function listedNames(db: Database): ReadonlyMap<string, boolean> {
-  const latest = storedVersions(db).at(-1);
+  const latest = historyRows(db).at(-1);
   return latest !== undefined && latest.version > 0 ? latest.listed : new Map();
 }
 
@@ -101,7 +105,7 @@ export interface Drops {
 
 /** Works out the latest drop of each name, from both the separate records and the lists in the schema versions. */
 export function readDrops(db: Database): Drops {
-  const stored = storedVersions(db);
+  const stored = historyRows(db);
   const versions = stored.filter(({ version }) => version > 0);
   const latest = versions.at(-1);
   const records = stored.filter(({ version }) => version < 0);

@@ -6,8 +6,11 @@
  *   … WHERE _patina_visit() AND _patina_weigh(octet_length(a)) AND _patina_weigh(octet_length(b))
  *       AND (b = ?) AND _patina_rewrite(octet_length(c), …)
  *
- * SQLite first evaluates the terms that it can answer from an index alone. Each column therefore gets a separate
- * counting term, which is evaluated at that stage whenever the user's term for the column is.
+ * A statement can copy a value several times for each row, as `SET a = a || a` does. The functions therefore multiply
+ * a value's length by the most copies that the statement can make.
+ *
+ * Each column gets a separate term, because SQLite first evaluates the terms that it can answer from an index alone.
+ * With an index on `b`, a term that needed both `a` and `b` would never run for the rows that `b = ?` rejects.
  */
 import { foldName, isWord, nameOf, quoteName, type Token } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
@@ -45,7 +48,7 @@ export function withCounts(sql: string, tokens: readonly Token[], table: Table):
     const terms: string[] = [];
     // An upsert's rows are listed in its text, so they need not be counted. Each row copies only its own values, unless
     // the DO UPDATE clause has parameters or literals, which are then copied for every row.
-    const isUpsert = at > 0;
+    const isUpsert = at > 0; // Only in `INSERT … DO UPDATE` is the verb not the first word.
     if (!isUpsert) terms.push(`${VISIT}()`);
     else if (suppliesValuesAfter(verb, tokens)) terms.push(`${WEIGH_GIVEN}()`);
     for (const length of named) terms.push(`${WEIGH}(${length})`);

@@ -7,7 +7,8 @@
  * 1. Check the write's condition, such as "only if the row does not exist".
  * 2. If the client gave an explicit timestamp (`stamp`), skip the write if the row is newer.
  * 3. Compute the row's new values and their encoded form (`state`), and skip the write if they are the same as before.
- * 4. Yield a pending row, whose `todo` says what `LocalWriter` must still do in the table.
+ * 4. Yield a pending row, whose `todo` says what `LocalWriter` must still do in the table: insert, update or delete the
+ *    row, or only set its timestamp ("stamp").
  */
 import { type HlcClock, must, type RowWrite, type SqlValue } from "@patina/base";
 import { isStoredAsIs } from "../tables/affinity.js";
@@ -27,6 +28,7 @@ type NewState = Pick<PendingRow, "state" | "values" | "unknownColumns" | "todo">
 export class ObjectWrites {
   readonly #clock: HlcClock;
   readonly #origins: Origins;
+  /** Decides whether a row must get a new timestamp even from a write that changes none of its values. */
   readonly #needsStamp: NeedsStamp;
 
   constructor(clock: HlcClock, origins: Origins, needsStamp: NeedsStamp) {
@@ -57,12 +59,13 @@ export class ObjectWrites {
     const { write, rows, key, keyBytes, allWrites } = target;
     const { deleted, stamp, condition } = write;
     const current = rows.read(key, keyBytes);
+    // If several writes name the same row, `allWrites` lists them. All conditions count, but only `write` is stored.
     if (allWrites !== undefined || condition !== undefined) this.#checkConditions(allWrites ?? [write], current);
 
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
     const unknownRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
-    // `before` is the timestamp of the existing row, even if it is stored outside its table. `lastStamp` also covers a
-    // deletion.
+    // A row that does not fit the schema is "unknown", and is kept outside its table. `before` is the timestamp of the
+    // existing row in either place. If the row was deleted, `lastStamp` is the timestamp of that deletion.
     const before = current?.clock ?? unknownRow?.clock;
     const lastStamp = before ?? tombstone;
     if (lastStamp !== undefined && losesTo(write, lastStamp)) return undefined;

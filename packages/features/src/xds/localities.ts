@@ -28,6 +28,7 @@ export function localitiesOf(
   const targetsByRegion = collectTargets(list, client);
   if (targetsByRegion === undefined) return undefined;
   const regions = emptyLostRegions(targetsByRegion, list);
+  // A list is plain if one region gets all the traffic, and the machines within each region have equal weights.
   const needsWeights = !list.isPlain;
   if (needsWeights) return weightedLocalities(regions, list);
   // Without weights, each region simply gets the next priority.
@@ -36,7 +37,10 @@ export function localitiesOf(
   });
 }
 
-/** Selects the regions for a name's scope. Undefined selects all regions. */
+/**
+ * The name that a client requests has a scope: all regions (`shared`), the local region (`own`), or one named region.
+ * This returns the matching filter, or undefined for no filter.
+ */
 function regionFilter(scope: ConsulName["scope"], client: ClientView): Question["regions"] {
   if (scope === "shared") return undefined;
   if (scope !== "own") return [scope.region];
@@ -68,7 +72,8 @@ function collectTargets(list: CallerList, { rules, addressesOf }: ClientView): R
   // List unreachable machines as unhealthy, so that Envoy moves part of their region's traffic to the next region. Skip
   // this if Patina itself splits the traffic between regions, or it would be moved twice.
   const regionsWithTraffic = list.regions.filter(({ seats }) => seats > 0).length;
-  const patinaSplitsTraffic = regionsWithTraffic > 1 || rules.spills === true;
+  const unhealthyRegionsShareTraffic = rules.spills === true;
+  const patinaSplitsTraffic = regionsWithTraffic > 1 || unhealthyRegionsShareTraffic;
   if (!patinaSplitsTraffic) {
     for (const { region, silent: unreachable } of list.regions) {
       if (byRegion.has(region)) for (const endpoint of unreachable) add(endpoint, "unhealthy");
@@ -94,7 +99,8 @@ function ipOf(host: string, addressesOf: ClientView["addressesOf"]): string | un
  * the list, or gRPC would keep its old contents for 15 minutes.
  */
 function emptyLostRegions(regions: RegionTargets[], list: CallerList): RegionTargets[] {
-  const inUse = new Set(list.regions.filter(({ used }) => used.length > 0).map(({ region }) => region));
-  if (regions.every(({ region }) => !inUse.has(region))) return regions;
-  return regions.map(({ region, targets }) => ({ region, targets: inUse.has(region) ? targets : [] }));
+  // `used` has the machines that would take the region's traffic, even if it gets none now. A lost region has none.
+  const usable = new Set(list.regions.filter(({ used }) => used.length > 0).map(({ region }) => region));
+  if (regions.every(({ region }) => !usable.has(region))) return regions;
+  return regions.map(({ region, targets }) => ({ region, targets: usable.has(region) ? targets : [] }));
 }

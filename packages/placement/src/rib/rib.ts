@@ -5,7 +5,8 @@
  *
  * Rows arrive in two ways: `reloading` reads all of them page by page, and `onChanged` reads those of one commit. Each
  * row then takes the same steps:
- * 1. It is validated. If it is invalid (and so quarantined) or switched off, `RowFilter` keeps its previous state.
+ * 1. It is validated ("checked"). An invalid row is quarantined, and a row whose table or writer an operator has
+ *    switched off is ignored. In both cases, `RowFilter` supplies the row's previous content instead.
  * 2. It is noted in a journal, so that a row that crashes the process can be quarantined at the next start.
  * 3. It is written to the map, and the listeners are called.
  */
@@ -13,7 +14,7 @@ import { type ChangedRow, must } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import { idOf, type Quarantine, type RowName } from "./quarantine.js";
-import { appsOfEntry, batchOf, stateOf } from "./row-state.js";
+import { appsOfEntry, batchOf, stateOf as journalEntryOf } from "./row-state.js";
 import { type CheckedRow, checkedByApp, checkPlacement, checkRegion } from "./checked-row.js";
 import type { RibOptions } from "./rib-options.js";
 import { RowFilter } from "./row-filter.js";
@@ -77,42 +78,45 @@ export class Rib {
       markFound(checkedRow);
       this.#applyRegion(checkedRow);
     }
-    this.#filter.forgetIgnoredRows();
+    this.#filter.forgetIgnoredRows(); // The load notes again which rows are still switched off.
     const interruptedApps = this.#applyInterrupted();
     // Only a map that already has apps can contain deleted ones.
     const mayHaveDeletedApps = this.fib.size > 0;
-    let lastCheckedApp = "";
+    let sweptUpTo = "";
     let page = rows.placementsPage(undefined, LOAD_APPS);
     for (;;) {
       const isLastPage = page.next === undefined;
       const rowsByApp = checkedByApp(page.rows);
       if (notFoundYet.size > 0) for (const appRows of rowsByApp.values()) appRows.forEach(markFound);
       this.#applyBatch([...rowsByApp].filter(([app]) => !interruptedApps.has(app)));
-      if (mayHaveDeletedApps) lastCheckedApp = yield* this.#removingDeletedApps(lastCheckedApp, rowsByApp, isLastPage);
+      if (mayHaveDeletedApps) sweptUpTo = yield* this.#removingDeletedApps(sweptUpTo, rowsByApp, isLastPage);
       if (isLastPage) break;
       yield;
       page = rows.placementsPage(page.next, LOAD_APPS);
     }
+    // The entries are compared by identity, so that a row that was quarantined anew during the load stays quarantined.
     for (const row of this.quarantine.list()) if (notFoundYet.get(idOf(row)) === row) this.quarantine.release(row);
   }
 
   /**
-   * Removes deleted apps from the map. It walks the map's apps after `checked`, up to the page's last app, or to the
-   * end for the last page. An app that the page lacks is read again rather than just removed, because it may have
-   * returned between two steps, or SQLite may sort it into another page. Returns the last app checked.
+   * Sweeps deleted apps from the map, in the range of names that a page covers, and returns how far it got. If the map
+   * has `a`, `b` and `c`, and the page has only `a` and `c`, `b` was probably deleted. It is read again rather than
+   * just removed, because it may have returned between two steps, or SQLite may sort it into another page.
    */
   *#removingDeletedApps(
-    checked: string,
+    sweptUpTo: string,
     page: ReadonlyMap<string, unknown>,
-    isLast: boolean,
+    isLastPage: boolean,
   ): Generator<void, string, undefined> {
-    const last = isLast ? undefined : [...page.keys()].at(-1);
-    for (let after = checked; ; yield) {
-      const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => last === undefined || app <= last);
-      const gone = apps.filter((app) => !page.has(app));
-      this.#applyBatch(gone.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
+    const pageEnd = isLastPage ? undefined : [...page.keys()].at(-1);
+    let after = sweptUpTo;
+    for (;;) {
+      const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => pageEnd === undefined || app <= pageEnd);
+      const notInPage = apps.filter((app) => !page.has(app));
+      this.#applyBatch(notInPage.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
       after = apps.at(-1) ?? after;
       if (apps.length <= LOAD_APPS) return after;
+      yield;
     }
   }
 
@@ -157,7 +161,7 @@ export class Rib {
    */
   #applyApp([app, rows]: CheckedApp, changed?: ReadonlySet<string>): void {
     const changedRows = rows.filter(({ region }) => changed === undefined || changed.has(region));
-    const journalEntries = changedRows.map(stateOf);
+    const journalEntries = changedRows.map(journalEntryOf);
     this.#writeToMap([[app, rows]], journalEntries);
   }
 
@@ -186,7 +190,7 @@ export class Rib {
   #applyRegion(checkedRow: CheckedRow<RegionState>): void {
     const { region } = checkedRow;
     const state = this.#filter.stateToServe(checkedRow, () => this.regions.get(region));
-    this.#options.journal.during([stateOf(checkedRow)], () => {
+    this.#options.journal.during([journalEntryOf(checkedRow)], () => {
       if (state !== undefined) this.regions.set(region, state);
       for (const listener of this.#regionListeners) listener(region);
     });

@@ -104,6 +104,11 @@ export class FleetDir {
    */
   adoptKey(store: string): void {
     this.keys.adopt(store);
+    this.#recordKeyInPlan();
+  }
+
+  /** Saving the unchanged plan is enough, because `write` sets `sealed_store` if there is a key. */
+  #recordKeyInPlan(): void {
     this.write(this.read());
   }
 
@@ -118,15 +123,17 @@ export class FleetDir {
     const { url: store } = openObjectStore(checkpoints);
     const currentKey = this.keys.present();
     const preparedKey = this.keys.prepared(store);
-    // `names` stays the same when a key is rotated, so a difference means that the prepared key was never adopted.
+    // An adopted key may have been rotated since, so compare only `names`, the part of a key that a rotation keeps. A
+    // difference means that the prepared key was never adopted.
     if (preparedKey !== undefined && preparedKey.names !== currentKey?.names) {
-      if (machines.length + retired.length > 0) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
+      const hasHadHosts = machines.length + retired.length > 0;
+      if (hasHadHosts) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
       this.adoptKey(store); // `fleet init` was interrupted, and no host uses the store yet.
       return preparedKey;
     }
     const planRecordsKey = isSameStore(sealedStore, checkpoints);
     if (currentKey !== undefined) {
-      if (!planRecordsKey) this.write(this.read()); // Version 0.4.0 does not record the key, but `write` does.
+      if (!planRecordsKey) this.#recordKeyInPlan(); // Version 0.4.0 does not record the key.
       return currentKey;
     }
     if (!planRecordsKey) return undefined; // This store has never had a key.

@@ -7,6 +7,9 @@
  *   10.0 s   `noteAsked`   a request is sent, so a proof is outstanding
  *   10.1 s   `announce`    the member responds "version 42", but this replica has only 41
  *   11.0 s   `advance`     version 42 has arrived: the watermark becomes 10.0 s, and nothing is outstanding
+ *
+ * A third member can also pass an announcement on. That is called an offer, because the version could be fetched from
+ * that third member.
  */
 import type { HeldVersions, OriginId } from "@patina/base";
 
@@ -44,13 +47,16 @@ export class Watermark {
   firstAskedMs: number | undefined;
   /** When the watermark last moved, or a missing version arrived. */
   progressMs = -Infinity;
-  /** The flags that the member last reported about its own replica. See `Freshness`. */
+
+  // The next four fields are only stored for callers, and do not affect the watermark.
+  /** Whether the member last reported its own replica as stale or stuck. `Freshness` defines both. */
   isStale = false;
   isStuck = false;
   /** Whether the member's process has exited. It is set only while the member's host refuses connections. */
   hasEnded: boolean | undefined;
   /** Stands in for `currentAtMs` until the first proof. */
   readonly assumedMs: number;
+
   #lastAskedMs = -Infinity;
   /** The announcements whose versions have not arrived yet, in the order of their arrival. */
   #awaited: AwaitedAnnouncement[] = [];
@@ -66,6 +72,7 @@ export class Watermark {
     return this.#awaited.find(({ offeredMs }) => offeredMs !== undefined)?.offeredMs;
   }
 
+  /** Records a request. If this process was paused, `dueMs` is the earlier time at which it should have been sent. */
   noteAsked(nowMs: number, dueMs = nowMs): void {
     this.#lastAskedMs = nowMs;
     this.firstAskedMs ??= nowMs;
@@ -122,7 +129,8 @@ export class Watermark {
   /** How long a proof has been overdue, given that members are asked every `everyMs`. */
   overdueMs(nowMs: number, everyMs: number): number {
     if (this.outstandingSinceMs === undefined) return 0;
-    return nowMs - Math.max(this.outstandingSinceMs, (this.currentAtMs ?? -Infinity) + everyMs);
+    const nextProofDueMs = (this.currentAtMs ?? -Infinity) + everyMs;
+    return nowMs - Math.max(this.outstandingSinceMs, nextProofDueMs);
   }
 }
 

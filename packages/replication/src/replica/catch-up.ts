@@ -20,7 +20,8 @@ export class CatchUp {
   readonly #goals = new Map<NodeId, Holdings>();
   #isDone = false;
   /**
-   * An agent that is joining with an empty database may need more peers than the first, so it is notified repeatedly.
+   * An agent that started with an empty database may have to catch up with several peers before it has joined. While it
+   * `isWaiting` for that, the check therefore continues even after it has succeeded.
    */
   readonly #joining: JoinState;
 
@@ -35,18 +36,24 @@ export class CatchUp {
    * happens only once unless it is still joining.
    */
   onHoldings(peer: NodeId, fullHoldings: () => Holdings): boolean {
-    if (this.#isDone && !this.#joining.isWaiting) return false;
+    if (!this.#needsMoreReports()) return false;
     const theirs = fullHoldings();
     // Only goals from earlier reports are checked, so the very first report never completes the catch-up.
-    this.#isDone = this.#countedPeers.size > 0 && this.#database.isComplete && this.#holdsGoals();
+    const hasHadGoal = this.#countedPeers.size > 0;
+    // The database is incomplete while it lacks rows that a version which has not arrived yet has overwritten.
+    this.#isDone = hasHadGoal && this.#database.isComplete && this.#holdsGoals();
     // A peer sets a goal only once, and only if it has every version that this member had at startup.
     if (!this.#countedPeers.has(peer) && !hasVersionsBeyond(this.#holdingsAtStart, theirs)) {
       this.#countedPeers.add(peer);
       this.#goals.set(peer, theirs);
     }
     // Free the memory, because each goal has an entry for every writer that the cluster has ever had.
-    if (this.#isDone && !this.#joining.isWaiting) this.#goals.clear();
+    if (!this.#needsMoreReports()) this.#goals.clear();
     return this.#isDone;
+  }
+
+  #needsMoreReports(): boolean {
+    return !this.#isDone || this.#joining.isWaiting;
   }
 
   /** Whether all goals have been reached. Reached goals are removed, so that they are not checked again. */

@@ -133,7 +133,8 @@ export class MergePlanner {
   /** Throws `store-failed`. */
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#isCatchingUp = true;
-    // While this replica was missing purged deletions, peers ignored its forked rows, so ask them to merge again.
+    // A replica that was behind may have missed deletions that its peers have since purged. The peers ignored its
+    // forked rows during that time. Now that it has caught up, they must be asked to merge it again.
     if (merged.reason !== "differing" && this.#database.lineage.forks.size > 0) this.noteFork(merged.peer);
     if (merged.reason === "lost-writer") {
       this.#lostWriterRepair.onMerged(merged, now);
@@ -147,8 +148,8 @@ export class MergePlanner {
   }
 
   /**
-   * Resumes an unfinished fork, or clears the record of forks once a peer has the rows of both histories. From then on,
-   * a row that the peer lacks must have been deleted.
+   * Resumes an unfinished fork, or clears the record of forks once a peer has the rows of both histories. Until then,
+   * the record keeps a merge from treating the forked rows as deleted just because the peer lacks them.
    */
   #updateForks([peer]: readonly NodeId[]): void {
     const { lineage } = this.#database;
@@ -159,7 +160,7 @@ export class MergePlanner {
 
   /** Starts the next merge, if one is due. Repairing a lost writer takes priority over peers with different rows. */
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    if (this.#database.isComplete) this.#merge.dropInterrupted();
+    if (this.#database.isComplete) this.#merge.dropInterrupted(); // A complete replica need not resume a merge.
     const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
     const repairEndEffects = this.#endRepair();
     if (repairEndEffects.length > 0) return repairEndEffects;
@@ -168,7 +169,10 @@ export class MergePlanner {
     return differingPeer === undefined ? [] : this.#merge.begin(differingPeer, "differing", now);
   }
 
-  /** Changes that may omit overwritten rows were applied, so a running lost-writer repair must cover them too. */
+  /**
+   * Called after applying versions that a peer has rebuilt from its current rows. Such versions omit the rows that were
+   * overwritten since, so a running lost-writer repair must cover them too.
+   */
   noteRebuiltChanges(): void {
     this.#lostWriterRepair.noteRebuiltChanges();
   }

@@ -67,7 +67,9 @@ export class StaleDiskCheck {
    */
   replaceUnusedId(): void {
     const node = originNode(this.#database.origin);
-    if (this.#lastIssuedVersion === 0 && this.#database.held.originsOf(node).length > 0) this.#database.renew();
+    if (this.#lastIssuedVersion !== 0) return;
+    const hadEarlierIds = this.#database.held.originsOf(node).length > 0;
+    if (hadEarlierIds) this.#database.renew();
   }
 
   /**
@@ -76,9 +78,12 @@ export class StaleDiskCheck {
   renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
     const { hasMoved, storeDoubt } = this.#database.lineage;
     if (hasMoved) return this.renew("moved", now);
-    // An unreachable object store matters only if there is no member to confirm this database.
-    const mayBeOldCopy = storeDoubt === "old-copy" || (storeDoubt === "unconfirmed" && this.#mayWrite);
-    return mayBeOldCopy ? this.renew(storeDoubt, now) : [];
+    // `old-copy` means that the checkpoints have later versions of this origin than the database has.
+    if (storeDoubt === "old-copy") return this.renew("old-copy", now);
+    // An unreachable object store matters only if no member is going to check this database either.
+    const isStoreUnreachable = storeDoubt === "unconfirmed";
+    const waitsForMembers = !this.#mayWrite;
+    return isStoreUnreachable && !waitsForMembers ? this.renew("unconfirmed", now) : [];
   }
 
   /** Whether this database may issue versions. */
@@ -114,7 +119,9 @@ export class StaleDiskCheck {
   }
 
   /**
-   * Handles a peer's report of its versions. `isAsked` means that it was asked for missing versions, and will respond.
+   * Handles a peer's report of its versions, which counts as its confirmation. If the peer was asked for missing
+   * versions (`isAsked`), the confirmation waits for `onAnswered`. In both cases, a report with a later version of this
+   * origin causes a new id, after which confirmations no longer matter.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
     if (isAsked) this.#confirmations.awaitResponse(peer);
@@ -127,6 +134,7 @@ export class StaleDiskCheck {
     this.#confirmations.onResponse(peer, now);
   }
 
+  /** This database has caught up with the peer. */
   onSynced(peer: NodeId, now: Now): void {
     this.#isCaughtUp = true;
     this.isUnconfirmed = false;
@@ -152,8 +160,9 @@ export class StaleDiskCheck {
     const link = links.find(({ origin }) => origin === this.#database.origin);
     if (link === undefined) return [];
     if (link.version > this.#lastIssuedVersion) return this.onOwnVersion(link.version, now);
-    const chain = this.#database.chains.own(link.version);
-    return chain === undefined || chain === link.chain ? [] : this.#onFork(link.version, now);
+    const localHash = this.#database.chains.own(link.version);
+    const historiesDiffer = localHash !== undefined && localHash !== link.chain;
+    return historiesDiffer ? this.#onFork(link.version, now) : [];
   }
 
   /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */

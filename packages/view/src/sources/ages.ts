@@ -1,8 +1,11 @@
 /**
- * Builds the functions that compute the age of an app's snapshot, which is the most by which it can be out of date. The
- * age changes while the snapshot stays the same, so it is computed for each request. A region that is sending its
- * changes is as old as its link's last confirmation. The data of a stale or unreachable region grows older with the
- * clock.
+ * Computes the age of an app's snapshot, which is the most by which it can be out of date. The age changes while the
+ * snapshot stays the same, so this file builds functions that are called for each request. The age is the greater of:
+ *
+ * - The age of the links, the connections over which the app's changes arrive. A link's `Mirror` holds the received
+ *   data, which is as old as the sender's last confirmation.
+ * - The age of the regions whose data was already old when the snapshot was built, for example because they are
+ *   unreachable. A region that was 5 s old then is 7 s old two seconds later.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { MirrorEntry, Mirror } from "../link/mirror.js";
@@ -11,9 +14,10 @@ import type { FleetPart, RegionPart } from "../wire/messages.js";
 
 /**
  * A function `(nowMs, wanted, withoutLate) => ageMs`.
- * - `wanted` lists the regions that count, or is undefined for all. If it is empty, all links count, but the regions
- *   that age with the clock do not.
- * - `withoutLate` lists regions whose late workers the caller has left out. Only the age of their links counts.
+ * - `wanted` lists the regions that count, or is undefined for all. An empty list is special: it asks for the age of
+ *   all links, without that of any region.
+ * - A region's data is also old if it has late workers, whose changes have not all reached the sending agent. A caller
+ *   that leaves out those workers lists the region in `withoutLate`, so that only the age of its link counts.
  */
 type AgeOf = Composed["ageMs"];
 
@@ -26,7 +30,7 @@ export function regionAgeOf(
   entry: Readonly<MirrorEntry<RegionPart>>,
   region: string,
 ): AgeOf {
-  return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(entry, nowMs) : 0);
+  return (nowMs, wanted) => (countsLinkTo(region, wanted) ? mirror.ageMs(entry, nowMs) : 0);
 }
 
 /**
@@ -40,7 +44,7 @@ export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntr
     let hasWantedRegion = false;
     let extraLagMs = 0;
     for (const { region } of regions) {
-      if (!isWanted(region, wanted)) continue;
+      if (!countsLinkTo(region, wanted)) continue;
       hasWantedRegion = true;
       extraLagMs = Math.max(extraLagMs, mirror.slowerMs(region));
     }
@@ -49,7 +53,7 @@ export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntr
   };
 }
 
-function isWanted(region: string, wanted: readonly string[] | undefined): boolean {
+function countsLinkTo(region: string, wanted: readonly string[] | undefined): boolean {
   return wanted === undefined || wanted.length === 0 || wanted.includes(region);
 }
 
@@ -73,7 +77,7 @@ export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: re
   };
 }
 
-/** The region as it is `byMs` later. */
+/** The region as it is `byMs` later. An age of 0 marks a region that is current, which does not age with the clock. */
 export function aged<T extends PlacedRegion>(region: T, byMs: number): T {
   return region.ageMs === 0 ? region : { ...region, ageMs: Math.ceil(region.ageMs + byMs) };
 }

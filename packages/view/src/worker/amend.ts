@@ -1,8 +1,10 @@
 /**
- * Corrects the app state that a worker with a stale replica reads from its own region through a router. A worker behind
- * a network partition knows two things that the region does not: that it is running, and what it has written since.
- * Everything else is taken from the relayed state, so drains, removals and other workers' claims apply although the
- * worker's own replica lacks them.
+ * A worker that is cut off from the rest of its region has a stale replica, so it reads its region's apps through a
+ * router instead. That `relayed` state is wrong about the worker itself: the region thinks that the worker is down, and
+ * lacks the machines that it has written since.
+ *
+ * This file corrects those two things from the worker's `own` replica. Everything else is taken from the relayed state,
+ * so drains, removals and other workers' claims apply although the worker's replica lacks them.
  */
 import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
 import type { RegionPart } from "../wire/messages.js";
@@ -19,8 +21,8 @@ export interface LocalKnowledge {
 /** Returns `relayed` itself if the worker has nothing to add. */
 export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
   const withWrites = withOwnWrites(relayed, knowledge);
-  const withWorker = withOwnWorker(withWrites, knowledge);
-  return withOwnConfirmed(withWorker, knowledge);
+  const withWorker = withThisWorkerUp(withWrites, knowledge);
+  return withThisWorkerConfirmed(withWorker, knowledge);
 }
 
 /** Applies the worker's own writes and deletions, except to machines that another worker has claimed. */
@@ -32,25 +34,26 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
   const ownRows = writtenIn(own);
   // The keys of `hosts` are the columns in which a row names its worker.
   const workerColumns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
-  // Whether the region lacks this worker's write. A machine without an own row is one that the worker has deleted.
-  const isUnreplicated = (id: string): boolean => {
+  // A machine without a relayed row is new, and a machine without an own row is one that the worker has deleted.
+  const needsLocalWrite = (id: string): boolean => {
     const relayedRow = relayedRows.get(id);
     const ownRow = ownRows.get(id);
     if (relayedRow === undefined) return true;
-    const isClaimed = workerColumns.some((column) => {
+    const isClaimedByOther = workerColumns.some((column) => {
       const ownerInRegion = relayedRow[column];
       const ownerHere = ownRow?.[column] ?? worker;
       return Boolean(ownerInRegion) && ownerInRegion !== ownerHere;
     });
-    return !isClaimed && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
+    return !isClaimedByOther && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
   };
-  const unreplicated = new Set([...relayedRows.keys(), ...ownRows.keys()].filter(isUnreplicated));
+  const unreplicated = new Set([...relayedRows.keys(), ...ownRows.keys()].filter(needsLocalWrite));
   if (unreplicated.size === 0) return relayed;
   const machines = [
     ...relayed.machines.filter((row) => !unreplicated.has(machineIdOf(row, rules))),
     ...[...ownRows].filter(([id]) => unreplicated.has(id)).map(([, row]) => row),
   ];
-  // A null class means that the region does not have the app, so only this worker can describe it.
+  // `class` sums up the app's state. It is null if the region does not have the app, so that only this worker can
+  // describe it. Otherwise, the app is serving if either side says so.
   if (relayed.class === null) return { ...own, machines };
   return { ...relayed, class: own.class === "serving" ? own.class : relayed.class, machines };
 }
@@ -59,7 +62,7 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
  * Removes this worker from those that are down, and uses its own view of its registrars' leases. Its machines stay
  * hidden if either side knows of an exclusion, such as a drain.
  */
-function withOwnWorker(relayed: RegionPart, { worker, own }: LocalKnowledge): RegionPart {
+function withThisWorkerUp(relayed: RegionPart, { worker, own }: LocalKnowledge): RegionPart {
   // `hosts` lists the workers that are down, by column. `out` has the other reasons for which machines are hidden.
   const { hosts = {}, out = {} } = relayed;
   if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return relayed;
@@ -69,16 +72,19 @@ function withOwnWorker(relayed: RegionPart, { worker, own }: LocalKnowledge): Re
   const withWorkerUp = { ...relayed, hosts: Object.fromEntries(otherDownWorkers) };
 
   // Registrars with an expired lease are listed by a prefix that starts with their worker's name.
-  const isOwn = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
+  const isOnThisWorker = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
   const expiredInRegion = out.registrars ?? [];
-  const expiredHere = (own?.out?.registrars ?? []).filter(isOwn);
+  const expiredHere = (own?.out?.registrars ?? []).filter(isOnThisWorker);
   if (expiredInRegion.length === 0 && expiredHere.length === 0) return withWorkerUp;
-  const registrars = [...expiredInRegion.filter((it) => !isOwn(it)), ...expiredHere];
+  const registrars = [...expiredInRegion.filter((it) => !isOnThisWorker(it)), ...expiredHere];
   return { ...withWorkerUp, out: { ...out, registrars } };
 }
 
-/** Removes this worker from the unconfirmed ones. The region may lack its changes, but they have just been added. */
-function withOwnConfirmed(relayed: RegionPart, { worker }: LocalKnowledge): RegionPart {
+/**
+ * The region lists a worker as unconfirmed if it may lack that worker's latest writes. `withOwnWrites` has added this
+ * worker's writes, so it is taken off that list.
+ */
+function withThisWorkerConfirmed(relayed: RegionPart, { worker }: LocalKnowledge): RegionPart {
   const { unconfirmed = {}, ...out } = relayed.out ?? {};
   if (worker === undefined || !Object.hasOwn(unconfirmed, worker)) return relayed;
   const others = Object.entries(unconfirmed).filter(([name]) => name !== worker);

@@ -30,6 +30,7 @@ export function compileSpecialCall(
     return { sql: sqlOf(context.now), type: "timestamptz" };
   if (name === "current_date") return { sql: sqlOf(context.now.slice(0, 10)), type: "date" };
   if (first === undefined) return undefined;
+  // The extra NULL is there because SQLite's `coalesce` needs at least two arguments.
   if (name === "coalesce" || name === "ifnull") return oneOf(args, (sqls) => `coalesce(${sqls.join()}, NULL)`);
   if (name === "greatest" || name === "least") return oneOf(args, (sqls) => `patina_${name}(${sqls.join()})`);
   if (name === "concat") return { sql: `concat(${args.map(outputTextSql).join()})`, type: "text" };
@@ -42,7 +43,8 @@ export function compileSpecialCall(
   // With several arguments, `min` and `max` are SQLite's scalar functions rather than aggregates.
   if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
   if (name === "mod" && third === undefined) return compileOperator("%", first, second);
-  if (/^ii?f$/.test(name) && args.length <= 3) {
+  if ((name === "if" || name === "iif") && args.length <= 3) {
+    // A string literal counts as text here, instead of taking the type of the other result.
     const results = args.slice(1).map((value) => (typeof value.literal === "string" ? withDefaultType(value) : value));
     return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
   }
@@ -66,16 +68,23 @@ function compileFormat(format: Typed, values: readonly Typed[]): Typed {
 
 /**
  * SQLite's `lag` cannot see later rows, so an offset that might be negative is compiled as `lead` with the opposite
- * sign: `lag(x, n)` becomes `lead(x, -(n))`. The caller replaces `(#)` with the arguments in `aggregated`, and OVER.
+ * sign: `lag(x, n)` becomes `lead(x, -(n))`.
+ *
+ * The call still lacks its OVER clause, so it is returned in two pieces: SQL with a placeholder, such as `lead(#)`, and
+ * the arguments (`aggregated`). The caller puts them together.
  */
 function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Typed | undefined): CompiledCall {
   const offset = coerce(count, "int8").sql;
   const isUnsignedLiteral = /^\d+$/.test(offset);
+  const turnsIntoLead = name === "lag" && !isUnsignedLiteral;
+  const possibleResults = fallback === undefined ? [value] : [value, fallback];
+  // Only the callback sees the SQL of the converted values, so it collects the arguments.
   const aggregated: string[] = [];
-  const result = oneOf(fallback === undefined ? [value] : [value, fallback], ([sql = "", otherwise]) => {
-    aggregated.push(sql, isUnsignedLiteral || name === "lead" ? offset : `-(${offset})`);
-    if (otherwise !== undefined) aggregated.push(isUnsignedLiteral ? otherwise : nullIfOffsetIsNull(offset, otherwise));
-    return `${isUnsignedLiteral ? name : "lead"}(#)`;
+  const result = oneOf(possibleResults, ([valueSql = "", fallbackSql]) => {
+    aggregated.push(valueSql, turnsIntoLead ? `-(${offset})` : offset);
+    if (fallbackSql !== undefined)
+      aggregated.push(isUnsignedLiteral ? fallbackSql : nullIfOffsetIsNull(offset, fallbackSql));
+    return `${turnsIntoLead ? "lead" : name}(#)`;
   });
   return { ...result, aggregated };
 }

@@ -17,7 +17,10 @@ import type { Expression, Query } from "./tree.js";
 import { readTypeName } from "./type-names.js";
 
 const SYNONYMS: Readonly<Record<string, string>> = { "==": "=", "!=": "<>", regexp: "~", "~~": "like", "~~*": "ilike" };
+/** The JSON operators, as in `meta ->> 'k'`. Their right side is called the key. */
 const ARROW = /^->>?$/;
+/** Reading at this level stops before any arithmetic operator, since a sign, as in `-x`, binds more tightly. */
+const ABOVE_ARITHMETIC = PRECEDENCE.sign;
 
 const not = (operand: Expression): Expression => ({ kind: "prefix", operator: "not", operand });
 const binary = (operator: string, left: Expression, right: Expression): Expression => ({
@@ -42,9 +45,8 @@ export class ExpressionReader implements ExpressionParser {
   read(levelMin: number = PRECEDENCE.loosest): Expression {
     return this.cursor.deeper(() => {
       let left = readOperand(this);
-      // Read `1 + meta ->> 'k'` as `1 + (meta ->> 'k')`, like SQLite. PostgreSQL's `(1 + meta) ->> 'k'` is never valid.
-      const bindsArrowFirst = levelMin > PRECEDENCE.additive && !this.#isInKey;
-      if (bindsArrowFirst) while (ARROW.test(this.cursor.word())) left = this.#readOperation(left, PRECEDENCE.sign);
+      const isOperandOfArithmetic = levelMin > PRECEDENCE.additive;
+      if (isOperandOfArithmetic) left = this.#readArrowsEarly(left);
       for (let level = nextOperatorLevel(this.cursor); level >= levelMin; level = nextOperatorLevel(this.cursor)) {
         left = this.#readOperation(left, level + 1);
       }
@@ -61,13 +63,25 @@ export class ExpressionReader implements ExpressionParser {
     return this.cursor.take(...words) ? this.read() : undefined;
   }
 
+  /**
+   * Lets an operand of arithmetic take the arrows after it, although their precedence is lower. Like SQLite, this reads
+   * `1 + meta ->> 'k'` as `1 + (meta ->> 'k')`, because PostgreSQL's `(1 + meta) ->> 'k'` is never valid.
+   */
+  #readArrowsEarly(operand: Expression): Expression {
+    // In `meta -> 'a' ->> 'b'`, the second arrow applies to `meta -> 'a'`, so the key 'a' must not take it.
+    if (this.#isInKey) return operand;
+    let result = operand;
+    while (ARROW.test(this.cursor.word())) result = this.#readOperation(result, ABOVE_ARITHMETIC);
+    return result;
+  }
+
   /** Parses an operator and its right side. `rightLevel` is the lowest precedence that the right side may contain. */
   #readOperation(operand: Expression, rightLevel: number): Expression {
     if (this.cursor.take("not")) {
       if (this.cursor.take("null")) return not(binary("is", operand, { kind: "null" }));
       // Otherwise NOT must be followed by another operator of its own level, such as BETWEEN, IN or LIKE.
-      if (nextOperatorLevel(this.cursor) !== rightLevel - 1 || this.cursor.word() === "not")
-        throw this.cursor.unexpected();
+      const levelOfNot = rightLevel - 1;
+      if (nextOperatorLevel(this.cursor) !== levelOfNot || this.cursor.word() === "not") throw this.cursor.unexpected();
       return not(this.#readOperation(operand, rightLevel));
     }
     const { value: word } = this.cursor.next();
@@ -158,7 +172,7 @@ export class ExpressionReader implements ExpressionParser {
     const wasInKey = this.#isInKey;
     this.#isInKey = true;
     const isTextKey = next?.kind === "string" && Number.isNaN(Number(next.value));
-    const key = this.read(isTextKey ? PRECEDENCE.sign : rightLevel);
+    const key = this.read(isTextKey ? ABOVE_ARITHMETIC : rightLevel);
     this.#isInKey = wasInKey;
     return key;
   }

@@ -38,7 +38,8 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
 function carryOver(database: ReplicatedDatabase, state: CarriedOverState): string {
   const { members, events = [], isCopy, wallMs } = state;
   const { validTokenIds, tokenWrites } = compareTokens(database, state);
-  // The image's voters are its members that had not departed when the checkpoint was taken.
+  // The image's voters are its members that had not departed when the checkpoint was taken. Each one that does not
+  // remain a member gets a record (from `dropping`) which says that it was not running during the restore.
   const absentNodes = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
   commitRows(database, wallMs, [
     ...deletionsOfObsoleteRecords(database, state, validTokenIds),
@@ -77,7 +78,8 @@ function deletionsOfObsoleteRecords(
     "in-same-store": () => !isCopy,
     "if-running": (node) => members.has(node),
     deleted: () => false,
-    // Among the tables below, only the token table uses these two policies.
+    // These two policies follow the cluster's current replicas instead of the image. Among the tables below, only the
+    // token table uses them, and `validTokenIds` already holds the result.
     present: (id) => validTokenIds.has(id),
     "in-any-copy": (id) => validTokenIds.has(id),
   };

@@ -45,9 +45,10 @@ export function findDownWorkers(hosts: readonly ObservedHost[]): WorkersDown {
 function describeAbsence(host: ObservedHost): Absence {
   const { agent, presence } = host;
   const isRecorded = isAbsenceRecorded(host);
-  // Until its changes have arrived, a returning host is still reported as evicted.
+  // An evicted host that returns is `catching-up` until its changes have arrived, and still counts as evicted.
   if (presence === "catching-up") return { state: "dead", exclusion: "evicted", isRecorded };
   const state = lastKnownStateOf(agent) === "left" ? "left" : "dead";
+  // A host that is `gone` was evicted or has changed its worker name. A `stopped` one has shut down cleanly.
   if (presence === "gone") return { state, exclusion: agent.isFormerName === true ? "renamed" : "evicted", isRecorded };
   if (presence === "stopped") return { state, exclusion: "left", isRecorded };
   const isLongGone = (agent.departure?.agoMs ?? 0) > LONG_GONE_MS;
@@ -60,6 +61,7 @@ export function isAbsenceRecorded({ agent, presence }: ObservedHost): boolean {
   return presence !== "silent" || agent.departure !== undefined;
 }
 
+/** The exclusion decides. Among equals, an unrecorded absence comes first, then a recent one, then a long one. */
 function isLikelierToReturn(one: Absence, other: Absence | undefined): boolean {
   if (other === undefined) return true;
   if (one.exclusion !== other.exclusion) {

@@ -10,7 +10,8 @@ import { assert } from "@patina/base";
 
 export interface MembershipConfig {
   /**
-   * In each interval, `probesPerInterval` members are probed at once. The interval is multiplied by 1 + the local health score.
+   * In each interval, `probesPerInterval` members are probed at once. A node that seems to be slow or cut off itself
+   * raises its "local health score" from 0, and multiplies the interval by 1 + that score.
    */
   readonly probeIntervalMs: number;
   /** Three probes detect a failed member within two intervals at any cluster size, and cost six datagrams a second. */
@@ -29,7 +30,7 @@ export interface MembershipConfig {
   readonly relaysMax: number;
   /**
    * How long a helper waits for the target. It must be shorter than the rest of the requester's probe interval, or the
-   * helper's nack would arrive too late.
+   * helper's report of failure (a nack) would arrive too late.
    */
   readonly relayTimeoutMaxMs: number;
   /**
@@ -141,7 +142,7 @@ export interface MembershipConfig {
    */
   readonly flapsMax: number;
   readonly flapWindowMs: number;
-  /** How far a boot number (Unix time in ms) may be ahead of this host's clock. */
+  /** How far a member's boot number, which is based on its start time in Unix ms, may be ahead of this host's clock. */
   readonly bootAheadMs: number;
   /**
    * How many recent pings are remembered. An ack that matches none is too old or meant for another node, and is

@@ -1,7 +1,11 @@
 /**
- * Defines `AppSnapshot`, the state of one app at one moment in an agent's in-memory cache (the view). HTTP, DNS and xDS
- * format their responses from a snapshot, and can reuse them for as long as it is current. The file also defines
- * `ViewSource`, through which a router or a worker supplies the data for snapshots.
+ * Defines `AppSnapshot`, the state of one app at one moment in an agent's in-memory cache (the view). The view builds
+ * it from the data that a `ViewSource` supplies. HTTP, DNS and xDS format their responses from a snapshot, and reuse
+ * them for as long as it `isCurrent`.
+ *
+ * A change to the app normally replaces the snapshot. There are two exceptions:
+ * - If only columns that its callers do not need have changed, `renew` updates the snapshot in place.
+ * - A large app's outdated snapshot is still served for a moment. `beginAgeing` makes its reported age show that.
  */
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
@@ -132,9 +136,11 @@ export class AppSnapshot implements Composed {
     return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
       if (wanted?.includes(region) === false || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
       // If a region is unreachable or its agent is stale, all its data is old, whichever workers it reported as late.
-      const isResponding = source === "region" && !missing.some((it) => it.region === region);
-      const isRestYoung = isResponding && workers !== undefined && this.ageMs(nowMs, [region], [region]) <= maxAgeMs;
-      return [isRestYoung ? { region, workers } : { region }];
+      const isFromCacheOrIndex = source !== "region";
+      if (isFromCacheOrIndex || missing.some((it) => it.region === region)) return [{ region }];
+      if (workers === undefined) return [{ region }];
+      const ageWithoutLateWorkersMs = this.ageMs(nowMs, [region], [region]);
+      return [ageWithoutLateWorkersMs <= maxAgeMs ? { region, workers } : { region }];
     });
   }
 
@@ -164,7 +170,7 @@ export class AppSnapshot implements Composed {
     return this.#owner.snapshot === this && nowMs < this.expiresAtMs;
   }
 
-  /** Like `isLatest`, but it takes the time to find out whether a change concerned only other columns. */
+  /** Like `isLatest`, but first tries to `renew` the snapshot, which costs a rebuild of the app. */
   recheck(nowMs: number): boolean {
     this.#owner.tryToRenew(this);
     return this.isLatest(nowMs);

@@ -39,12 +39,7 @@ export function serveHealth(
     availability: workers.availability,
     rules: endpointRules,
     isCoordinator: () => workers.lifeCycle.isCoordinator,
-    unavailableWorkers: () => [
-      ...workers.workers.down.keys(),
-      ...[...daemon.database.orders.all().keys()].filter(
-        (worker) => workers.availability.exclusionOf(worker) !== undefined,
-      ),
-    ],
+    unavailableWorkers: () => unavailableWorkers(daemon, workers),
     apps: async () => appNames(daemon, appReader),
   });
   serve(app, API.listHurtApps, async (c) => {
@@ -55,9 +50,16 @@ export function serveHealth(
   return health.knownUnhealthyApps;
 }
 
+/** The workers that are down, and those that an order (administrative state, such as a drain) excludes from traffic. */
+function unavailableWorkers({ database }: Daemon, { workers, availability }: WorkerParts): string[] {
+  const down = [...workers.down.keys()];
+  const withOrders = [...database.orders.all().keys()];
+  return [...down, ...withOrders.filter((worker) => availability.exclusionOf(worker) !== undefined)];
+}
+
 /**
- * Asks the live member with the lowest node id. Returns undefined if that is this agent, or if the member does not
- * respond.
+ * Asks the coordinator, which is the live member with the lowest node id. Returns undefined if that is this agent, or
+ * if it does not respond.
  */
 async function askCoordinator(daemon: Daemon): Promise<Answer<typeof API.listHurtApps> | undefined> {
   const members = daemon.members();

@@ -12,6 +12,7 @@ import { note } from "../output.js";
 import { inRegion, withRegion } from "./region-option.js";
 
 export function addCheckpointAdopt(checkpoint: Command): void {
+  // With `formerPlace`, the region is also accepted as an argument after the URL, instead of with `--region`.
   withRegion(checkpoint.command("adopt"), { orGlobal: true, formerPlace: 1 })
     .description("let a fleet with a new CA write to the checkpoint store of the fleet that it replaces")
     .argument("<url>", "the URL of the checkpoint store")

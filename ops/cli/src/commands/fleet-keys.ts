@@ -21,7 +21,7 @@ const ROUND_PLANS: Readonly<Record<Round, string>> = {
   forget: "stop trusting the old keys, and every certificate and join token that depends on them",
 };
 
-const ROUND_TEXTS: Readonly<Record<Round, string>> = {
+const ROUND_OUTCOMES: Readonly<Record<Round, string>> = {
   trust: "hosts accept the new keys. Run this command again once all hosts have installed their join bundles",
   use: "hosts use the new keys. Issue new client certificates and join tokens now, then run this command again",
   forget: "hosts reject the old keys. The rotation is complete once all hosts have installed their join bundles",
@@ -49,8 +49,11 @@ async function renew(flags: BundleFlags & { readonly region?: string }): Promise
   const fleet = new FleetDir(dir);
   const { regions, machines } = fleet.read(cluster);
   const clusters = cluster === undefined ? [GLOBAL_CLUSTER, ...regions] : [cluster];
-  // Between the first two rounds of a rotation, some hosts may still reject a certificate from the new CA.
-  for (const each of clusters) if (nextRound(fleet, each) !== "use") await fleet.renewOperator(each);
+  // Renew the operator's own client certificates too, except between the first two rounds of a rotation.
+  for (const each of clusters) {
+    const mayHostsRejectNewCa = nextRound(fleet, each) === "use";
+    if (!mayHostsRejectNewCa) await fleet.renewOperator(each);
+  }
   const renewed = machines.filter((each) => clusters.includes(each.cluster));
   await distributeBundles(fleet, renewed, flags, { isRenewed: true });
 }
@@ -82,7 +85,7 @@ async function rotate(
   );
   await event.around(async () => {
     await beginRound(fleet, cluster, round);
-    note(`Round ${step}: ${ROUND_TEXTS[round]}.`);
+    note(`Round ${step}: ${ROUND_OUTCOMES[round]}.`);
     await distributeBundles(fleet, hostsInRound(round, cluster, machines), flags);
   });
 }

@@ -1,7 +1,11 @@
 /**
- * Schedules the backup's two daily jobs: a test restore ("drill") of the newest base (full checkpoint), and the pruning
- * of expired checkpoints. One member does each job per period, after claiming it in the object store. A member does not
- * test a base that it took itself, unless it is alone. If a test restore fails, `upkeep.ts` repairs the backup.
+ * Schedules the backup's two maintenance jobs. One member does each job per period, after claiming it in the object
+ * store.
+ *
+ * - Pruning deletes expired checkpoints once a day.
+ * - A test restore ("drill") is attempted every hour, until the newest base (full checkpoint) has passed one that day.
+ *   It restores the newest checkpoint, which includes restoring the base on which that checkpoint builds. A member does
+ *   not test a base that it took itself, unless it is alone. If a drill fails, `upkeep.ts` repairs the backup.
  */
 import { partsOfId, prune, type PruneReport, type Proof, type RetentionName } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
@@ -10,7 +14,7 @@ import { announcedIn } from "./announced.js";
 import { type Job, type JobClaimsOptions, JobClaims } from "./job-claims.js";
 
 export interface MaintenanceOptions extends JobClaimsOptions {
-  /** Returns the members' announcements of their newest checkpoints. */
+  /** Returns the members' announcements of their newest checkpoints, and of the last passed drill (`verified`). */
   readonly notes: () => readonly CheckpointNote[];
   /** The retention policy, or undefined to delete nothing. */
   readonly retention: RetentionName | undefined;

@@ -6,6 +6,9 @@
  * 2. `onSums` compares the checksums. Usually all match, and the audit is over.
  * 3. Otherwise, `audit` requests the differing parts' rows in rounds, and `onIndex` has the summary repair them.
  *
+ * `AuditRounds` builds the requests. `#keeper.state`, if this agent has one, holds the summary and the `indexAudit`,
+ * which decides which of the differing rows to repair.
+ *
  * A request waits while another is in flight, or while the outbox has a backlog of rows to send.
  */
 import type { Now } from "@patina/base";
@@ -45,17 +48,24 @@ export class Auditor {
   }
 
   /**
-   * Starts an audit or its next round. If it cannot start now, it starts as soon as possible, because only a new
-   * publisher's first audit publishes what changed before it took over.
+   * Starts an audit or its next round. If that is not possible now, `resumeIfWaiting` starts it as soon as it is. It
+   * must not be skipped, because a new publisher relies on its first audit to publish what changed before it took over.
    */
   audit(now: Now): void {
-    this.#isAuditWaiting = this.#isEnabled;
-    if (!this.#isAuditWaiting || this.#keeper.state === undefined) return;
-    if (this.#rounds.underWay !== undefined || this.#outbox.isBehind) return;
+    if (!this.#isEnabled) {
+      this.#isAuditWaiting = false;
+      return;
+    }
+    const { state } = this.#keeper;
+    if (state === undefined || this.#rounds.underWay !== undefined || this.#outbox.isBehind) {
+      this.#isAuditWaiting = true;
+      return;
+    }
     this.#isAuditWaiting = false;
     this.#auditedMs = now.monotonicMs;
-    this.#keeper.state.indexAudit.onRequested(this.#outbox.apps());
-    this.#effects.push(this.#rounds.request(this.#outbox.preferred, this.#keeper.state.summary));
+    // The outbox's apps have not reached the index yet, so they are left out of the comparison.
+    state.indexAudit.onRequested(this.#outbox.apps());
+    this.#effects.push(this.#rounds.request(this.#outbox.preferred, state.summary));
     this.#effects.wakeAfter("audit", this.#config.auditMs, now);
   }
 
@@ -75,6 +85,7 @@ export class Auditor {
     const isRoundCurrent = this.#rounds.onRows();
     if (!isRoundCurrent || this.#keeper.state === undefined) return;
     const { pending, summary, indexAudit } = this.#keeper.state;
+    // The summary knows nothing of an app whose local rows could never be read, so its index row is left alone.
     const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
     const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
     this.#keeper.stepSummary(

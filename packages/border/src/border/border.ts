@@ -1,7 +1,7 @@
 /**
  * Publishes a region's list of apps (the "summary") to the routers' global index. Every regional agent runs a `Border`,
  * but only one publishes. The class does no I/O: its driver calls `handle`, performs the returned effects, and reports
- * their results as further inputs. Four timers drive the work:
+ * their results as further inputs. The main timers are:
  *
  * - `role`: `Election` decides whether this agent publishes. The first live agent in hash order does, and another
  *   stands in if that agent's heartbeats stop. An elected agent examines all apps before it starts.
@@ -10,7 +10,8 @@
  * - `heartbeat`: the publisher tells a router that the region is alive, and where its agents are.
  * - `audit`: `Auditor` compares the index with the summary, and repairs the differences.
  *
- * In the inputs, `globals` are routers, `standing` is the region's last heartbeat, and `doubts` are wrong index rows.
+ * The next few agents in the order also keep a summary, so that they can take over at once. On the remaining agents,
+ * `#keeper.state` is undefined.
  */
 import { isUpFor, type Now, unreachable, usableApi } from "@patina/base";
 import type { PlacementClass } from "../summary.js";
@@ -28,7 +29,7 @@ import { SummaryKeeper } from "./summary-keeper.js";
 export interface BorderOptions {
   readonly view: RegionView;
   readonly generation: number;
-  /** The number of global agents; 0 for a region without a global tier. */
+  /** The number of routers; 0 for a standalone region. */
   readonly globals: number;
   readonly config: BorderConfig;
 }
@@ -151,6 +152,7 @@ export class Border {
       case "doubts":
         return this.#onWrongRows(input.apps, now);
       case "confirm-withdrawals":
+        // The summary holds back a mass removal of apps. An operator has now confirmed that they are gone.
         return this.#keeper.stepSummary(input, now);
       default:
         return unreachable(input);
@@ -167,7 +169,7 @@ export class Border {
       case "role":
         return this.#reviewRole(now);
       case "heartbeat":
-        // Check the role again, because an agent can stop counting as caught up without any event.
+        // Check the role again, because an agent can stop counting as synced without any event.
         this.#reviewRole(now);
         if (!this.#isPublishing) return;
         // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
@@ -192,19 +194,20 @@ export class Border {
   }
 
   /**
-   * Decides whether this agent publishes. The first live agent does so only once it has caught up with its peers,
+   * Decides whether this agent publishes. The first live agent does so only once it has synced with its peers,
    * because with incomplete data it would withdraw apps that exist. An agent that takes over must also have examined
    * all apps first.
    */
   #reviewRole(now: Now): void {
     const { hasSynced, definition } = this.#view;
     this.#roleReviewedMs = now.monotonicMs;
+    // The definition, which comes from the schema, says how to derive apps from rows.
     const hasCompleteData = hasSynced && definition !== undefined;
     const isElected = hasCompleteData && this.#isElected(now);
     if (!hasCompleteData) this.#failover.reset();
     // `isAlarmed` means that the region's heartbeat is overdue, so that this agent may soon have to stand in.
     this.#keeper.keepSummary(isElected || this.#failover.isAlarmed || this.#election.isAmongFirst(), now);
-    // Poll, because no event announces that an agent without peers now counts as caught up, or that a schema has
+    // Poll, because no event announces that an agent without peers now counts as synced, or that a schema has
     // arrived late.
     if (!hasCompleteData) this.#effects.wakeAfter("role", hasSynced ? this.#config.auditMs : this.#config.roleMs, now);
     this.#effects.wakeAt("role", this.#failover.nextCheckMs, now);
@@ -241,6 +244,7 @@ export class Border {
     return isElected;
   }
 
+  /** Asks a router for the region's last heartbeat, which messages call its "standing". */
   #readLastHeartbeat(): void {
     this.#effects.push({ kind: "read-standing", to: this.#outbox.preferred });
   }

@@ -47,7 +47,8 @@ export class Election {
       this.#wasFirst = isFirst;
       return { isElected: isFirst, isHeartbeatCheckDue: false };
     }
-    // In a large region, keep publishing while the new first agent examines every app.
+    // A new first agent must examine every app before it publishes, which is slow in a large region. `handOver` makes
+    // this agent its stand-in until its first heartbeat appears.
     const wasOvertaken = isPublishing && this.#wasFirst && reachesHalf;
     if (wasOvertaken && appCount >= this.#config.handOverFromApps) this.#failover.handOver();
     this.#wasFirst = false;
@@ -56,8 +57,8 @@ export class Election {
   }
 
   /**
-   * Whether this agent is among the first in the publishing order. Just after its start it has not heard from the
-   * others, so it assumes that all of them are running.
+   * Whether this agent is among the first `keepersMax` in the order, which keep the list of apps ready so that they can
+   * take over at once. Just after its start it has not heard from the others, so it assumes that all are running.
    */
   isAmongFirst(): boolean {
     const { hasSynced, nodeId } = this.#view;

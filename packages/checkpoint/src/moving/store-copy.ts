@@ -27,7 +27,7 @@ const LEFT_BEHIND = /^v1\/[^/]+\/(claims\/|pins\/|trash\/|damaged\/|check\.json$
  */
 const TRUSTED_IF_SIGNED = /^v1\/[^/]+\/(revoked|v)\//;
 /** The placeholder for any other record that fails authentication in the old store. */
-const UNREADABLE = Buffer.from("This record was damaged in the former store.");
+const DAMAGE_PLACEHOLDER = Buffer.from("This record was damaged in the former store.");
 
 export interface Copied {
   readonly checkpoints: number;
@@ -78,15 +78,16 @@ export class StoreCopy {
 
   /** Copies one object that is not a chunk. If the object is a manifest, its chunks are copied first. */
   async #copyRecord(key: string): Promise<void> {
-    const bytes = await this.#from.get(key).catch((thrown: unknown) => {
-      this.#copied.findings.push(findingOf(thrown, key));
-      return UNREADABLE;
+    const record = await this.#from.get(key).catch((thrown: unknown) => {
+      this.#copied.findings.push(findingOf(thrown, key)); // `findingOf` rethrows errors that are not about damage.
+      return "damaged" as const;
     });
-    if (bytes === undefined) return; // It was pruned meanwhile.
-    if (bytes === UNREADABLE && TRUSTED_IF_SIGNED.test(key)) return;
+    if (record === undefined) return; // It was pruned meanwhile.
+    if (record === "damaged" && TRUSTED_IF_SIGNED.test(key)) return;
+    const bytes = record === "damaged" ? DAMAGE_PLACEHOLDER : record;
     const id = manifestIdOf(key);
     const cluster = clusterOfKey(key) ?? "";
-    if (id !== undefined && bytes !== UNREADABLE) {
+    if (id !== undefined && record !== "damaged") {
       await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {
         const targetKey = chunkKeyOf(this.#to, cluster, chunk);
         if (!this.#startedChunkCopies.has(targetKey))

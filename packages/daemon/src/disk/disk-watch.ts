@@ -73,8 +73,8 @@ export class DiskWatch {
     }
     this.#probeError = await whyUnwritable(dataDir.path);
     if (this.#isClosed) return;
-    const isRestartDue = this.#probeError === undefined && database.disk.trouble === "doubtful";
-    this.#passedProbes = isRestartDue ? this.#passedProbes + 1 : 0;
+    const countsTowardsRestart = this.#probeError === undefined && database.disk.trouble === "doubtful";
+    this.#passedProbes = countsTowardsRestart ? this.#passedProbes + 1 : 0;
     if (this.#probeError !== undefined) return;
     // The probe has succeeded, so retry any unsaved files, and resume writes if the disk was merely full.
     dataDir.saveAgain();

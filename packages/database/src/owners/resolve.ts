@@ -1,15 +1,12 @@
 /**
  * Decides between the local state of a row and the state that a peer has sent. The greater timestamp wins, so every
- * member keeps the same state, whatever the order of arrival. Row owners do not affect the result. They only determine
- * whether the losing write is reported, so that its worker learns that the row has another owner.
+ * member keeps the same state, whatever the order of arrival. This file also detects when the losing write must be
+ * reported, so that its worker learns that the row has another owner.
  *
- *   epoch       counts the row's changes of owner; it is the first part of a timestamp, so a new owner's writes win
- *   cut         the hand-over timestamp: that of the last state which the new owner had seen when it took the row
- *   fenced      a write that lost to a new owner who had not seen it
- *   contested   a row that two workers claimed in the same epoch, without knowing of each other
- *
- * For example, worker A writes its row at times 10 and 20. Worker B has seen only the first write when it claims the
- * row, so the cut is 10. B's state wins because of its new epoch, and A's write at 20 is reported as fenced.
+ * A timestamp begins with the row's epoch, which rises with each change of owner, so a new owner's writes always win.
+ * Suppose that worker A writes its row at times 10 and 20, and that worker B claims the row after seeing only the first
+ * write. B records 10 as the hand-over timestamp (`cut`). A's write at 20 has lost to an owner who never saw it, and is
+ * reported as _fenced_. If worker C claims the row in the same epoch as B, the row is reported as _contested_.
  */
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -77,8 +74,8 @@ function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   }
   // A write after the hand-over timestamp cannot have been seen by the new owner.
   if (compareStamps(loser.stamp, { ...cut, epoch: previousEpoch }) > 0) return true;
-  // This worker owned the row in the old epoch, but another node wrote the last state. Our write had therefore already
-  // lost before the new epoch began.
+  // The write is no later than the last state that the new owner saw. If we wrote as the owner, that state should be
+  // ours too. If it is another node's, our write had already lost to that node, and must still be reported.
   const wroteAsOwner = isOwnWrite && loser.owner === self.worker;
   return wroteAsOwner && originNode(cut.origin) !== self.node;
 }

@@ -12,8 +12,10 @@ import { assertAdditive, assertUsable } from "./schema-rules.js";
 import { parseSchema, type Schema } from "./schema.js";
 
 /**
- * The next version with this schema; `next` is undefined if it changes nothing. Throws `schema-invalid`,
- * `schema-destructive`, or `bad-request` for an `ignored` name that the schema does not remove.
+ * Builds the next version from a schema text. `next` is undefined if the text changes nothing. The operator must
+ * confirm each table or column that the text removes, by listing it in `ignored` (the flag `--ignore`).
+ *
+ * Throws `schema-invalid`, `schema-destructive`, or `bad-request` for an `ignored` name that the text does not remove.
  */
 export function nextVersion(
   current: Schema,
@@ -26,11 +28,11 @@ export function nextVersion(
   const plan = planSchema(current, wanted);
   assertAdditive(plan, ignored);
   assertChangeSize(plan, wanted);
-  // The first schema to be applied always becomes a version, even if it equals the schema files.
+  // Without a history, `current` comes from the agent's schema files, and even an equal text becomes version 1.
   const isChanged = plan.adds.length + plan.removes.length > 0 || history.length === 0;
   const version = (history[0]?.version ?? 0) + 1;
   const names = namesIn(wanted);
-  // A name that is used again is no longer dropped.
+  // Each version inherits the list of dropped names, except for those that its text uses again.
   const dropped = (history[0]?.dropped ?? []).filter((name) => !names.has(name));
   return { plan, next: isChanged ? { version, sql, author, dropped } : undefined };
 }
@@ -58,6 +60,7 @@ export function dropVersion(
       hint: "Leave it hidden: it only takes disk space.",
     });
   }
+  // The stored list may contain a name twice, so earlier drops are not filtered out.
   const dropped = [...latest.dropped, ...new Set(names)];
   return { version: latest.version + 1, sql: latest.sql, author, dropped };
 }

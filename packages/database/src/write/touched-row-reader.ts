@@ -2,9 +2,11 @@
  * Decides whether a row that a user's SQL has touched has really changed, for `CapturedWrites`. For example,
  * `UPDATE t SET n = n` touches every row, but leaves nothing to replicate.
  *
- * The SQL has already overwritten the old values, so the comparison uses the row's old clock (its timestamp and hash).
- * If the new values give the same hash, the row is unchanged. Otherwise it becomes a pending row, which `LocalWriter`
- * gives a new timestamp and replicates.
+ * The SQL has already overwritten the old values. What remains is the row's old clock (its timestamp and hash), and
+ * what triggers saved in a `TouchedRow` while the SQL ran. If the new values give the old hash, the row is unchanged.
+ * Otherwise it becomes a pending row, which `LocalWriter` gives a new timestamp and replicates.
+ *
+ * Data that does not fit this member's schema is called unknown, and is stored outside the table.
  */
 import { must } from "@patina/base";
 import type { Origins } from "../log/origins.js";
@@ -17,6 +19,7 @@ import type { TouchedRow } from "./touched-rows.js";
 export class TouchedRowReader {
   readonly #origins: Pick<Origins, "originOf">;
   readonly #tables: ReadonlyMap<string, TableRows>;
+  /** Decides whether a row must get a new timestamp even though its values are unchanged. */
   readonly #needsStamp: NeedsStamp;
 
   constructor(origins: Pick<Origins, "originOf">, tables: ReadonlyMap<string, TableRows>, needsStamp: NeedsStamp) {
@@ -30,7 +33,7 @@ export class TouchedRowReader {
     const { table, key, keyBytes } = touched;
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const row = restoreHidden(rows, touched, rows.read(key, keyBytes));
-    // The key may have had a row that did not fit the schema, and was therefore stored outside the table.
+    // If the table has no clock for this key, the key's previous row may be an unknown one.
     const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
     const before = previousClock(touched, row) ?? unknownRow?.clock;
     const existed = before !== undefined;
@@ -72,7 +75,10 @@ export class TouchedRowReader {
   }
 }
 
-/** A REPLACE resets the hidden columns, which users' SQL cannot set. This writes their previous values back. */
+/**
+ * A column that was removed from the schema is hidden, and must keep its data. A REPLACE resets such columns, so this
+ * writes their previous values back. `isMovedHere` means that the SQL has changed another row's key to this one.
+ */
 function restoreHidden(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): StoredRow | undefined {
   const { key, hiddenBefore, isMovedHere } = touched;
   if (row === undefined || hiddenBefore === undefined || isMovedHere) return row;

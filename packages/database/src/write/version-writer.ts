@@ -57,7 +57,8 @@ export class VersionWriter {
 
   /** Writes the row with its timestamp, and returns its new hash. `origin` is the local index of `self`. */
   #writeRow(row: PendingRow, hlc: Hlc, origin: number, version: number): bigint {
-    // `state` is the encoded form of `values`. `todo` is what the table still needs, since SQL may have run already.
+    // `state` is the encoded form of `values`. `todo` is the statement that the table still needs: an insert, a delete
+    // or an update of some columns. It is "stamp" if the values are in place, for example because a user's SQL has run.
     const { rows, key, keyBytes, epoch, state, values, todo } = row;
     const isDeletion = state === undefined || values === undefined;
     if (isDeletion) {
@@ -73,7 +74,8 @@ export class VersionWriter {
     else rows.stamp(key, clock);
     // Replace any data of this row that is stored outside the table because the schema has no place for it.
     rows.clearUnknown(keyBytes, row.unknownColumns);
-    // If the row changes its app, the old app must keep this timestamp. A recreated row's old app is in its tombstone.
+    // An app's latest change is normally found in its rows. A row that moves to another app takes its timestamp along,
+    // so the timestamp is also recorded for the old app. A recreated row's old app is in its tombstone.
     const isRecreated = row.hasTombstone && rows.table.appColumn !== undefined;
     const appBefore = isRecreated ? rows.tombstone(keyBytes)?.app : row.appBefore;
     rows.noteAppLeft(appBefore, rows.appOf(key, values), hlc);
@@ -107,6 +109,7 @@ export class VersionWriter {
   }
 }
 
+/** `mark` has the fields that the ownership rules have added to a row. */
 function encodeRows(pending: readonly PendingRow[], hlc: Hlc): Uint8Array {
   const changes = pending.map(({ rows, keyBytes, epoch, hlc: explicitHlc, state, appBefore: app, mark }) => {
     return { table: rows.table.name, key: keyBytes, epoch, hlc: explicitHlc ?? hlc, state, app, ...mark };

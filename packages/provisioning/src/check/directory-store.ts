@@ -61,7 +61,9 @@ export async function checkDirectoryStore(
 /** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
 function needsWriteTest(directory: string, user: UnitUser | undefined): boolean {
   if (user === undefined) return process.geteuid?.() !== 0;
-  return user.name === ROUTER_USER || !willUnitChangeOwner(directory);
+  // A router runs as `ROUTER_USER` if it shares its host with a worker. Its unit leaves the worker as the owner.
+  if (user.name === ROUTER_USER) return true;
+  return !willUnitChangeOwner(directory);
 }
 
 function describeWriteFailure(
@@ -119,8 +121,8 @@ function isMounted(directory: string): boolean {
 }
 
 /**
- * Whether this looks like a mount point without its volume, which is empty and owned by root. The agent's unit may
- * mount it later.
+ * Whether this looks like a mount point without its volume, because it is empty, not mounted and not shared. The
+ * agent's unit may mount it later.
  */
 function mayBeUnmounted(directory: string): boolean {
   try {

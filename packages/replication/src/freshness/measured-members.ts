@@ -61,13 +61,18 @@ export class MeasuredMembers {
     }
   }
 
-  /** The members that have a departure record but have not been evicted. */
+  /**
+   * Lists the members that the cluster has recorded as departed, but has not evicted. Such a member is no longer one of
+   * the `voters()`, among which majorities are counted. `ReturnedMembers` counts it again if it has given a proof
+   * since, unless it `isGone` once more.
+   */
   #departed({ late, staleSinceMs }: Freshness): DepartedMember[] {
     const { database, peers } = this.#agent;
     const isReplicaFresh = staleSinceMs === undefined;
     return [...this.watermarks].flatMap(([node, { currentAtMs }]) => {
       const departure = database.members.departure(node);
       if (departure === undefined || database.members.isNodeEvicted(node)) return [];
+      // A late member's proof is overdue. That says little while our replica is stale, as we may be the one cut off.
       const isDownAndLate = !peers.up().has(node) && late.has(node);
       const isGone = (isDownAndLate && isReplicaFresh) || peers.member(node)?.state === "left";
       return { node, hlc: departure.hlc, ranAtMs: currentAtMs, isGone };

@@ -3,6 +3,9 @@
  * recorded, so that it no longer counts towards majorities. After `evictAfterMs` it is evicted, so that the cluster no
  * longer keeps tombstones for it. A member that returns after either stage loses no data.
  *
+ * Only absent members are considered. A member is absent if it is down, which means that it is not a live member. In a
+ * small cluster, it is absent as soon as it is suspected or its streams close (`isMissed`).
+ *
  * `MemberWrites` calls `due` about once a second, and writes the resulting rows to the member table. See "Departure and
  * eviction" in ops/guide/inside/hosts.md.
  */
@@ -16,7 +19,7 @@ import { Absences } from "./absences.js";
 export interface MembersSeen {
   /** The live members, each with the monotonic time at which it was last heard from. */
   readonly heardOf: ReadonlyMap<NodeId, number>;
-  /** False for a node that another member still reaches. */
+  /** Whether a node that is down is also out of the other members' reach. */
   readonly isGone: (node: NodeId) => boolean;
   /**
    * True for a live member that is suspected, or whose streams have closed. Its departure is recorded without waiting
@@ -30,7 +33,7 @@ export interface MembersSeen {
   readonly isStale?: boolean;
 }
 
-/** How many anti-entropy rounds a member gets to record a departure, before the member with the next id may do so. */
+/** How many sync intervals a member gets to record a departure, before the member with the next id may do so. */
 const ROUNDS_PER_TURN = 2;
 
 /** The facts that one call of `due` uses for every absent node. */
@@ -80,6 +83,7 @@ export class Eviction {
     const self = originNode(origin);
     const { heardOf: live, isMissed, returned = [] } = seen;
     const voters = [...new Set([...members.voters(), ...returned])];
+    // Unlike the voters, the roster includes the members whose departure is recorded.
     const others = members.roster().filter((node) => node !== self);
     // A large cluster knows of most members only through gossip, so they still look alive early in a network partition.
     const isSmallCluster = voters.length <= this.#config.gossip.directMembersMax;
@@ -98,7 +102,7 @@ export class Eviction {
 
   /**
    * Normally, the live member with the lowest id writes the records. It may be too new to have met the absent node, so
-   * in a small cluster the others take turns after it: the second after two rounds, the third after four, and so on.
+   * in a small cluster the others take turns after it: the second after two intervals, the third after four, and so on.
    */
   #isOurTurn(absentSinceMs: number, { rank, isSmallCluster, now }: Round): boolean {
     if (rank === 0) return true;
@@ -121,7 +125,9 @@ export class Eviction {
     const hasLeft = round.seen.stateOf(node) === "left";
     // Correct the record of a node that stopped cleanly, if its streams closed before its leave message arrived.
     if (hasLeft && departure?.how === "dead") return members.departing(node, "left");
-    if (departure !== undefined || this.#absences.recorded.has(node)) return undefined;
+    if (departure !== undefined) return undefined;
+    // Record each absence only once. A running node that only this member cannot reach would keep removing the record.
+    if (this.#absences.recorded.has(node)) return undefined;
     // A node that announced its own departure is recorded without a majority.
     if (hasLeft) return members.departing(node, "left");
     return hasMajority && this.#countsAsDead(node, round) ? members.departing(node, "dead") : undefined;

@@ -1,6 +1,7 @@
 /**
  * Writes the rows of one piece of a peer's snapshot to the database, for `Merge`. The rows are grouped into changes, by
- * the version (transaction) that wrote them.
+ * the version (transaction) that wrote them. Each origin (writing database) numbers its own versions, and `Heads` has
+ * one such number per origin.
  *
  * Every merge writes the rows of versions that are new here. A merge that looks for lost rows then also writes those of
  * versions that were already applied. If that second step changes the digest (the hash of all rows), rows were missing.
@@ -28,12 +29,15 @@ export class PieceWriter {
     return this.#write(newChanges, piece.dependencies, progress, now);
   }
 
+  /**
+   * Recovers lost rows, without bringing deleted rows back. A deleted row's tombstone normally prevents that, but old
+   * tombstones are purged. A peer that has missed such a deletion is outdated, and may still send the row. Its rows are
+   * therefore skipped for the "settled" versions, which this replica held in full when it purged.
+   */
   rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const database = this.#database;
     const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
     const purgedHere = database.deletions.forgotten();
-    // A peer that missed deletions whose tombstones were purged here may still have the deleted rows. So skip its rows
-    // of the settled versions, which are those that this replica held in full when it purged.
     const isPeerOutdated = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
     const skipUpTo: Heads = isPeerOutdated ? database.deletions.settled() : new Map();
     const changes = piece.changes.filter(

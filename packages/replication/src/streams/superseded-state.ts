@@ -41,7 +41,8 @@ export class SupersededState {
   }
 
   /**
-   * Handles a direct stream from another process with this node's id. A later one supersedes this one without delay.
+   * Handles a direct stream from another process with this node's id. The stream proves that the process is running, so
+   * a later one supersedes this one without delay, unless a member's report has already started the delay.
    */
   onMet(other: ProcessStart, now: Now): AgentEvent[] {
     // Dating the first report infinitely far back makes `onOutlived` skip the delay.

@@ -13,8 +13,10 @@ import { recordKindOf, TOKENS, eventRow, queryImage, ACCESS_RECORDS } from "@pat
 import type { ReplicaRecords, TokenRow } from "./replica-records.js";
 
 /**
- * Returns the newest row of each token that has not been revoked. A revocation record is kept if any replica has it,
- * because one of the replicas may be the revoked host itself.
+ * Returns the newest version of each row that stays in the token table. The table has two kinds of row:
+ * - A token is revoked by deleting its row, so it is left out if any replica has deleted it.
+ * - A revocation record, which bans a host for example, stays if any replica still has it. The replica that has deleted
+ *   it may be the banned host itself.
  */
 export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["values"][] {
   const hasAppliedWriteOf = ({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean =>
@@ -28,9 +30,8 @@ export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["valu
     }
   }
   return [...latest].flatMap(([id, row]) => {
-    const isRevoked = replicas.some((replica) => !replica.tokens.has(id) && hasAppliedWriteOf(replica, row));
-    if (!isRevoked) return [row.values];
-    // Revocation records share the tokens' table, and are recognised by their restore policy.
+    const isDeletedSomewhere = replicas.some((replica) => !replica.tokens.has(id) && hasAppliedWriteOf(replica, row));
+    if (!isDeletedSomewhere) return [row.values];
     const isRevocationRecord = recordKindOf(TOKENS.table, id)?.restore === "in-any-copy";
     return isRevocationRecord ? [row.values] : [];
   });

@@ -85,8 +85,8 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   }
   say(`marking ${former.url} as moved`);
   await markMoved(former, next.url);
-  // Errors are ignored here. An agent that fails to pause loses only its next deltas, whose rows the members still
-  // have, and `switchAgents` reports it.
+  // Errors are ignored here. If an agent fails to pause, its next checkpoints may not be copied, but the members still
+  // have their rows. `switchAgents` reports such an agent.
   await mapLimited((await surveyFleet(fleet)).running, async (host) =>
     requestStep(host, "pause", to).catch(asAppError),
   );
@@ -111,13 +111,14 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
 }
 
 /**
- * Rewrites the record that the move is done, if it is missing. A bucket's expiry rule may have deleted it before an
- * absent host returns.
+ * Makes sure that the new store's arrival record says `done`. A bucket's expiry rule may have deleted that record
+ * before an absent host returns. Throws if the fleet has since moved on to a third store, if the new store is empty, or
+ * if the move was never committed.
  */
 async function ensureDoneRecord(next: ObjectStore): Promise<void> {
   const arrival = await readIncomingMove(next);
-  const moveRecord = await readMoveMarker(next);
-  if (moveRecord !== undefined) throw movedError(next, moveRecord);
+  const onwardMove = await readMoveMarker(next);
+  if (onwardMove !== undefined) throw movedError(next, onwardMove);
   if (arrival.state === "done") return;
   if (arrival.state === "none" && !(await hasCheckpoints(next))) {
     throw new AppError(

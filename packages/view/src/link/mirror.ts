@@ -17,7 +17,7 @@ export interface MirrorEntry<Part> {
   part: Part | undefined;
   /** Why the agent cannot send the app's state. `part` is then an earlier state. */
   failure: string | undefined;
-  /** When `part` was last known to be current; undefined while the present agent keeps it current. */
+  /** When `part` was last known to be current; undefined while the primary keeps it current. */
   staleSinceMs: number | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
@@ -64,7 +64,7 @@ export class Mirror<Part> {
   /** On a worker, how much further behind than `currentAtMs` each slow region is. */
   #slowerMs: ReadonlyMap<string, number> | undefined;
   #followsAllApps = false;
-  /** The present agent has sent every change up to this time. */
+  /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
   machines = 0;
   /** The subscription to all apps has delivered every app at least once. */
@@ -79,12 +79,12 @@ export class Mirror<Part> {
     return this.#followsAllApps || this.#entries.size > 0;
   }
 
-  /** Some apps still wait to be requested from the present agent. */
+  /** Some apps still wait to be requested from the primary. */
   get isResuming(): boolean {
     return this.#resumption.hasQueuedApps;
   }
 
-  /** The present agent has sent every subscribed app. */
+  /** The primary has sent every subscribed app. */
   get hasResumed(): boolean {
     return this.#resumption.interruptedAtMs === undefined;
   }
@@ -104,11 +104,18 @@ export class Mirror<Part> {
     });
   }
 
+  /**
+   * The time up to which an entry is current. Most entries share the mirror's time. An entry has its own if it no
+   * longer gets updates (stale), or gets them more slowly than the rest (late).
+   */
   currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<MirrorEntry<Part>>): number {
     return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
   }
 
-  /** Updates the ages from the present agent's response to a request that was sent at `sentMs`. */
+  /**
+   * Updates the ages from the primary's response to a request that was sent at `sentMs`. `late` lists the apps that
+   * have their own lag, and `slow` lists each region that lags by more than `lag_ms`, with the excess.
+   */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     this.currentAtMs = Math.max(this.currentAtMs, sentMs - lagMs);
     // `currentAtMs` never goes back, so it may be later than this response implies. The slow regions' delays are
@@ -116,6 +123,7 @@ export class Mirror<Part> {
     const aheadMs = this.currentAtMs - (sentMs - lagMs);
     this.#slowerMs = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + aheadMs)]));
     if (this.#reportedLate.length + late.length === 0) return;
+    // Set the time of each late app, and clear it for the apps that are no longer late.
     const lags = new Map(late);
     for (const app of [...this.#reportedLate, ...lags.keys()]) {
       const entry = this.#entries.get(app);
@@ -200,7 +208,7 @@ export class Mirror<Part> {
     if (this.#followsAllApps) send({ all: true });
   }
 
-  /** Requests these apps ahead of their turn, if they have not arrived from the present agent. */
+  /** Requests these apps ahead of their turn, if they have not arrived from the primary. */
   prioritize(apps: readonly string[]): void {
     for (const app of apps) {
       const entry = this.#entries.get(app);
@@ -271,7 +279,7 @@ export class Mirror<Part> {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
     for (const [app, entry] of this.#entries) {
-      // Keep the apps that are subscribed by name, and those for which this agent has sent a state or a failure.
+      // Keep the apps that are subscribed by name, and those for which the primary has sent a state or a failure.
       if (entry.isFollowed || entry.staleSinceMs === undefined || entry.failure !== undefined) continue;
       this.#setPart(entry, undefined);
       this.#entries.delete(app);

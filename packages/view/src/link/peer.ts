@@ -26,7 +26,7 @@ export class Peer<Part> {
   #closedMs = -Infinity;
   /** When the last byte arrived from the agent. */
   heardMs = -Infinity;
-  /** When it last failed or was late. Agents are tried in this order, so that each gets its turn. */
+  /** When it last failed, was late or reported `flaws`. The agent with the earliest time is tried first. */
   failedMs = -Infinity;
   failure = "not asked yet";
   /** The agent has not caught up with its cluster. */
@@ -40,7 +40,7 @@ export class Peer<Part> {
   unreached = 0;
   /** Although the worker is in a minority, the routers tell it which hosts are running. */
   hasRollCall = false;
-  /** The agent's whole replica may lack changes. */
+  /** The agent's replica is complete only up to some time in the past, and may lack any member's later changes. */
   isStale = false;
   /** Some member of the agent's region is late or stale, so the index may be outdated. */
   isUneven = false;
@@ -150,11 +150,11 @@ export class Peer<Part> {
     this.excluded = excluded ?? this.excluded;
     this.hasRollCall = witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
-    // An agent with flaws goes to the end of the order, so that the next comparison is with another one.
-    if (!this.isBehind) {
-      this.#failures = 0;
-      this.failedMs = this.flaws === 0 ? -Infinity : nowMs;
-    }
+    if (this.isBehind) return;
+    // A response from an agent that has caught up ends the backoff. If the agent has flaws, it still goes to the end of
+    // the order, so that the link tries another agent next.
+    this.#failures = 0;
+    this.failedMs = this.flaws === 0 ? -Infinity : nowMs;
   }
 
   fail(reason: string, nowMs: number): void {

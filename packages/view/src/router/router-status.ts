@@ -1,6 +1,6 @@
 /**
  * Builds the status with which a router answers its workers' pings. A worker derives the age of its apps from the lags,
- * and prefers a router whose map is not `behind` and that has few `unreached` regions.
+ * and prefers a router that has the complete map of apps to regions (it is not `behind`), and few `unreached` regions.
  *
  * Working links share one lag, apart from slow ones. If the links to iad, fra and syd lag by 100, 300 and 900 ms, the
  * status has `lag_ms: 300` and `slow: [["syd", 600]]`. A stale region's age is sent in each app's state instead.
@@ -36,6 +36,7 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   if (!links.view.complete) problems.behind = true;
   if (unreached > 0) problems.unreached = unreached;
   if (slow.length > 0) problems.slow = slow;
+  // Subscribers use `generation` to reject a region's data from before a restore. A router always sends 0.
   return { generation: 0, lag_ms: sharedMs, late: [...lagsOfLateApps(workingLinks, nowMs)], ...problems };
 }
 

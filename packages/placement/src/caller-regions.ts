@@ -39,8 +39,8 @@ function rankRegions(
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
   const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
   const reported = ranked.map((placed, position) => {
-    const { region, out, grade, source, class: cls } = placed;
-    const isOutdated = grade === "stale" || grade === "expired";
+    const { region, out, grade: freshness, source, class: appClass } = placed;
+    const isOutdated = freshness === "stale" || freshness === "expired";
     return {
       region,
       contact: contactIn(placed),
@@ -48,7 +48,7 @@ function rankRegions(
       out,
       isUnheard: isOutdated || placement.missing.some((it) => it.region === region),
       // The source `index` means that only the global index lists the region, so its machines are unknown.
-      isUncounted: source === "index" && cls === "serving",
+      isUncounted: source === "index" && appClass === "serving",
       nearerThan: fartherRegionsBefore(position, ranked, distances),
       machines: machinesOf(region),
     };
@@ -57,7 +57,8 @@ function rankRegions(
   const moveDestinations = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
-  // Of two lost regions, the one with the more recent contact comes first, even if it is farther away.
+  // Move a region to the end if its machines are unused because it is lost. That also orders two lost regions: the one
+  // with the more recent contact, whose machines are still used, comes first even if it is farther away.
   const lostLast = ({ region }: RankedRegion): number => Number(candidates.get(region)?.some(isOfLostRegion) ?? false);
   return [...reported, ...moveDestinations].sort((a, b) => lostLast(a) - lostLast(b));
 }
@@ -93,12 +94,18 @@ function selectMachines(
   const hasTags = ({ endpoint }: Candidate): boolean =>
     tags.every((wanted) => endpoint.tags?.some((tag) => tag.toLowerCase() === wanted) === true);
   const tagged = tags.length === 0 ? all : all.filter(hasTags);
+  // `tooOld` names the data that exceeds the caller's `max_age`. An entry without `workers` covers the whole region.
   const old = tooOld?.find((it) => it.region === region);
   if (old === undefined) return tagged;
   const isOld = ({ worker = "" }: Candidate): boolean => old.workers?.includes(worker) ?? true;
   return tagged.map((it) => (isOld(it) ? { ...it, isUsed: false, isTooOld: true } : it));
 }
 
+/**
+ * Keeps the regions that the caller asks for, and adds their shares. A region's unused machines are listed by reason:
+ * the region is `lost`, their worker or registrar is unreachable (`silent`), or their worker is not confirmed to be
+ * running (`demoted`).
+ */
 function withShares(
   all: readonly RankedRegion[],
   question: Question,

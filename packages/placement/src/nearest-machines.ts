@@ -5,8 +5,6 @@
  *
  * Usually one region has all the slots, and the first machines are taken. Otherwise the short list mirrors the split:
  * if `iad` has three times the slots of `fra`, about three of four machines come from `iad`.
- *
- * A "demoted" machine is one that is not used only because its worker is not confirmed to be running.
  */
 import { hash32 } from "@patina/base";
 import type { Endpoint } from "@patina/endpoints";
@@ -16,19 +14,21 @@ import type { ListedRegion, Question } from "./caller-question.js";
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Picks the nearest machines. Demoted machines count towards the limit and are then removed, so that no farther region
- * takes their place.
+ * Picks the nearest machines. A machine is "demoted" if it is unused only because its worker is not confirmed to be
+ * running. That must not send traffic to a farther region, so in a region that still has usable machines, demoted ones
+ * are picked too, and then removed. With a `count` of 3, two usable machines and a demoted one give a list of two.
  */
 export function pickNearest(regions: readonly ListedRegion[], nearest: NonNullable<Question["nearest"]>): Endpoint[] {
   const demoted = new Set(regions.flatMap((it) => (it.used.length > 0 ? it.demoted : [])));
   if (demoted.size === 0) return pickAcrossRegions(regions, nearest);
-  const placed = regions.map((it) => (it.used.length > 0 ? { ...it, used: [...it.used, ...it.demoted] } : it));
-  return pickAcrossRegions(placed, nearest).filter((it) => !demoted.has(it));
+  const padded = regions.map((it) => (it.used.length > 0 ? { ...it, used: [...it.used, ...it.demoted] } : it));
+  return pickAcrossRegions(padded, nearest).filter((it) => !demoted.has(it));
 }
 
 /**
- * A caller that asks for the nearest machines uses all of them, so a short list is not filled up from a lost region.
- * Regions are picked in proportion to their capacity slots, and each agent starts at a different slot.
+ * Lays all regions' slots out in a row, and hops over it. Each hop picks a machine of the region on whose slot it
+ * lands. `seed` differs between agents, so each starts at a different slot. Only usable machines are picked, even if
+ * they are too few, because such a client sends traffic to every machine that it gets.
  */
 function pickAcrossRegions(
   regions: readonly ListedRegion[],

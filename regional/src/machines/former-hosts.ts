@@ -70,12 +70,13 @@ export class FormerHosts {
   }
 
   /**
-   * The rows that `workers resume --adopt` takes over: those that `status` reports as waiting, and those of the name's
-   * previous holder. That host may have been removed automatically while it was being re-imaged.
+   * The rows that `workers resume --adopt` takes over: former hosts' rows without traffic, unless an automatic removal
+   * is about to delete them. The rows of the host just before the present one are taken even then, because it may have
+   * been removed automatically while it was being re-imaged.
    */
   adoptable(worker: string): WorkerRow[] {
     const hosts = this.#daemon.database.workerRows.hosts(worker);
-    // A host is identified by its node ids. The holder at the time `Infinity` is the name's latest one.
+    // The holder at the time `Infinity` is the name's latest one.
     const previous = previousHolder(hosts)?.nodes ?? [];
     const present = holderAt(hosts, Infinity)?.nodes ?? [];
     const isFromHost = (row: WorkerRow, host: readonly string[]): boolean =>
@@ -105,8 +106,8 @@ export class FormerHosts {
   }
 
   /**
-   * Whether an automatic removal is going to delete the row. `claimants` are the nodes of all hosts that the row may
-   * belong to.
+   * Whether an automatic removal is going to delete the row. If another worker wrote the row, it may belong to any host
+   * that had taken the name by then (`claimants`), so all those hosts must have been removed too.
    */
   #awaitsAutoDeletion(worker: string, { nodes, claimants }: WorkerRow): boolean {
     const orders = this.#daemon.database.orders.of(worker);

@@ -89,12 +89,14 @@ export class Routers {
 
   #restoreList(saved: RouterList | undefined, agent: Agent): void {
     if (this.#list.configured.length === 0) {
-      // Reinstalling an old join bundle must not make the worker forget that its fleet has routers.
+      // The worker is configured as standalone, but that may be an old configuration which was installed again. It
+      // therefore keeps every router that it knew. It accepts plain HTTP only if its own API uses that too.
       const savedApis = saved === undefined ? [] : [...saved.configured, ...saved.learned];
       this.#setList(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, savedApis));
     } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
       // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
       // tier.
+      // The learned URLs are added afresh, because `withRouters` validates them.
       this.#setList(withRouters({ ...saved, learned: [] }, saved.learned));
     }
   }
@@ -141,7 +143,7 @@ export class Routers {
   /** Handles the URLs that a router has sent unasked. They are used only while no known router is responding. */
   onIntroduced(apis: readonly string[]): void {
     const { configured, learned, silent } = this.#list;
-    this.noteFailure();
+    this.#nextRoundMs = AS_SOON_AS_POSSIBLE;
     const reachesNoRouter = [...configured, ...learned].every((api) => silent.includes(api));
     if (this.#learnsRouters && reachesNoRouter) this.#setList(withRouters(this.#list, apis));
   }

@@ -1,9 +1,11 @@
 /**
- * Handles what the region decided about this host while it was away, for example behind a network partition. After
- * rows are deleted, or the workers' "orders" (replicated administrative records) change, a check takes three steps:
- * 1. If an automatic removal has deleted ("dropped") this host's rows, it rewrites ("rescues") them from local copies.
- * 2. If an operator has removed the host, the removal stands, and it deletes the rows that the host wrote meanwhile.
- * 3. It clears ("lifts") the record of the host's absence, which cancels an automatic removal.
+ * While a host is away, for example behind a network partition, its region may remove it and delete its rows. When the
+ * host returns, it receives those deletions, and the administrative records (`orders`) about it. It then takes three
+ * steps:
+ *
+ * 1. If the removal was automatic, the host rescues its rows, by writing them again from local copies (`droppedRows`).
+ * 2. If an operator has removed the host, the removal stands. The host also deletes the rows that it wrote meanwhile.
+ * 3. The host clears the record of its absence, which cancels an automatic removal.
  */
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
@@ -60,14 +62,19 @@ export class OwnReturn {
   async #reconcile(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
+    const writesToClear = (order: `clearing/${string}` | `absence/${string}`) => [
+      database.orders.lifting(worker, order, this.#daemon.now().wallMs),
+    ];
+
     await this.#rescueRows();
+
+    // Step 2. An operator's removal cannot delete rows that it has never seen, so a `clearing` order asks this host to.
     if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // A `clearing` record asks this host to delete the rows that the removal could not see behind the partition.
       // Check that the removal still applies, because a resume by an agent of 0.2.0 leaves that record behind.
       const isRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       const rows = database.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const batch of inTransactions(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
-      await writeRows(this.#daemon, [database.orders.lifting(worker, `clearing/${nodeId}`, this.#daemon.now().wallMs)]);
+      await writeRows(this.#daemon, writesToClear(`clearing/${nodeId}`));
       if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
         await events.done(
@@ -77,10 +84,11 @@ export class OwnReturn {
         );
       }
     }
-    // Clearing the record of this host's absence also cancels an automatic removal.
+
+    // Step 3. An automatic removal is a flag in the record of the absence, so it ends with that record.
     const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
-    await writeRows(this.#daemon, [database.orders.lifting(worker, `absence/${nodeId}`, this.#daemon.now().wallMs)]);
+    await writeRows(this.#daemon, writesToClear(`absence/${nodeId}`));
     if (absence.isRemoved === true)
       await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
   }

@@ -1,7 +1,7 @@
 /**
  * The API routes that change which worker owns a row. In a table with an owner column, only the owner may write a row.
- * A _handoff_ either gives the row to another worker (`to`), or claims it for this agent's worker. A row's `key` can be
- * a single value, a list of values in key order, or an object by column name. Its `epoch` counts its changes of owner.
+ * A _handoff_ either gives the row to another worker (`to`), or claims it for this agent's worker. A row's `epoch`
+ * counts its changes of owner.
  */
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
@@ -43,6 +43,7 @@ function toHandoff(it: RequestedHandoff): Handoff {
   return { table: it.table, key: toKey(it.key), to: "to" in it ? it.to : undefined };
 }
 
+/** A key is a list of values in key order, or an object by column name. Validation turns a single value into a list. */
 function toKey(given: RequestedHandoff["key"]): readonly SqlValue[] | Record<string, SqlValue> {
   if (Array.isArray(given)) return given.map(toSqlValue);
   return Object.fromEntries(Object.entries(given).map(([column, it]) => [column, toSqlValue(it)]));

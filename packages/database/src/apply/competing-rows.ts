@@ -19,6 +19,7 @@ export interface RowMergerParts {
   /** The schema's tables by name. */
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownRows: UnknownRows;
+  /** The tables and columns that schema changes have dropped. */
   readonly dropped: DroppedNames;
   readonly origins: Origins;
   readonly owners: Owners;
@@ -26,12 +27,13 @@ export interface RowMergerParts {
 }
 
 export interface IncomingRow {
+  /** The row as it was received, with its key and its values (`state`) still encoded. */
   readonly row: RowChange;
   readonly stamp: Stamp;
-  /** The local index of the origin that wrote the row. */
+  /** The number by which this replica refers to the database (origin) that wrote the row. */
   readonly originIndex: number;
   readonly key: readonly SqlValue[];
-  /** Undefined if this schema has no such table, or has it with another key. */
+  /** The row's local table. Undefined if this schema has no such table, or its key has another number of columns. */
   readonly rows: TableRows | undefined;
   /** The state without dropped columns, decoded and as bytes; both undefined for a deletion. */
   readonly decoded: DecodedState | undefined;
@@ -64,6 +66,7 @@ export function decodeIncoming(
   const receivedState = row.state && decodeState(shape, row.state, limits.rowBytesMax);
   if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
   const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
+  // `strip` removes the dropped columns, and supplies the fields `decoded` and `state`.
   return { row, stamp, originIndex, key, rows, ...dropped.strip(row, shape, receivedState) };
 }
 

@@ -14,7 +14,7 @@ import { moveColumnOut, moveTableOut } from "./move-data.js";
 import type { UnknownData } from "../rows/rows.js";
 import { isWord, quoteName, tokenize } from "../sql/tokens.js";
 import { isSameValue } from "../tables/affinity.js";
-import { hiddenColumns, hide, unhide, WHOLE_TABLE } from "../tables/hidden.js";
+import { hiddenColumns, hide as recordAsHidden, unhide as deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
 import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
 import type { Column, Schema, TableSchema } from "../tables/schema.js";
 
@@ -24,20 +24,23 @@ interface MigrationContext {
   readonly indexes: Schema["indexes"];
 }
 
-/** Creates a table, or alters it from `before`, its current or hidden definition, to `wanted`. */
+/**
+ * Creates a table, or alters it from `before` to `wanted`. A whole table is also only hidden when it leaves the schema.
+ * If it is now coming back, `before` is its last definition.
+ */
 export function migrateTable(
   db: Database,
   before: TableSchema | undefined,
   wanted: TableSchema,
   { unknownData, indexes }: MigrationContext,
 ): void {
-  unhide(db, wanted.name, WHOLE_TABLE);
+  deleteHiddenRecord(db, wanted.name, WHOLE_TABLE);
   if (before === undefined) return createTable(db, wanted);
   const hidden = hiddenColumns(db, before);
   // ALTER TABLE cannot make this change, so the table is recreated. `migrate` moves the rows back in afterwards.
   if (unalterableParts(before) !== unalterableParts(wanted)) {
     moveTableOut(db, tableOf(before, hidden), unknownData);
-    for (const { name } of hidden) unhide(db, before.name, name);
+    for (const { name } of hidden) deleteHiddenRecord(db, before.name, name);
     return createTable(db, wanted);
   }
   const { unchanged, removed, redefined, generatedToDrop, recreatesColumn } = compareColumns(before, hidden, wanted);
@@ -57,7 +60,7 @@ export function migrateTable(
     const existing = unchanged.find(({ name }) => name === column.name);
     if (existing === undefined) addColumn(db, wanted, column);
     else if (hidden.includes(existing)) alter(db, wanted, renaming(hiddenName(column.name), column.name));
-    unhide(db, wanted.name, column.name);
+    deleteHiddenRecord(db, wanted.name, column.name);
   }
   for (const column of removed) hideColumn(db, wanted, column);
 }
@@ -71,7 +74,7 @@ function hasCheck({ definition }: Column): boolean {
   return tokenize(definition).some((token) => isWord(token, "CHECK"));
 }
 
-/** Moves the columns' values to the unknown columns of their rows. */
+/** Moves the columns' values to the side table, and drops the columns. */
 function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], unknownData: UnknownData): void {
   let existing = table;
   for (const { name } of columns) {
@@ -102,7 +105,7 @@ function hideColumn(db: Database, table: TableSchema, column: Column): void {
   const { name, definition } = column;
   const isAside = hasCheck(column);
   if (!isAside) alter(db, table, renaming(name, hiddenName(name)));
-  hide(db, table.name, name, { definition, isAside });
+  recordAsHidden(db, table.name, name, { definition, isAside });
 }
 
 function alter(db: Database, table: TableSchema, change: string): void {

@@ -1,7 +1,7 @@
 /**
  * Assembles a DNS response message from records that are already encoded, by adding the header, the question and the
  * EDNS record. It also calculates how many bytes a response has for records, which depends on the transport and on the
- * datagram size that the client accepts.
+ * datagram size that the client accepts. Encoded data (`Bytes`) is a string with one character per byte.
  */
 import type { Query } from "./query.js";
 import { type Bytes, HEADER_BYTES, TYPE, u16, u32 } from "./wire.js";
@@ -32,13 +32,16 @@ export interface Reply {
 const PLAIN_BYTES = 512;
 const EDNS_BYTES_MAX = 1232;
 const STREAM_BYTES = 65_535;
+/** The type and the class, which follow the name in a question. */
 const QUESTION_TAIL_BYTES = 4;
 // The flags in the header's second 16-bit word.
 const IS_REPLY = 0x8000;
+const OPCODE_MASK = 0x7800;
 const AUTHORITATIVE = 0x400;
 const TRUNCATED = 0x200;
 const RECURSION_DESIRED = 0x100;
 const NONE: readonly Bytes[] = [];
+/** The EDNS record for every code but BADVERS, which alone does not fit into the header's four bits. */
 const USUAL_OPT = optRecord(CODE.NOERROR);
 
 /** Returns the byte offset of the first answer record. */
@@ -90,7 +93,7 @@ export function encodeReply(query: Query, reply: Reply): Buffer {
 export function encodeBare(request: Buffer, code: Code): Buffer {
   const message = Buffer.alloc(HEADER_BYTES);
   message.writeUInt16BE(request.readUInt16BE(0), 0);
-  message.writeUInt16BE(IS_REPLY | (request.readUInt16BE(2) & 0x7900) | code, 2);
+  message.writeUInt16BE(IS_REPLY | (request.readUInt16BE(2) & (OPCODE_MASK | RECURSION_DESIRED)) | code, 2);
   return message;
 }
 

@@ -64,7 +64,8 @@ export class FleetApps {
     const apps = names.slice(0, limit).map((app) => {
       const regions = this.#regionsWithCauses(app, counted.causes);
       const emptied = counted.emptied?.get(app);
-      // The index may still list an emptied app as serving.
+      // An emptied app has just lost its last endpoint. It is shown as not running (`standby`), even if the index still
+      // lists it as serving.
       const health = emptied === undefined ? appStateOf(regions, counted.hurt.uncounted) : "standby";
       return { app, health, regions, emptied };
     });
@@ -83,7 +84,9 @@ export class FleetApps {
    * finished, every region is reported as uncounted.
    */
   async #recentCount(patienceMs: number): Promise<HealthCount> {
-    await this.#latestCount.refresh(this.#latestCount.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
+    const hasRecentCount = this.#latestCount.ageMs < RECENT_MS;
+    const waitMsMax = hasRecentCount ? patienceMs : RECENT_MS;
+    await this.#latestCount.refresh(waitMsMax);
     const { last, failure } = this.#latestCount;
     if (last !== undefined && failure === null) return last.value;
     const none = new AppTally().apps;
@@ -150,7 +153,8 @@ export class FleetApps {
     });
     const lists = await Promise.all(requests);
     if (unreachable.length === 0) return new Map(lists);
-    // The lists from the index replace any earlier responses of the unreachable regions.
+    // Every app that the index shows as serving in an unreachable region counts as unhealthy there. That list replaces
+    // any earlier response of the region.
     const listsFromIndex = await this.#unreachableApps.listByRegion(unreachable);
     return new Map([...lists, ...listsFromIndex]);
   }

@@ -1,17 +1,19 @@
 /**
- * What a router supplies to `Rib`, the class that builds its in-memory map of apps from the global index: a reader for
- * the index's tables, and a journal that survives a crash. The table `placements` has one row per app and region, and
- * `regions` has each region's heartbeat. A row's timestamp is its `epoch` and `hlc`, and its `origin` is the database
- * in which it was written.
+ * What a router supplies to `Rib`, the class that builds its in-memory map of apps from the global index.
+ *
+ * `Rib` reads two tables: `placements` has one row per app and region, and `regions` has each region's heartbeat. A bad
+ * row must not break the router, so invalid rows are set aside in a quarantine. A journal also records which rows are
+ * being applied, so that a row which has crashed the process can be found after the restart.
  */
 import type { SqlValue } from "@patina/base";
 import type { Quarantine, QuarantinedRow } from "./quarantine.js";
 import type { PlacementRow, RegionRow } from "./rows.js";
 import type { Switches } from "./switches.js";
 
-/** An unchecked row, with the origin that wrote it. A placement's timestamp comes from its region. */
+/** An unchecked row. `origin` is the database that wrote it. Its timestamp is set by the region that publishes it. */
 export type StoredPlacement = PlacementRow & { readonly origin: SqlValue };
 
+/** An unchecked heartbeat row. `epoch` and `hlc` together are its timestamp. */
 export type StoredRegion = RegionRow & {
   readonly epoch: SqlValue;
   readonly hlc: SqlValue;
@@ -46,13 +48,15 @@ export interface RibRows {
 /** Records which rows are being applied. After a crash, `interrupted` has the entries that were in progress. */
 export interface ApplyJournal {
   readonly interrupted: readonly string[];
-  during(states: readonly string[], take: () => void): void;
+  /** Runs `apply`, and records `entries`, which identify the rows, as being in progress meanwhile. */
+  during(entries: readonly string[], apply: () => void): void;
 }
 
 export interface RibOptions {
   readonly rows: RibRows;
   readonly journal: ApplyJournal;
   readonly quarantine: Quarantine;
+  /** The parts of the index that an operator has turned off at this router. */
   readonly switches: () => Switches;
   readonly wallMs: () => number;
   /** A row was quarantined. */

@@ -34,7 +34,7 @@ export class ConfirmedServices {
   readonly #absences: AbsenceChecks;
   /** The entries of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
   #polledEntries: Entries | undefined;
-  #rows: Names = new Map();
+  #namesInRows: Names = new Map();
 
   constructor(api: ConsulApi, poller: AgentPoller) {
     this.#poller = poller;
@@ -46,18 +46,19 @@ export class ConfirmedServices {
     const view = this.#viewWithoutReloads;
     const snapshot = await this.#poller.poll();
     for (const { ID } of snapshot.services) this.#absences.markListed(ID);
+    // Filter 1: the view retains a missing service for a while, and then lists it as `lost`.
     view.observe(snapshot);
 
-    // `lost` has the missing services that no reload can explain.
+    // Filter 2: ask Consul about each lost service. If it still exists, `keep` restarts the view's wait.
     const goneIds: string[] = [];
     for (const id of view.lost) {
-      const name = this.entries.get(id)?.service?.app ?? this.#rows.get(id);
+      const name = this.entries.get(id)?.service?.app ?? this.#namesInRows.get(id);
       if (await this.#absences.isGone(id, name)) goneIds.push(id);
       else view.keep(id);
     }
     view.forget(goneIds);
 
-    // Apply only the changes on which the previous poll and this one agree.
+    // Filter 3: apply only the changes on which the previous poll and this one agree.
     const { services, checks } = view.snapshot();
     const polledEntries = entriesOf(services, checks);
     const agreedEntries = agreed(this.entries, this.#polledEntries ?? new Map(), polledEntries);
@@ -72,13 +73,14 @@ export class ConfirmedServices {
    * and copying it at once would delete every row. Later, the regular polls have usually done this work already.
    */
   async resolveRows(rows: Names): Promise<void> {
-    this.#rows = rows;
+    this.#namesInRows = rows;
     this.#absences.forgetDeletedRows(rows);
     for (let polls = 0; ; polls++) {
       const unresolved = this.#unresolvedIds(rows);
       const hasPolled = this.#polledEntries !== undefined;
       if (unresolved.length === 0 && hasPolled) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
+      // The view may never have seen these services. `expect` makes them count as missing if the next poll lacks them.
       for (const id of unresolved) this.#viewWithoutReloads.expect(id);
       await delay(CONFIRM_AFTER_MS);
       await this.update();

@@ -8,6 +8,10 @@
  *
  * For example, `b` is asked at 10 s and responds "version 42". Once 42 is here, this replica has all that `b` wrote
  * before 10 s. A missing response thus counts as lag just like a missing version, and no clocks need to be compared.
+ *
+ * Only running members to which this agent keeps a stream are `askable`. In a large (relayed) cluster, they are just a
+ * sample, so a response also reports on third members.
+ *
  * The reasons for this design are in ops/decisions/0062-measure-freshness-by-replication.md.
  */
 import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
@@ -27,7 +31,10 @@ type MarkFrame = Extract<Frame, { kind: "mark" }>;
 const NEW_MEMBER_LAG_ROUNDS = LATE_AFTER_ROUNDS + 2;
 
 export class FreshnessMonitor {
-  /** Expired leases that agents could not write to their databases, and report in their responses instead. */
+  /**
+   * An agent that cannot write to its database cannot record that a lease on its machines has expired (lapsed). It adds
+   * that news to its responses instead. The monitor only collects it here, and does not use it to measure lag.
+   */
   readonly lapses = new Lapses();
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
@@ -98,8 +105,10 @@ export class FreshnessMonitor {
     const { database, peers } = this.#agent;
     const { askable } = this.#members;
     this.#lagReports.keep((reporter) => askable.has(reporter) && !this.freshness.late.has(reporter));
-    const isDown = (node: NodeId): boolean => !peers.up().has(node) && database.members.roster().includes(node);
-    this.lapses.onRound(askable, isDown, nowMs, nowMs - REPORT_LIFETIME_ROUNDS * this.#evaluator.roundLengthMs);
+    const isDownButStillMember = (node: NodeId): boolean =>
+      !peers.up().has(node) && database.members.roster().includes(node);
+    const oldestValidReportMs = nowMs - REPORT_LIFETIME_ROUNDS * this.#evaluator.roundLengthMs;
+    this.lapses.onRound(askable, isDownButStillMember, nowMs, oldestValidReportMs);
   }
 
   #advanceWatermarks(nowMs: number): void {
@@ -201,6 +210,7 @@ export class FreshnessMonitor {
     this.#lagReports.note(reporter, lagsMs);
   }
 
+  /** A mark says that `head` was the latest version of a member's database (`origin`), `ageMs` before the request. */
   #applyMarks(from: NodeId, { marks, isStale: isSenderStale }: MarkFrame, askedMs: number, nowMs: number): void {
     const { database } = this.#agent;
     for (const { origin, head, ageMs, isLate } of marks) {
@@ -211,9 +221,9 @@ export class FreshnessMonitor {
       // A mark is used only if a proof for its member is outstanding.
       if (watermark?.outstandingSinceMs === undefined) continue;
       const isThirdMember = node !== from;
-      // Do not let a stale peer prove that this replica is current with a third member. With a wrong MTU, small frames
-      // still arrive while rows do not. The peer could then clear all idle members on its side, and the remaining
-      // writers would be too few for this replica to count as stale.
+      // Do not let a stale peer prove that this replica is current with a third member. Suppose that a wrong MTU
+      // between two halves of the cluster blocks rows, but not small frames. The peer's marks would be proofs for every
+      // member of its half that has written nothing, and too few would remain late for this replica to count as stale.
       if (isSenderStale && isThirdMember && latestVersion(database, origin) >= head) continue;
       // A mark about a third member is also an offer, since the sender has versions that could be fetched from it.
       const offeredMs = isThirdMember ? nowMs : undefined;
@@ -235,7 +245,7 @@ export class FreshnessMonitor {
     return isUnasked && !this.#lagReports.exceeds(node, this.#lastRoundMs - untilMs);
   }
 
-  /** Counts a received snapshot piece as progress, because a merge records no versions until it has finished. */
+  /** Counts a piece of a peer's snapshot as progress, because the snapshot's versions are recorded only at its end. */
   noteSnapshotPiece({ monotonicMs }: Now): void {
     this.#evaluator.lastSnapshotPieceMs = monotonicMs;
   }

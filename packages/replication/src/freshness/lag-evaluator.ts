@@ -3,7 +3,8 @@
  *
  * The monitor asks members for the number of their latest transaction, in rounds of about a second. A member has given
  * a proof once it has responded and that transaction has arrived here. It is late while its proof is overdue. For
- * example, a member that is asked at 10 s and does not respond becomes late in the round at 12 s.
+ * example, a member that is asked at 10 s and does not respond becomes late in the round at 12 s. The member's
+ * `Watermark` tracks this, and has the time of the last proof (`currentAtMs`), if there was one.
  *
  * `evaluate` collects the members that are measured as late, adds those that peers have reported, lets `verdictOf`
  * decide whether the whole replica is stale, and publishes the result if it has changed.
@@ -50,6 +51,7 @@ export class LagEvaluator {
   /** With the scope `already-late`, a measured member can stop being late, but cannot become late. */
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
     const { peers, delivery } = this.#agent;
+    // `counted` are the other members that count towards a majority. Those that are up, with a stream, are `askable`.
     const { watermarks, askable, counted } = this.#members;
     const late: LateMember[] = [];
     for (const [node, watermark] of watermarks) {
@@ -62,6 +64,7 @@ export class LagEvaluator {
     }
     // In a large (relayed) cluster, each asked member stands for several. Asking 20 of 100 gives 2 * 100 / 20 = 10.
     const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, askable.size) : 1;
+    // Members also report on their own replicas: that they are stale, or even stuck (failing to catch up).
     const stuck = [...askable].filter((node) => watermarks.get(node)?.isStuck === true);
     const isUneven = late.length > 0 || [...askable].some((node) => watermarks.get(node)?.isStale);
     return this.publish({ ...verdictOf(late, { members: counted.length + 1, weight }), stuck, isUneven });
@@ -89,6 +92,7 @@ export class LagEvaluator {
     };
   }
 
+  /** A late member is unknown or has exited (`ended`), is running (`asked`), or is dead or suspected (`silent`). */
   #classify(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
     const member = this.#findMember(node);
     if (member === undefined) return "ended";
@@ -120,6 +124,8 @@ export class LagEvaluator {
    * Decides whether a refused connection means that the member's process has exited. An exiting process closes its
    * streams immediately, so the refusal comes before the member is late. Behind a firewall that rejects packets, the
    * streams go silent long before a new connection is refused, and the process may still be running.
+   *
+   * The first refusal decides, and the result stays in `hasEnded`. That is undefined while there is no refusal.
    */
   detectExit(node: NodeId, watermark: Watermark): void {
     const isProofOutstanding = watermark.outstandingSinceMs !== undefined;

@@ -1,7 +1,11 @@
 /**
- * Builds the response to a peer's request for missing versions (transactions). Old versions are rebuilt from the
- * current rows, which can take a while. `RequestResponder` therefore reads a draft in short steps, so that the main
- * thread stays responsive, and sends nothing until the last step is done.
+ * Builds the response to a peer's request for missing versions (transactions), which are numbered for each writer
+ * (origin). Old versions are rebuilt from the current rows, which can take a while. `RequestResponder` therefore reads
+ * a draft in short steps, so that the main thread stays responsive, and sends nothing until the last step is done.
+ *
+ * A rebuilt version lacks the rows that were overwritten since. If version 5 wrote two rows and version 9 overwrote one
+ * of them, the rebuilt version 5 has only the other. The response then lists its dependencies, so that the peer knows
+ * that it also needs version 9.
  */
 import { type Change, type EmptyVersions, must, type Range, Ranges } from "@patina/base";
 import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
@@ -11,7 +15,7 @@ export class ResponseDraft {
   readonly wants: readonly OriginRanges[];
   readonly #database: DatabasePort;
   readonly #config: GossipConfig;
-  /** The database's record of purged tombstones when the draft began. It is only compared by identity. */
+  /** The database's record of purged tombstones when the draft began. A purge replaces that object. */
   readonly #forgotten: unknown;
   /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
@@ -72,9 +76,8 @@ export class ResponseDraft {
   }
 
   /**
-   * Returns the frames of the response. Rebuilt changes are preceded by their dependencies: the versions that may have
-   * overwritten omitted rows. These only grow while the replica is complete, so the current ones also cover earlier
-   * steps.
+   * Returns the frames of the response. The dependencies are each writer's latest version that may have overwritten a
+   * row. They only grow while the replica is complete, so reading them once at the end also covers the earlier steps.
    */
   frames(): Frame[] {
     const dependencyFrames: Frame[] = this.#isExact

@@ -8,12 +8,12 @@
  *   relayed   changes that are forwarded for other members
  *   repair    responses to requests, which get at least a tenth of the bytes so that catching up never starves
  *
- * A full lane rejects new frames and keeps the older ones, because the peer applies changes in order. The peer is then
- * lagging: it gets heads instead of changes until the lanes have drained, and then the two members compare versions.
+ * A full lane rejects new frames and keeps the older ones, because the peer applies changes in order. Once a change has
+ * been rejected, the peer is lagging: it gets heads instead of changes until the three lanes of changes have drained,
+ * and then the two members compare versions.
  *
- * A message of several frames is accepted or rejected as a whole, and an empty lane accepts a message of any size.
- * Reports and responses grow with the number of writers that a cluster has had, so they would eventually exceed any
- * fixed limit.
+ * A message of several frames is accepted or rejected as a whole, and the size limit does not apply to an empty lane.
+ * Some messages grow with the number of writers that a cluster has had, and would eventually exceed any fixed limit.
  */
 import type { AgentConfig } from "../config.js";
 

@@ -31,12 +31,15 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 
   await refuseFutureTime(objects, restore.from);
 
+  // If an earlier run was interrupted after its commit, this run only finishes that plan.
   let plan = await interruptedPlan(restore, objects);
   const resumed = plan && describeEarlierRun(plan, running);
   if (plan === undefined) {
     await assertClusterState(restore, running);
     const generation = await nextGeneration(restore, objects, running);
     const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
+    // The latest checkpoint may be old if an agent has timestamps in the future, because agents may then stop taking
+    // checkpoints. In that case, ask them for a fresh one first.
     if (wantsLatest && !isDryRun) await checkpointIfAhead(running, await presentMs(objects), say);
     say("building and checking the new state on this host");
     plan = await buildAndOpen(restore, objects, running, generation);
@@ -52,6 +55,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
   const agents = await switchAgentsToGeneration(restore, plan, launched);
+  // An agent has "begun anew" once it has restarted with the restored data, and is ready.
   const started = agents.some(({ state }) => state === "begun anew");
 
   if (started && fleet.global.length > 0) say("waiting for the routers");

@@ -38,6 +38,7 @@ export async function describeAgent(agent: FleetAgent, clusterName: string): Pro
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { node, cluster, tables } = await client.call(API.getDigest);
     if (cluster.name !== clusterName) return undefined;
+    // Revocations are stored in the table of tokens, drains in that of orders, and events in that of members.
     const ordersDigest = [tables[TOKENS.table], tables[ORDERS.table]].join();
     return {
       ...agent,

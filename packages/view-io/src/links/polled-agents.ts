@@ -1,11 +1,8 @@
 /**
- * Reads apps from an agent's ordinary HTTP routes, and converts them to the form in which a link's WebSocket would
- * deliver them. `PollingChannel` uses these adapters when the agent accepts no more sockets. There is one for an agent
- * of a region, and one for a router.
- *
- * In a link's messages, a `part` is what the agent knows of one app. Its `class` is null if the region lacks the app,
- * `left_out` is set if a limit has cut off some machines, and `generation` changes when the region is restored. An
- * agent is `behind` while it is not ready, and a router is `blind` if its map of apps to regions is incomplete.
+ * An agent normally subscribes to another agent's apps over a WebSocket. If the other agent accepts no more sockets,
+ * `PollingChannel` reads its ordinary HTTP routes instead. The two adapters here, one for an agent of a region and one
+ * for a router, convert the responses into what the socket would have delivered: the agent's status, and for each app
+ * a `part`, which is what that agent knows of the app.
  */
 import { errorOf, PatinaClient } from "@patina/api";
 import { API, urlOf } from "@patina/contract";
@@ -21,6 +18,7 @@ const TIMEOUT_MS = 3000;
 const PAGE = 1000;
 
 interface InstancesDocument extends RegionPart {
+  /** The outcome of the request's `wait`, which is passed on unchanged. */
   readonly waited?: boolean;
   /** The error code, if the response is a 404. */
   readonly code?: string;
@@ -36,6 +34,7 @@ interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "out" | "left
 /** The optional fields that a part copies unchanged from an HTTP response. */
 const COPIED_FIELDS = ["hosts", "moves", "out", "left_out"] as const;
 
+/** A part's `class` is null if the region lacks the app. Its `generation` changes when the region is restored. */
 export function polledRegion(api: string): PolledAgent<RegionPart> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const instances = async (app: string, query: Record<string, string>): Promise<InstancesDocument> =>
@@ -96,11 +95,11 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
       );
       return { generation: 0, regions, ...(isReady ? {} : { behind: true }) };
     },
-    async read(app, { without }) {
+    async read(app, { without: excludedRegion }) {
       const { regions, missing, complete } = await client.call(API.getPlacement, { path: { app } });
-      const isOther = ({ region }: { readonly region: string }): boolean => region !== without;
-      // The route does not say whether the router's map is incomplete. That is inferred if neither a missing region nor
-      // omitted machines explain an incomplete placement.
+      const isOther = ({ region }: { readonly region: string }): boolean => region !== excludedRegion;
+      // A router is `blind` if its map of apps to regions is incomplete. The route does not report that, so it is
+      // inferred if neither a missing region nor omitted machines explain an incomplete placement.
       const hasPartialMap = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
       return {
         part: {

@@ -4,8 +4,10 @@
  *
  * 1. After a change, the feed calls `read`. The source replies with the app's state (`part`) or with a `failure`.
  * 2. If subscribers would see a difference, the reply becomes the topic's present version.
- * 3. Each subscriber's outbox calls `next` with the version that it has delivered. It gets a patch if both versions are
- *    "bases", which subscribers store for that purpose. Otherwise it gets the whole state.
+ * 3. Each subscriber's outbox calls `next` with the version that it has delivered. It gets a patch or the whole state.
+ *
+ * Patches pay off only for larger apps. A version with enough machines is marked as a "base", which subscribers store.
+ * A patch always leads from one base to another.
  */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply } from "../wire/messages.js";
@@ -18,7 +20,7 @@ import { type AppVersion, type OutgoingUpdate, TopicMessages } from "./topic-mes
  * An app with fewer machines is always sent whole. The limit is higher if only subscribers to all apps want it, because
  * patches would require the feed to keep every app in memory.
  */
-const BASE_MACHINES_MIN = { followed: 3, listed: 33 };
+const BASE_MACHINES_MIN = { subscribedByName: 3, subscribedToAll: 33 };
 
 export class Topic<Reader> {
   readonly app: string;
@@ -64,10 +66,10 @@ export class Topic<Reader> {
     this.workedMs += clock.monotonicMs() - this.#readMs;
   }
 
-  /** Whether its first state is likely to need pieces. */
+  /** Whether the app's whole state will probably have to be split into several messages. */
   isLarge(): boolean {
     this.#readIfNeeded();
-    return this.machines >= BASE_MACHINES_MIN.listed;
+    return this.machines >= BASE_MACHINES_MIN.subscribedToAll;
   }
 
   /** The present version. Undefined if there is none yet, or if it was already delivered and `mustSend` is false. */
@@ -110,9 +112,10 @@ export class Topic<Reader> {
     const { part } = reply;
     const partBefore = before?.reply.part;
     const patch = partBefore && part ? patchOf(partBefore, part, this.format.columns) : undefined;
-    // Two states are the same if there is no patch between them, and two failures if their texts are equal.
-    const isSame = part ? partBefore !== undefined && !patch : before?.reply.failure === reply.failure;
-    if (before !== undefined && isSame) {
+    // `patchOf` returns nothing for equal states.
+    const isSameState = part !== undefined && partBefore !== undefined && !patch;
+    const isSameFailure = part === undefined && before?.reply.failure === reply.failure;
+    if (before !== undefined && (isSameState || isSameFailure)) {
       // The new rows replace the equal old ones, so that the next comparison finds the same objects.
       before.reply = reply;
       return;
@@ -124,7 +127,7 @@ export class Topic<Reader> {
 
   #isWorthPatching(part: AnyPart): boolean {
     if (this.format.isLegacy) return false; // Subscribers of 0.2.0 accept no patches.
-    const machinesMin = this.followers > 0 ? BASE_MACHINES_MIN.followed : BASE_MACHINES_MIN.listed;
+    const machinesMin = this.followers > 0 ? BASE_MACHINES_MIN.subscribedByName : BASE_MACHINES_MIN.subscribedToAll;
     return machineCount(part) >= machinesMin;
   }
 

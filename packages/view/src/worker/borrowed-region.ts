@@ -86,7 +86,8 @@ export class BorrowedRegion {
   /** Until `release`, the app is borrowed whenever the worker's replica is stale. */
   hold(app: string): void {
     this.#holders.set(app, (this.#holders.get(app) ?? 0) + 1);
-    if (this.#cancelCheck === undefined) this.#check();
+    const isCheckScheduled = this.#cancelCheck !== undefined;
+    if (!isCheckScheduled) this.#check(); // This opens the link if the replica has been stale for long enough.
     if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
     this.#link.follow(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
@@ -116,15 +117,15 @@ export class BorrowedRegion {
     const { clock, own, rules } = this.#options;
     const nowMs = clock.monotonicMs();
     // If the region's agent stated an age, that age has grown since the state arrived.
-    const { age_ms: lateMs } = entry.part;
+    const { age_ms: statedAgeMs } = entry.part;
     const relayed =
-      lateMs === undefined ? entry.part : { ...entry.part, age_ms: Math.ceil(lateMs + nowMs - entry.atMs) };
+      statedAgeMs === undefined ? entry.part : { ...entry.part, age_ms: Math.ceil(statedAgeMs + nowMs - entry.atMs) };
     // The region may not know that this worker is running, or what it has written lately, so `amended` adds both.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
     const keptMs = status === "kept" ? this.#borrowedAgeMs(app, nowMs) : 0;
-    // A part that was amended from the worker's replica is as stale as that replica.
-    const staleMs = Math.max(keptMs, part === relayed ? 0 : this.#replicaStaleMs);
+    const usesStaleReplica = part !== relayed; // `amended` returns its input if it has nothing to add.
+    const staleMs = Math.max(keptMs, usesStaleReplica ? this.#replicaStaleMs : 0);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, entry, own.name) };
   }
 
@@ -198,12 +199,14 @@ export class BorrowedRegion {
     const entry = link?.mirror.get(app);
     if (link === undefined || entry === undefined) return undefined;
     if (entry.part === undefined) {
+      // The router has sent no state yet. Only `hold` starts a wait, so this can only continue or end one.
+      const wasAwaited = this.isAwaited(app);
       const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
-      return this.isAwaited(app) && mayStillArrive ? "awaited" : undefined;
+      return wasAwaited && mayStillArrive ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
-    // Behind a network partition, the replica still receives this side's changes, so it soon becomes the better source.
-    // A replica that cannot be written never does.
+    // Both sources are stale now. Behind a network partition, the replica still receives this side's changes, so it
+    // soon becomes the better source. A frozen replica, which cannot be written, never does.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
     const isBetterThanReplica = this.#borrowedAgeMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
     // An app that has fallen back to the replica is borrowed again only once it is live, so that it does not flip back

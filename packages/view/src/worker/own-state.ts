@@ -16,31 +16,36 @@ import type { OwnRegion } from "./own-region.js";
 export interface OwnRegionState {
   readonly here?: PlacedRegion | undefined;
   readonly failure?: string;
+  /** The app has just been requested from a router, and callers should wait for it. */
   readonly isPending?: boolean;
-  /** The age of the link, if the region is read through a router. */
+  /** If the app is borrowed, how far the connection through the router is behind. */
   readonly liveAge?: Composed["ageMs"] | undefined;
 }
 
-const STALE_HERE = "this agent may lack changes of its region";
-const BEHIND = "this agent has not caught up with its region";
+const STALE_REPLICA_NOTE = "this agent may lack changes of its region";
+const CATCHING_UP_NOTE = "this agent has not caught up with its region";
 
+/** `need` says whether the caller needs whole rows, and must therefore be told if they were shortened. */
 export function ownRegionState(replica: OwnRegion, borrowed: BorrowedRegion, app: string, need: Need): OwnRegionState {
-  if (borrowed.isAwaited(app)) return { failure: STALE_HERE, isPending: true };
+  if (borrowed.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
   const reply = replica.replyOf(app);
-  const relayed = borrowed.replacementFor(app, reply.part);
-  const { part, staleMs } = relayed ?? { part: reply.part, staleMs: replica.staleMs?.() ?? 0 };
+  const borrowedState = borrowed.replacementFor(app, reply.part);
+  const { part, staleMs } = borrowedState ?? { part: reply.part, staleMs: replica.staleMs?.() ?? 0 };
   if (part === undefined) return { failure: reply.failure ?? "" };
   const here = placedHere(replica.name, partFor(need, part), staleMs);
-  const liveAge = relayed?.ageMs;
-  return staleMs > 0 ? { here, liveAge, failure: STALE_HERE } : { here, liveAge };
+  const liveAge = borrowedState?.ageMs;
+  return staleMs > 0 ? { here, liveAge, failure: STALE_REPLICA_NOTE } : { here, liveAge };
 }
 
-/** Converts a part into a region of a placement. Undefined if the region does not have the app. */
+/**
+ * Converts a part into a region's entry in a lookup result. Undefined if the region does not have the app. The entry is
+ * stale if its source is (`staleMs`), or if the part states an age itself, because its agent has not caught up.
+ */
 export function placedHere(region: string, part: RegionPart, staleMs: number): PlacedRegion | undefined {
   if (part.class === null) return undefined;
   const { machines: instances, ...more } = machinesIn(part);
   const ageMs = Math.max(part.age_ms ?? 0, staleMs);
-  const note = staleMs > 0 ? STALE_HERE : BEHIND;
+  const note = staleMs > 0 ? STALE_REPLICA_NOTE : CATCHING_UP_NOTE;
   const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note } as const);
   return { region, class: part.class, ...age, source: "region", instances, ...more };
 }

@@ -131,7 +131,7 @@ export function withoutNoise(value: number | bigint): number | bigint {
  * `scale` is the number of decimal places that the result should have, or undefined if the compiler could not infer it.
  */
 export function decimalResult(operator: string, left: Value, right: Value, scale: number | undefined): number | bigint {
-  if (operator === "/") return shortened(quotientOf(decimalOf(left), decimalOf(right)));
+  if (operator === "/") return roundedQuotient(quotientOf(decimalOf(left), decimalOf(right)));
   const exact = applyToDecimals(operator, decimalOf(left), decimalOf(right));
   const result = nearest(exact);
   if (scale === undefined) return withoutNoise(result);
@@ -139,8 +139,12 @@ export function decimalResult(operator: string, left: Value, right: Value, scale
   return -exact.exponent > scale ? roundDecimal(Number(result), scale) : result;
 }
 
-function shortened(quotient: number): number {
-  // Round to 15 digits, unless that gives a round number: `floor` would put 1.9999999999999998 in the wrong bucket.
-  const short = quotient.toExponential(14);
-  return short.includes("0e") ? quotient : Number(short);
+/**
+ * Rounds to 15 digits, unless the result ends in a zero. For example, 1.9999999999999998 would become exactly 2, and
+ * `floor` would then return 2 instead of 1.
+ */
+function roundedQuotient(quotient: number): number {
+  const rounded = quotient.toExponential(14);
+  const endsInZero = rounded.includes("0e");
+  return endsInZero ? quotient : Number(rounded);
 }

@@ -2,7 +2,7 @@
  * Detects schema changes that can affect the SQL view `app_placement`, which defines the apps that a region publishes.
  * After such a change the publisher re-examines every app, which takes seconds in a large region, so unrelated changes
  * such as an unused new column must not count. The class therefore builds a fingerprint from only the SQL and the
- * columns that the view depends on.
+ * columns that the view depends on. If the user's schema lacks the view, a "derived view" is generated from its tables.
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
@@ -78,12 +78,16 @@ export class ViewDefinition {
     }
     this.#tables = tables;
     const usesAll = texts.some((sql) => ALL_COLUMNS.test(sql));
-    const columns = [...tables].sort().flatMap((table) => {
+    return [...texts, ...this.#describeUsedColumns(words, usesAll)].join("\n");
+  }
+
+  /** The SQL is not parsed, so a column counts as used if its name is among the `words` of the visited views. */
+  #describeUsedColumns(words: ReadonlySet<string>, usesAll: boolean): string[] {
+    return [...this.#tables].sort().flatMap((table) => {
       const allColumns = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
       const used = allColumns.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
       // Leave out each column's first field, its position, which does not affect the view.
       return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
     });
-    return [...texts, ...columns].join("\n");
   }
 }

@@ -24,10 +24,11 @@ const SEARCH_EVERY_MS = 30_000;
 export function watchDrains(daemon: HostAgent, availability: MachineAvailability, lifeCycle: LifeCycle): void {
   const { worker } = daemon.database.owners.self;
   const region = daemon.database.cluster.name;
-  const describeWorkerDrain = drainOrigin(daemon, worker, worker);
-  const describeRegionDrain = drainOrigin(daemon, WHOLE_REGION, `region ${region}`);
+  const describeWorkerDrain = drainDescriber(daemon, worker, worker);
+  const describeRegionDrain = drainDescriber(daemon, WHOLE_REGION, `region ${region}`);
   daemon.watchFinding("drained", () => {
     const texts: string[] = [];
+    // Only one agent, the region's coordinator, reports a drain of the whole region.
     if (availability.isRegionDrained && lifeCycle.isCoordinator)
       texts.push(
         `this region is drained${describeRegionDrain()}. To end the drain, run \`patina region resume --region ${region}\``,
@@ -41,10 +42,10 @@ export function watchDrains(daemon: HostAgent, availability: MachineAvailability
 }
 
 /**
- * Returns a function that describes who ordered the drain, when and why. `subject` is the worker's or region's name in
- * the event log.
+ * Returns a function that describes who ordered the drain, when and why. The drain itself is stored under `worker`,
+ * which may be `WHOLE_REGION`, and its event is logged under `subject`.
  */
-function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => string {
+function drainDescriber(daemon: HostAgent, worker: string, subject: string): () => string {
   const { database } = daemon;
   // `atMs` identifies the drain that the text describes, and `untilMs` is when the text expires.
   let cached: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;

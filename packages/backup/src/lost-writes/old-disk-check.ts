@@ -2,9 +2,9 @@
  * Checks at startup whether the agent's database is an old copy, such as a disk restored from a snapshot. It is old if
  * a checkpoint contains later transactions of this very database.
  *
- * An old copy would reuse those transactions' version numbers. It would soon appear to have every checkpoint's writes,
- * and no restore could merge the two states. This file therefore flags the database, so that the agent can take a new
- * origin (the id under which it writes).
+ * An old copy would reuse those transactions' version numbers for other writes. Two different transactions would then
+ * look the same, and no restore could merge the two states. This file therefore sets the database's `storeDoubt`, so
+ * that the agent can take a new origin (the id under which it numbers its writes).
  */
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
@@ -57,6 +57,8 @@ async function askStore(database: Database, objects: ObjectStore, lastOwnVersion
     readLostWrites(objects, cluster.name, cluster.generation),
   ]);
   if (manifests.length === 0 && announcements.length > 0) return UNCONFIRMED;
+  // The manifests describe the newest checkpoints, and `lostWrites` describes any with writes that the members may
+  // lack. In both, `holdings` lists the checkpoint's versions of each origin.
   const ownVersions = Ranges.of(1, lastOwnVersion);
   const hasLaterVersions = [...manifests, ...lostWrites].some(({ holdings }) => {
     const backedUpVersions = Ranges.parse(holdings[origin] ?? "");

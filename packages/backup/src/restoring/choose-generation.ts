@@ -20,7 +20,8 @@ export const FIRST_GENERATION = 1;
 
 /**
  * Returns the generation to restore, or undefined if the node keeps its data. It only reads, so it can be abandoned
- * after a timeout.
+ * after a timeout. `localGeneration` is undefined for a node without data. `claimant` is this agent's fleet identity,
+ * and is omitted if the store is known to belong to this fleet.
  */
 export async function generationToBegin(
   { cluster, claimant }: StartOptions,
@@ -36,19 +37,23 @@ export async function generationToBegin(
   return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
-/** Like `generationAfter`, but also finds a generation whose record survives only as a backup copy. */
+/**
+ * `generationAfter` finds a newer generation from the records and checkpoints. If a record is lost, it may miss that
+ * generation, or return it without `opened`. The records have spare copies, so those are consulted too.
+ */
 async function findNewerGeneration(
   objects: ObjectStore,
   cluster: string,
   localGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [found, recordedNumber] = await Promise.all([
+  const [found, newestRecorded] = await Promise.all([
     generationAfter(objects, cluster, localGeneration),
     recordedOrSpareGeneration(objects, cluster),
   ]);
-  // The newest record or copy adds nothing if it is outdated, or if `found` already has that record (`opened`).
-  const isOutdated = recordedNumber <= localGeneration || recordedNumber < (found?.generation ?? 0);
-  if (isOutdated || recordedNumber === found?.opened?.generation) return found;
+  const isRecordOutdated = newestRecorded <= localGeneration || newestRecorded < (found?.generation ?? 0);
+  const isRecordAlreadyRead = newestRecorded === found?.opened?.generation;
+  if (isRecordOutdated || isRecordAlreadyRead) return found;
+  // Read the newest record, from its spare copy if necessary.
   const opened = await latestGeneration(objects, cluster).catch(unlessDamage);
   return opened === undefined ? found : { generation: opened.generation, opened };
 }

@@ -26,10 +26,8 @@ export class DueLevels {
    * urgently.
    */
   #unusableBaseMs: number | undefined;
-  /**
-   * Tracks an overdue base. `afterMs` is the time of the newest base, and `sinceMs` is when its successor became due.
-   */
-  #awaitedBase: { readonly afterMs: number; readonly sinceMs: number } | undefined;
+  /** Since when the next base has been due. The wait starts afresh once there is another previous base. */
+  #awaitedBase: { readonly previousBaseMs: number; readonly dueSinceMs: number } | undefined;
 
   constructor(options: DueLevelsOptions, config: ScheduleConfig) {
     this.#options = options;
@@ -40,16 +38,17 @@ export class DueLevels {
     const due = await this.#due();
     if (due?.level !== "base") return due;
     const nowMs = await this.#options.clock.nowMs();
-    if (this.#awaitedBase?.afterMs !== this.newestBaseMs())
-      this.#awaitedBase = { afterMs: this.newestBaseMs(), sinceMs: nowMs };
-    const isOverdue = nowMs - this.#awaitedBase.sinceMs > this.#config.periodMs.d2;
+    if (this.#awaitedBase?.previousBaseMs !== this.newestBaseMs())
+      this.#awaitedBase = { previousBaseMs: this.newestBaseMs(), dueSinceMs: nowMs };
+    const isOverdue = nowMs - this.#awaitedBase.dueSinceMs > this.#config.periodMs.d2;
     return this.#due(isOverdue ? ["d2", "d1", "d0"] : ["d0"]);
   }
 
   async dueBase(): Promise<Due | undefined> {
     const due = await this.#due();
     if (due?.level === "base") return due;
-    // An urgent base is claimed for a five-minute period, separately from the day's regular base.
+    // A member claims a checkpoint by its level and period. The regular base has already used today's period, so an
+    // urgent base takes the number of the current five-minute period.
     return this.isBaseUrgent ? { level: "base", period: await this.periodOf("d1") } : undefined;
   }
 

@@ -1,7 +1,11 @@
 /**
  * Tests whether an object store is suitable for checkpoints, for `patina checkpoint doctor`. The tests compare the
  * store's clock with this host's, and then write, read, list and delete real objects. They work in a separate folder,
- * which is deleted afterwards.
+ * which is deleted afterwards. The store gets one of three levels:
+ *
+ * - `create-only`: no test fails, and the store never overwrites an object.
+ * - `rendezvous-only`: two writers of one key may overwrite each other. Agents avoid that by using different keys.
+ * - `unusable`: a test has failed.
  */
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -56,7 +60,9 @@ async function probeCreateOnly(objects: ObjectStore, key: string): Promise<{ pro
     const answers = await Promise.all(payloads.map((bytes) => objects.putIfAbsent(key, bytes)));
     const winners = payloads.filter((_, i) => answers[i] === "created");
     const storedBytes = Buffer.from((await objects.get(key)) ?? []);
-    if (winners[0]?.equals(storedBytes) !== true && winners.length === 1) {
+    const hasOneWinner = winners.length === 1;
+    const hasWinnersBytes = winners[0]?.equals(storedBytes) === true;
+    if (hasOneWinner && !hasWinnersBytes) {
       return { level: "unusable", probe: { question, ...bad("the store acknowledged one write, but kept another") } };
     }
     // Without conditional writes, several winners are expected, and do not make the store unusable.
@@ -66,7 +72,6 @@ async function probeCreateOnly(objects: ObjectStore, key: string): Promise<{ pro
       return { level: "rendezvous-only", probe: { question, ...advice(found) } };
     }
     const found = `${winners.length} of ${CONCURRENT_WRITERS} concurrent writers created the same object`;
-    const hasOneWinner = winners.length === 1;
     return {
       level: hasOneWinner ? "create-only" : "unusable",
       probe: { question, ...(hasOneWinner ? good(found) : bad(found)) },

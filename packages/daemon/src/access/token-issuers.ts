@@ -53,9 +53,10 @@ function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: Toke
   const remainingIssuers = issuers.filter((issuer) => issuer !== revokedId);
   const newIssuers = [...new Set([...remainingIssuers, ...callerIds])];
   const unsigned = { by, at, issuers: limitIssuers(newIssuers) };
-  // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
-  // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
+  // A fleet can require `operate` tokens to be signed. Any other token loses its signatures, because earlier releases
+  // check only the creator's signature, and would reject the token once the creator's certificate is revoked.
   if (!needsGrant(token, rules)) return unsigned;
+  // `grant` is the creator's signature (Ann's), and `keeper` is that of the operator who takes over (Bob's).
   const keeper = signed && {
     certificate: signed.certificate,
     signature: signed.signature,
@@ -65,6 +66,7 @@ function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: Toke
   return { ...unsigned, grant, keeper };
 }
 
+/** Expects the most recent issuer first, and the original issuer last. */
 export function limitIssuers(ids: readonly string[]): readonly string[] {
   if (ids.length <= ISSUERS_MAX) return ids;
   const mostRecent = ids.slice(0, ISSUERS_MAX - 1);

@@ -3,6 +3,9 @@
  * on. Apart from the tokens themselves, each record has an id with a prefix that no token can have, and stores its
  * details as JSON in the column `hash`. The records share this table because earlier releases know it, and so replicate
  * and restore them unchanged.
+ *
+ * Each kind has a template for its ids. For example, `origin:<token>` gives `origin:a1f3` for the token `a1f3`. A
+ * placeholder that ends in dots may contain colons. `lifetime` only documents how long the records are kept.
  */
 import { z } from "zod";
 import { RECORD_TABLES } from "./cluster-records.js";
@@ -26,7 +29,10 @@ const inTokenTable = (form: string) => ({
 
 export const ACCESS_RECORDS = {
   token: { ...inTokenTable("<token>"), lifetime: "until it is revoked, or has long expired" },
-  /** Records who created a token. `keeper` is the signature of an operator who later took the token over. */
+  /**
+   * Records who created a token. Revoking any of the credentials in `issuers` revokes the token too. `keeper` is the
+   * signature of an operator who later took the token over.
+   */
   origin: {
     ...inTokenTable("origin:<token>"),
     details: json(

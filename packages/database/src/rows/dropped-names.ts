@@ -3,7 +3,7 @@
  * return. Data with a timestamp from before the drop is removed, however late it arrives. A dropped name can be used
  * again, and later data belongs to the new table or column of that name.
  *
- * For a column that was dropped at time 10 (`before`) and added again at time 20 (`shownFrom`):
+ * For a column that was dropped at time 10 (`drop.before`) and added again at time 20 (`drop.shownFrom`):
  *
  *   a value written at 5    is dropped, and also stale: it is erased
  *   a value written at 15   is only stale: it is kept beside the row as an "unknown column", and never shown
@@ -66,12 +66,14 @@ export class DroppedNames {
 
   /** Removes old values of dropped columns from a local write. The row's new timestamp would make them look current. */
   removeFrom(row: PendingRow): PendingRow {
-    const { rows, values, before, todo } = row;
+    const { rows, values, before: previousWrite, todo } = row;
     const { table } = rows;
     if (values === undefined || !this.#columns.has(table.name)) return row;
     // A row without a previous state counts as old, because SQL may have moved it here from another key with its
     // values.
-    const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, before?.hlc ?? 0n);
+    const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, previousWrite?.hlc ?? 0n);
+    // Old values can be in two places: in hidden columns, which have left the schema but are still in the SQLite table,
+    // and among the unknown columns beside the row.
     const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
       return isHidden && hasStaleValue(name) ? defaultValue : (values[i] ?? null);
     });
@@ -115,7 +117,7 @@ function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): Pen
   return { update: [...new Set([...plannedColumns, ...columns])] };
 }
 
-/** The state of an unknown table's row, without these columns. */
+/** Removes columns from an encoded row of a table that this agent lacks. All its values are unknown columns. */
 export function stateWithout(state: Uint8Array, columns: readonly string[]): Uint8Array {
   const { unknownColumns } = decodeState(NO_TABLE, state, state.length);
   const remainingColumns = unknownColumns.filter(([name]) => !columns.includes(name));

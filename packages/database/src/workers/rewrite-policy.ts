@@ -7,7 +7,8 @@
  * 2. The region deleted ("dropped") it in an automatic removal of a host. Such a transaction also writes a drop record,
  *    which lists the hashes of the deleted keys.
  *
- * Any other change stands, such as a user's deletion. `hlc` is a write's timestamp, and `origin` is its writer.
+ * Any other change stands, such as a user's deletion. `hlc` is a write's timestamp, `origin` is its writer, and a row's
+ * `epoch` rises whenever a new owner claims the row.
  */
 import { holds, originNode, type RowWrite } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -50,7 +51,7 @@ export class RewritePolicy {
     // The row cannot be rewritten if its table is gone, or now has a different key.
     if (rows?.table.key.length !== key.length) return "forget";
     const tombstone = rows.tombstone(kept.key);
-    const hash = hashKey(kept.table, kept.key);
+    // The origin is null if the copy comes from a database that a restore has replaced.
     const { hlc: keptHlc, origin } = kept;
     const isFromThisHost = origin !== null && this.#workerRows.isOwn({ hlc: keptHlc, origin });
     const currentRow = rows.read(key, kept.key);
@@ -61,20 +62,18 @@ export class RewritePolicy {
       return { table: kept.table, values: savedValues(rows, kept), claim: true, unlessAfter: lastWrite.hlc };
     if (currentRow !== undefined) return "forget";
 
-    // Case 2: the row is deleted, so look for a drop record that explains the deletion.
-    // The record need not name this host: during a network partition, a member may drop a key without knowing that it
-    // now belongs to this host. But if the tombstone has a later epoch, another worker had claimed the row, and it was
-    // that worker's row that was dropped.
-    const isUnclaimed = isFromThisHost && (tombstone?.epoch ?? 0) <= kept.epoch;
-    const concernsThisHost = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
-    // A drop and its tombstones share one timestamp. Without a tombstone, any drop since the saved write may be the
-    // cause.
-    const causedDeletion = ({ hlc }: DropRecord): boolean =>
-      tombstone === undefined ? hlc >= kept.hlc : hlc === tombstone.hlc;
-    if (records.some((record) => concernsThisHost(record) && causedDeletion(record) && record.hashes.has(hash)))
+    // Case 2: the row is deleted. If a drop did that, write the row back in the same epoch (`asOwner`).
+    // The drop need not name this host if the row was still ours: during a network partition, a member may drop a key
+    // without knowing that it now belongs to this host.
+    const wasClaimedSince = (tombstone?.epoch ?? 0) > kept.epoch;
+    const wasStillOurs = isFromThisHost && !wasClaimedSince;
+    const concernsThisHost = ({ nodes }: DropRecord): boolean => wasStillOurs || nodes.includes(owners.self.node);
+    const keyHash = hashKey(kept.table, kept.key);
+    const deletedRow = (drop: DropRecord): boolean => isAtDeletion(drop, kept, tombstone) && drop.hashes.has(keyHash);
+    if (records.some((drop) => concernsThisHost(drop) && deletedRow(drop)))
       return { table: kept.table, values: savedValues(rows, kept), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
 
-    // A merge can deliver the rows of one transaction in different pieces, so the drop record may still arrive.
+    // One transaction can arrive in several pieces, so the drop record may still follow its tombstone.
     const hasWholeTransaction =
       tombstone === undefined || holds(origins.holding(origins.originOf(tombstone.origin)), tombstone.version);
     return hasWholeTransaction ? "forget" : "wait";
@@ -93,12 +92,22 @@ export class RewritePolicy {
       .get({ worker, node, clearing: CLEARING.key.of(node), kept: kept.hlc, written: lastWrite.hlc });
     if (removalByOperator !== undefined) return true;
     // If an older host with this worker's name returns, it rightly regains its machines together with the name.
-    if (worker === owners.self.worker || rows.tombstone(kept.key) !== undefined) return false;
-    // Otherwise, look for an automatic removal that took this key from the writer before this host wrote the row.
+    if (worker === owners.self.worker) return false;
+    // Without an operator's removal, a deletion is left to case 2.
+    if (rows.tombstone(kept.key) !== undefined) return false;
+    // Look for an automatic removal that took this key from the writer before this host wrote the row.
     return dropRecordsOfWorker(plain, worker).some(
       ({ hlc, nodes, hashes }) => hlc < kept.hlc && nodes.includes(node) && hashes.has(hashKey(kept.table, kept.key)),
     );
   }
+}
+
+/**
+ * Whether a drop happened at the time of the row's deletion. A drop and its tombstones share one timestamp. Without a
+ * tombstone, any drop since the saved write may be the cause.
+ */
+function isAtDeletion({ hlc }: DropRecord, kept: KeptRow, tombstone: Clock | undefined): boolean {
+  return tombstone === undefined ? hlc >= kept.hlc : hlc === tombstone.hlc;
 }
 
 function savedValues(rows: TableRows, { key, state }: KeptRow): RowWrite["values"] {

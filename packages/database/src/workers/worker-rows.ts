@@ -2,6 +2,9 @@
  * Finds all rows that belong to a worker, and works out which host each row came from. Several hosts can use one worker
  * name in succession, so removing an old host must not delete its successor's rows. The search covers every table with
  * an owner column, and every app table with a worker column.
+ *
+ * For example, host A is `iad-3` until host B takes the name over at 10:00. A row that A wrote stays A's. If another
+ * worker wrote a row for `iad-3`, the row's timestamp (`hlc`) decides: it is A's before 10:00, and B's afterwards.
  */
 import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
@@ -18,9 +21,12 @@ export interface WorkerRow {
   readonly key: RowWrite["values"];
   readonly keyValues: readonly SqlValue[];
   readonly hlc: Hlc;
-  /** The node ids of the host that the row came from. Empty if no agent has ever had the worker's name. */
+  /** The node ids, normally one, of the host that the row came from. Empty if no agent has ever had the name. */
   readonly nodes: readonly string[];
-  /** Like `nodes`, but if another worker wrote the row, it also includes every host that had taken the name by then. */
+  /**
+   * The node ids of all hosts for which the row may be meant. If another worker wrote the row, that worker may have
+   * missed a takeover, so every host that had used the name by then is included. Otherwise this equals `nodes`.
+   */
   readonly claimants: readonly string[];
 }
 
@@ -81,12 +87,15 @@ export class WorkerRows {
     { values, clock }: Pick<StoredRow, "values" | "clock">,
   ): boolean {
     const { node, worker } = this.#context.owners.self;
-    if (clock === undefined || this.#names.nodesNamed(worker).length < 2) return false;
+    if (clock === undefined) return false;
+    const isOnlyHostWithName = this.#names.nodesNamed(worker).length < 2;
+    if (isOnlyHostWithName) return false;
     return rows.workerOf(key, values) === worker && !this.#nodesOf(this.hosts(worker), clock).includes(node);
   }
 
   /**
    * Whether this node wrote or deleted a row with this key later than every change it has received from other nodes.
+   * An agent that has restarted during a network partition uses this to recognise the writes it made while isolated.
    */
   wasWrittenAlone(id: string): boolean {
     const { engine, guard, origins, owners } = this.#context;

@@ -20,19 +20,22 @@ const ADMITTED = "patina-admitted";
 export type Admitted = Pick<Lease, "caller" | "share">;
 
 const admittedOf = (c: Context): Admitted => c.get(ADMITTED) as Admitted;
+/** Waiting queries are limited per caller (`share`), and stop when the client disconnects (`gone`). */
 const waiterOf = (c: Context): Waiter => ({ share: admittedOf(c).share, gone: c.req.raw.signal });
 
 /** Builds the routes. `admit` authenticates each request, and throws if the caller may not read. */
 export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Admitted> | Admitted): Hono {
   const { catalog, answers, self } = api;
-  const app = consulApp(async (c) => c.set(ADMITTED, await admit(c)));
+  const routes = consulApp(async (c) => c.set(ADMITTED, await admit(c)));
   // `service` is given for the routes about one app, and omitted for those that cover all apps.
   const answer = async (c: Context, view: View, service?: string): Promise<Response> => {
     const query = parseQuery(new URL(c.req.url));
+    // A question selects the matching machines, and formats them with the route's view. `answers` caches the result.
     const question = questionOf(api, view, query, c.req.param("name") ?? "", service);
     await api.untilLoaded();
     // This waits if newer data for the app is about to arrive.
     await api.follow(question);
+    // A blocking query waits here for a result that is newer than the client's index.
     const { text, index, app: resolvedApp } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
     // Check the permission again. While the query was waiting, `web` may have come to mean an app `Web`, which the
     // caller's token does not cover.
@@ -45,21 +48,21 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     }
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };
-  addIdentityRoutes(app, self);
-  addEmptyRoutes(app, api, waiterOf);
-  route(app, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
-  route(app, "GET", "/v1/agent/services", (c) => {
+  addIdentityRoutes(routes, self);
+  addEmptyRoutes(routes, api, waiterOf);
+  route(routes, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
+  route(routes, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));
     const localInstances = select(catalog, query, undefined).filter(({ worker }) => worker === self.node);
     const services = localInstances.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
     return json(c, byId(filtered(services, query)));
   });
-  for (const [path, view] of Object.entries(ALL_APPS_VIEWS)) route(app, "GET", path, async (c) => answer(c, view));
+  for (const [path, view] of Object.entries(ALL_APPS_VIEWS)) route(routes, "GET", path, async (c) => answer(c, view));
   for (const [path, view] of Object.entries(SINGLE_APP_VIEWS)) {
-    route(app, "GET", `${path}:name{.+}`, async (c) => answer(c, view, c.req.param("name")));
-    route(app, "GET", path, () => {
+    route(routes, "GET", `${path}:name{.+}`, async (c) => answer(c, view, c.req.param("name")));
+    route(routes, "GET", path, () => {
       throw new ConsulError(400, "Missing service name");
     });
   }
-  return app;
+  return routes;
 }

@@ -48,8 +48,8 @@ export class ClientSubscriptions {
   clientRegion: string | undefined;
   readonly #options: SubscriptionOptions;
   readonly #subscribed = new Map<string, Subscribed>();
-  /** The apps whose lists may have changed since they were last sent. */
-  readonly #dueApps = new Set<string>();
+  /** The names whose lists may have changed since they were last sent. */
+  readonly #dueNames = new Set<string>();
   /** The names whose subscription will be retried, each with whether the client already had a list. */
   readonly #namesToRetry = new Map<string, boolean>();
   #cancelRetry: Cancel | undefined;
@@ -61,9 +61,9 @@ export class ClientSubscriptions {
   /** `names` are all that the client now wants, and `added` are those that its previous request lacked. */
   update(names: ReadonlySet<string>, added: readonly string[], hasList: boolean): void {
     this.#unsubscribeExcept(names);
-    for (const app of added) {
-      const error = this.#subscribe(app, hasList);
-      if (error !== undefined) this.#options.onUnserved(app.slice(0, TEXT_CHARS_MAX), error);
+    for (const name of added) {
+      const error = this.#subscribe(name, hasList);
+      if (error !== undefined) this.#options.onUnserved(name.slice(0, TEXT_CHARS_MAX), error);
     }
   }
 
@@ -71,12 +71,13 @@ export class ClientSubscriptions {
   takeChangedLists(): Uint8Array[] {
     const lists: Uint8Array[] = [];
     let bytes = 0;
-    for (const app of this.#dueApps) {
-      const subscribed = this.#subscribed.get(app);
+    for (const name of this.#dueNames) {
+      const subscribed = this.#subscribed.get(name);
+      // `latest` is undefined if there is nothing to send, as when the client should keep the list that it came with.
       const latest = subscribed?.subscription.latest(subscribed.hasList);
       bytes += latest?.length ?? 0;
       if (bytes > RESPONSE_BYTES_MAX && lists.length > 0) break;
-      this.#dueApps.delete(app);
+      this.#dueNames.delete(name);
       if (subscribed === undefined || latest === undefined) continue;
       if (latest !== subscribed.sent) lists.push(latest);
       subscribed.sent = latest;
@@ -90,34 +91,34 @@ export class ClientSubscriptions {
   }
 
   #unsubscribeExcept(names: ReadonlySet<string>): void {
-    for (const app of this.#namesToRetry.keys()) if (!names.has(app)) this.#namesToRetry.delete(app);
-    for (const [app, { subscription }] of this.#subscribed) {
-      if (names.has(app)) continue;
+    for (const name of this.#namesToRetry.keys()) if (!names.has(name)) this.#namesToRetry.delete(name);
+    for (const [name, { subscription }] of this.#subscribed) {
+      if (names.has(name)) continue;
       subscription.end();
-      this.#subscribed.delete(app);
-      this.#dueApps.delete(app);
+      this.#subscribed.delete(name);
+      this.#dueNames.delete(name);
     }
   }
 
   /** Returns the error if subscribing fails, and schedules a retry unless the error is permanent. */
-  #subscribe(app: string, hasList: boolean): AppError | undefined {
+  #subscribe(name: string, hasList: boolean): AppError | undefined {
     const { assignments, assertMayAsk, onDue, clock, share } = this.#options;
-    this.#namesToRetry.delete(app);
+    this.#namesToRetry.delete(name);
     try {
       const onChanged = (): void => {
-        this.#dueApps.add(app);
+        this.#dueNames.add(name);
         onDue();
       };
       // A name can mean several apps, such as `db` for `db.service.consul`. Keep those that the caller may look up.
-      const readings = allowedReadings(app, assertMayAsk);
-      const subscription = assignments.subscribe(app, this.clientRegion, share, onChanged, readings);
-      this.#subscribed.set(app, { subscription, hasList });
-      this.#dueApps.add(app);
+      const readings = allowedReadings(name, assertMayAsk);
+      const subscription = assignments.subscribe(name, this.clientRegion, share, onChanged, readings);
+      this.#subscribed.set(name, { subscription, hasList });
+      this.#dueNames.add(name);
       return undefined;
     } catch (thrown) {
       const error = asAppError(thrown);
       if (PERMANENT_CODES.includes(error.code)) return error;
-      this.#namesToRetry.set(app, hasList);
+      this.#namesToRetry.set(name, hasList);
       this.#cancelRetry ??= clock.after(RETRY_MS, () => this.#retry());
       return error;
     }
@@ -128,9 +129,9 @@ export class ClientSubscriptions {
     let refusals = 0;
     // A name that fails again moves to the end of the map, where this loop would meet it a second time.
     let triesLeft = this.#namesToRetry.size;
-    for (const [app, hasList] of this.#namesToRetry) {
-      const error = this.#subscribe(app, hasList);
-      if (error !== undefined && this.#namesToRetry.has(app)) refusals++;
+    for (const [name, hasList] of this.#namesToRetry) {
+      const error = this.#subscribe(name, hasList);
+      if (error !== undefined && this.#namesToRetry.has(name)) refusals++;
       triesLeft--;
       if (refusals >= RETRY_REFUSALS_MAX || triesLeft === 0) break;
     }

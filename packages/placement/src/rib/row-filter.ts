@@ -1,13 +1,14 @@
 /**
  * Decides which rows of the global index enter a router's in-memory map (`Fib`). `Rib` asks before it applies a row,
- * which is either a route (a region runs an app) or a region's heartbeat.
+ * which is either a route (a region runs an app) from the table `placements`, or a region's heartbeat.
  *
  * - A valid row is used.
- * - A row whose table or writer an operator has switched off is ignored, and the map keeps its present state.
+ * - A row whose table, region or writer (origin) an operator has switched off is ignored. The map stays as it is.
  * - An invalid row, or a "suspect" that has crashed the process, is quarantined. The map keeps its last valid state.
  *
- * In the last two cases the map differs from the table. Regions audit the index by the map's checksums, one for each
- * "part" (a hash bucket of app names), and would miss such a row. Its part therefore gets no checksum.
+ * Regions audit the index by the map's checksums, one for each "part" (a hash bucket of app names). In the last two
+ * cases the map differs from the table, so its checksum could hide a wrong row. That part therefore gets no checksum,
+ * which makes the region read the part's rows instead.
  */
 import { partOf } from "@patina/base";
 import type { Fib, Route } from "../fib.js";
@@ -46,7 +47,7 @@ export class RowFilter {
     }
     const switches = this.#options.switches();
     if (switches.tables.length + switches.origins.length === 0) return routes;
-    // Deletions are ignored too while the table or the region is switched off.
+    // Deletions are ignored too while the table or the region is switched off. A deleted row has no origin to check.
     const undeletedRoutes = this.#fib.lookup(app).filter(({ region }) => {
       const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
       return isOff && !rows.some((row) => row.region === region);
@@ -80,14 +81,17 @@ export class RowFilter {
   }
 
   /**
-   * Records that the map may differ from the table for this placement, so that its part gets no checksum.
+   * Records that the map may differ from the table for this route, so that its part gets no checksum.
    */
   #noteIgnored({ app, region }: RowName): void {
     if (app === undefined || !REGION_NAME.test(region)) return;
     this.#ignoredParts.set(region, (this.#ignoredParts.get(region) ?? new Set<number>()).add(partOf(app)));
   }
 
-  /** The map's checksums for the region, with null for each part that has an ignored or quarantined row. */
+  /**
+   * The map's checksums for the region, with its parts folded into `count` sums. A sum is null if it covers an ignored
+   * or quarantined row.
+   */
   reliableSums(region: string, count: number): (number | null)[] {
     const sums: (number | null)[] = this.#fib.sumsOf(region, count);
     for (const part of this.#ignoredParts.get(region) ?? []) sums[part % count] = null;
@@ -103,18 +107,13 @@ export class RowFilter {
   }
 }
 
-/** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
+/** Whether the row is a valid route with the same checksum as the route that is already in the map. */
 function hasSameChecksum(
   validation: Validated<Route | RegionState>,
   retainedState: Route | RegionState | undefined,
 ): boolean {
-  // Only a route has a `class`, which distinguishes it from a region's state.
-  if (
-    "bad" in validation ||
-    !("class" in validation.good) ||
-    retainedState === undefined ||
-    !("class" in retainedState)
-  )
-    return false;
+  if ("bad" in validation || retainedState === undefined) return false;
+  // A heartbeat has no `class`. A route's class is `serving` or `standby`.
+  if (!("class" in validation.good) || !("class" in retainedState)) return false;
   return validation.good.class === retainedState.class && validation.good.generation === retainedState.generation;
 }

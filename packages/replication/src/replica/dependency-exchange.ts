@@ -1,11 +1,13 @@
 /**
- * Handles the `repairing` frame, in which members tell each other about dependencies. A peer that rebuilds old versions
- * (transactions) from its current rows omits the rows that later versions have overwritten. The receiver then depends
- * on those later versions. The frame has two uses:
+ * Handles the `repairing` frame, in which members tell each other about dependencies. Each database (an origin) numbers
+ * its transactions with versions. Suppose that version 5 wrote a row, and version 9 overwrote it. A peer that rebuilds
+ * version 5 from its current rows omits that row, so the receiver depends on version 9 to get it.
  *
- * - It precedes rebuilt changes, and lists their dependencies. These wait here until `RemoteChanges` stores them.
+ * The frame lists the highest needed version of each origin, and has two uses:
+ *
+ * - It precedes rebuilt changes. Their dependencies wait here until `RemoteChanges` stores them.
  * - It reminds a peer which of its own versions are still needed. The peer either sends them, or learns that its disk
- *   was restored from an old copy.
+ *   was restored from an old copy. This class sends such reminders, but does not act on those that arrive.
  */
 import { type Heads, type NodeId, type OriginId, originNode, VERSION_MAX } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -23,6 +25,7 @@ export class DependencyExchange {
   onReceived(dependencies: Heads): void {
     const ownOrigin = this.#database.origin;
     const ownNode = originNode(ownOrigin);
+    // A reminder names only this node's databases. No changes follow it, so there is nothing to record.
     const isReminder = [...dependencies.keys()].every((origin) => originNode(origin) === ownNode);
     if (isReminder) return;
     for (const [origin, version] of dependencies) {

@@ -1,12 +1,15 @@
 /**
  * Decides whether the catalog of all apps lists one region's machines, and keeps the link to that region subscribed to
- * all apps. The region's status becomes `known` from any other status once every app has arrived:
+ * all apps. The link stores what it receives in its `mirror`. A region is in one of five states:
  *
- *   loading ──every app has arrived──► known ──unreachable for keepMs──► lost
- *      └──failed──► unknown ──────────keepMs after the start──────────────┘
+ *   loading    listed     The first load is in progress.
+ *   unknown    unlisted   The region stopped responding before every app had arrived.
+ *   arriving   listed     It was `unknown`, but is responding again. Its public `status` is still `unknown`.
+ *   known      listed     Every app has arrived.
+ *   lost       unlisted   The link has failed, and nothing has been confirmed for `keepMs`.
  *
- * A region is listed while it is `loading` or `known`. If it takes the catalog over its limit of machines, the catalog
- * calls `refuse`. The region is then unlisted and unsubscribed, and is requested again after a long pause.
+ * If a region takes the catalog over its limit of machines, the catalog calls `refuse`. The region then becomes
+ * `unknown` or `lost`, is unsubscribed, and is requested again after a long pause.
  */
 import type { RegionLink } from "../sources/region-answers.js";
 
@@ -23,10 +26,7 @@ export class RegionListing {
   readonly #addedMs: number;
   readonly #keepMs: number;
   readonly #onListedChange: () => void;
-  /**
-   * `arriving` is reported as `unknown`, but the region is responding now. The apps that have arrived are listed while
-   * large ones are still loading.
-   */
+  /** `arriving` exists so that the apps that have arrived are listed while large ones are still loading. */
   #state: RegionStatus | "arriving" = "loading";
   /** When the region's machines were requested. Undefined once they have arrived. */
   #requestedMs: number | undefined;
@@ -71,13 +71,19 @@ export class RegionListing {
       link.followAll(false);
       link.followAll(true);
     }
-    const isResponding = link.failure === undefined && !link.isBehind;
     if (isLost) this.#setState("lost");
     else if (hasEveryApp) this.#setState("known");
-    else if (this.status === "loading" && !isResponding) this.#setState("unknown");
+    else this.#updateWhileAppsAreMissing();
+    if (this.#state === "known") this.#requestedMs = undefined;
+  }
+
+  #updateWhileAppsAreMissing(): void {
+    // A response does not count if its agent is behind the rest of its region.
+    const isResponding = this.#link.failure === undefined && !this.#link.isBehind;
+    if (this.#state === "loading" && !isResponding) return this.#setState("unknown");
     // A region that was rejected for its size is not listed early, or it would appear and disappear with every retry.
-    else if (this.status === "unknown" && !this.#wasEverRefused) this.#setState(isResponding ? "arriving" : "unknown");
-    if (this.status === "known") this.#requestedMs = undefined;
+    if (this.#wasEverRefused) return;
+    if (this.#state === "unknown" || this.#state === "arriving") this.#setState(isResponding ? "arriving" : "unknown");
   }
 
   refuse(nowMs: number): void {

@@ -12,8 +12,11 @@ import { Turns } from "./turns.js";
 export class Feed {
   readonly #options: FeedOptions;
   readonly #readers = new Set<FeedReader>();
+  /** Reads a changed app once for all its subscribers, and notifies them. */
   readonly #topics: Topics;
+  /** Lets the subscribers take turns at being served, so that none blocks the others. */
   readonly #turns: Turns;
+  /** The apps that have just changed. A subscriber that switches to this agent requests them first. */
   readonly #recent: RecentChanges;
 
   constructor(options: FeedOptions) {

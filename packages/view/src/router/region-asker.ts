@@ -3,7 +3,8 @@
  * `Ask` for each region, and its `keptMaxMs` is the greatest age that a cached state may have (0 forbids the cache).
  *
  * 1. If the link to the region has a recent enough state of the app (`part`), that state is the answer.
- * 2. If the link is timing out, and the caller gets something without it, the region is reported as unreachable.
+ * 2. If the link is timing out (`isSilent`), the region is reported as unreachable without being asked, provided that
+ *    the caller still gets something: another region's answer, or this region's last known machines.
  * 3. Otherwise, the region is asked. If that fails, it is reported as unreachable, with any last known machines.
  */
 import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
@@ -76,7 +77,8 @@ export class RegionAsker {
     const entry = link.mirror.get(app);
     const nowMs = this.#options.clock.monotonicMs();
     if (entry?.part === undefined || entry.part.short === true) return undefined;
-    if (entry.part.generation < generation || link.whyStale(entry, nowMs) !== undefined) return undefined;
+    const predatesRestore = entry.part.generation < generation;
+    if (predatesRestore || link.whyStale(entry, nowMs) !== undefined) return undefined;
     const ageMs = link.mirror.ageMs(entry, nowMs);
     return ageMs <= keptMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
   }
@@ -87,6 +89,7 @@ export class RegionAsker {
       // `result.api` is the agent that responded. If none did, the result has only a `failure`.
       const response = result.api === undefined ? undefined : result;
       const isWorthWaiting = response?.isUnsent === true && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS;
+      // `find` returns undefined if the region has left the router's map meanwhile.
       if (isWorthWaiting && links.find(ask.region) !== undefined) {
         clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, onAnswer, beganMs));
         return;
@@ -110,7 +113,9 @@ export class RegionAsker {
     // A state from before the region's last restore does not count as an answer.
     const replacedReason = whyReplaced(ask, reply.part);
     if (replacedReason !== undefined) return this.#unreachable(plan, ask, replacedReason);
-    return answerOf(ask.region, partFor("rows", reply.part), { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs }, waited);
+    // The region has just responded, so the link adds no age. `staleMs` is how far the responding replica is behind.
+    const ages = { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs };
+    return answerOf(ask.region, partFor("rows", reply.part), ages, waited);
   }
 
   #unreachable({ app }: Plan, ask: Ask, reason: string): RegionAnswer {

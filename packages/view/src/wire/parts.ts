@@ -41,7 +41,7 @@ export function shortRecord(row: MachineRow, columns: Columns, hosts: RegionMach
   return record;
 }
 
-/** Also shortens the copies of rows that the notes of moving machines contain. */
+/** A machine that is moving between regions has a note, which may hold a copy of its row. This reduces those copies. */
 export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">>(region: T, columns: Columns): T {
   if (region.moves === undefined) return region;
   const notes = Object.entries(region.moves).map(([id, note]): [string, Moves[string]] => [
@@ -55,6 +55,7 @@ export function shortPart(part: AnyPart, columns: Columns): AnyPart {
   const records = (rows: readonly MachineRow[], { hosts }: Pick<RegionMachines, "hosts">): MachineRow[] =>
     rows.map((row) => shortRecord(row, columns, hosts));
   if (!("regions" in part)) {
+    // `nodes`, the addresses of the workers' agents, is sent only with whole rows.
     const { nodes: _nodes, ...rest } = withShortNotes(part, columns);
     return { ...rest, machines: records(part.machines, part), short: true };
   }
@@ -63,8 +64,9 @@ export function shortPart(part: AnyPart, columns: Columns): AnyPart {
 }
 
 /**
- * Adapts a part for subscribers of 0.2.0, which do not know `shortened`. Claiming that a machine was left out is the
- * only way to tell them that the app is incomplete.
+ * Adapts a part for subscribers of 0.2.0, which do not know `shortened`. That flag is unrelated to short records: it
+ * says that an oversized app's rows lack their long values. Claiming that a machine was left out is the only way to
+ * tell these subscribers that the app is incomplete.
  */
 export function legacyPart(part: AnyPart): AnyPart {
   if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;

@@ -4,8 +4,7 @@
  * wins, so an integer and a float give a float. A literal or parameter of the type `unknown` adapts to the others.
  *
  * Some mixtures of text and numbers that PostgreSQL rejects are accepted, for queries that were written for SQLite.
- * They get the type `any`, which leaves the values to SQLite's rules. Text that may be compared in this way is marked
- * `loose`: it is a stored text column, or a JSON `member` extracted with `->>`.
+ * They get the type `any`, which leaves the values to SQLite's rules.
  */
 import { refusal } from "../refusals.js";
 import { isNumber, isTime, type Shape, type SqlType } from "../values/sql-types.js";
@@ -17,13 +16,12 @@ const MAY_BE_NUMBER_OR_TIME = /\d|^\s*([-+]?inf(inity)?|nan|now|today|tomorrow|y
 /** The type that all values convert to; unknown if none has a type yet. */
 export function commonType(values: readonly Omit<Typed, "sql">[], use: "comparison" | "choice" = "choice"): SqlType {
   const isComparison = use === "comparison";
-  if (isComparison ? isLooseComparison(values) : isLooseChoice(values)) return "any";
+  if (isComparison ? comparesBySqliteRules(values) : isMixedChoice(values)) return "any";
   return values.map(typeOf).reduce((common, type) => {
     if (type === "unknown") return common;
     // Text or an untyped value that is compared with a time is read as a time.
-    if (isComparison && [common, type].some((it) => it === "text" || it === "any")) {
-      if (isTime(common) || isTime(type)) return isTime(type) ? type : common;
-    }
+    if (isComparison && isTime(type) && isTextOrAny(common)) return type;
+    if (isComparison && isTime(common) && isTextOrAny(type)) return common;
     if (common === "any" || type === "any") return "any";
     if (widens(common, type)) return type;
     if (widens(type, common)) return common;
@@ -32,33 +30,38 @@ export function commonType(values: readonly Omit<Typed, "sql">[], use: "comparis
   }, "unknown");
 }
 
-const isNumeric = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
+const isTextOrAny = (type: SqlType): boolean => type === "text" || type === "any";
+const isNumberOrBool = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
 
 /**
- * Whether to compare by SQLite's rules. Text that is not `loose` may not be compared with a number, because SQLite
- * would consider it greater whatever its digits.
+ * Text may be compared with a number only if it is marked `loose`: it is a stored text column, or a JSON `member`
+ * extracted with `->>`. SQLite would consider other text greater than any number, whatever its digits.
  */
-function isLooseComparison(values: readonly Omit<Typed, "sql">[]): boolean {
+function comparesBySqliteRules(values: readonly Omit<Typed, "sql">[]): boolean {
   // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
   if (values.map(typeOf).some(isTime)) return values.some(({ literal }) => /^\d{4}(-\d\d)?$/.test(literal ?? ""));
   // The literal '' counts as loose text, so that a test such as `cpus <> ''` is accepted.
   const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
   return (
-    values.some(isNumeric) &&
+    values.some(isNumberOrBool) &&
     texts.length > 0 &&
     texts.every(({ loose, literal }) => loose !== undefined || literal === "")
   );
 }
 
 /** Whether alternative values mix text with numbers or times, as in `coalesce(cpus, 'none')`. */
-function isLooseChoice(values: readonly Omit<Typed, "sql">[]): boolean {
+function isMixedChoice(values: readonly Omit<Typed, "sql">[]): boolean {
   const types = values.map(typeOf);
-  if (types.includes("text")) return values.some(isNumeric) || types.some(isTime);
+  if (types.includes("text")) return values.some(isNumberOrBool) || types.some(isTime);
   const hasWord = values.some(({ literal }) => typeof literal === "string" && !MAY_BE_NUMBER_OR_TIME.test(literal));
   return hasWord && types.some((type) => isNumber(type) || isTime(type));
 }
 
-/** Returns the type information for a result that may be any one of these values. */
+/**
+ * Returns the type information for a result that may be any one of these values. The result inherits three properties
+ * if all values but the literal NULL share them: the number of decimal places (`scale`), being a JSON member (`loose`),
+ * and being the difference of two times (`isElapsed`).
+ */
 export function commonShape(values: readonly Omit<Typed, "sql">[]): Omit<Typed, "sql"> {
   const nonNullValues = values.filter(({ literal }) => literal !== null);
   const scales = new Set(nonNullValues.map(scaleOf));

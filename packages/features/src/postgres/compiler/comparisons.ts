@@ -57,6 +57,7 @@ export function compileIs(left: Expression, right: Expression, scope: Scope): Ty
   if (right.kind === "boolean") return bool(`(NOT ${condition(compile(left, scope))}) IS ${Number(!right.value)}`);
   if (right.kind !== "null") return bool(comparable([left, right], scope).join(" IS "));
   const value = compile(left, scope);
+  // `stored` is a time column's raw value, which need not be normalised for this test.
   return bool(`${value.stored ?? value.sql} IS NULL`);
 }
 
@@ -67,6 +68,7 @@ export function compileBetween({ operand, low, high }: Extract<Expression, { kin
     hasTimestampBounds && (type === "text" || type === "any") ? "timestamptz" : type,
   );
   const [value = "", from, to] = rows.map((row) => rowSql(row, types));
+  // `requireStable` rejects a random operand, because PostgreSQL evaluates it twice and SQLite only once.
   return bool(`${requireStable(value, "before BETWEEN")} BETWEEN ${from} AND ${to}`);
 }
 
@@ -87,9 +89,7 @@ export function compileInArray(operand: Expression, node: Expression, scope: Sco
   if (node.kind === "array") return compileInList(operand, node.items, scope);
   const value = compile(operand, scope);
   const givenArray = compile(node, scope);
-  // An array that has no type yet, such as `$1` or '{1,2}', takes its item type from the operand.
-  const impliedType = typeOf(givenArray) === "unknown" ? withDefaultType(value).type : "text";
-  const itemType = itemOf(typeOf(givenArray)) ?? itemOf(impliedType) ?? (impliedType === "any" ? "text" : impliedType);
+  const itemType = itemTypeOf(givenArray, value);
   const array = coerce(givenArray, `${itemType}[]` as SqlType);
   // `value` is the column of `json_each`. The unary plus removes its affinity, SQLite's preferred type for a column.
   const item: Typed = { sql: "+value", type: itemType };
@@ -98,4 +98,13 @@ export function compileInArray(operand: Expression, node: Expression, scope: Sco
   return bool(
     `${rowSql([value], types)} IN (SELECT ${rowSql([item], types)} FROM json_each(coalesce(${array.sql}, '[null]')))`,
   );
+}
+
+/** An array that has no type yet, such as `$1` or '{1,2}', takes its item type from the operand. */
+function itemTypeOf(array: Typed, operand: Typed): SqlType {
+  const arrayType = typeOf(array);
+  if (arrayType !== "unknown") return itemOf(arrayType) ?? "text";
+  const operandType = withDefaultType(operand).type;
+  if (operandType === "any") return "text"; // The operand's type is known only at run time.
+  return itemOf(operandType) ?? operandType;
 }

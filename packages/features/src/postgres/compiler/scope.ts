@@ -115,6 +115,7 @@ export function fieldIn(fields: readonly Field[], table: string | undefined, nam
   throw refusal("42702", `column reference "${name}" is ambiguous`, "Qualify it with the name of its table.");
 }
 
+/** A column that is a parameter has the type inferred for that parameter. A column without any type becomes text. */
 function typesOf({ columns }: Relation): SqlType[] {
   return columns
     .map(({ type, parameter }) => parameter?.type ?? type)
@@ -124,6 +125,8 @@ function typesOf({ columns }: Relation): SqlType[] {
 /** Generates a query's SQL with its own column types, for places where nothing else dictates them. */
 export function tableFrom(relation: Relation): Table {
   const types = typesOf(relation);
+  // The outer query also needs each column's decimal places (`scale`), whether it is a difference of two times
+  // (`isElapsed`), and whether it may be mixed with numbers as in SQLite (`loose`).
   const columns = relation.columns.map(({ name, scale, isElapsed, loose }, i) => ({
     loose,
     name,

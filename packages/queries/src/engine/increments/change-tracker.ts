@@ -39,6 +39,7 @@ export class ChangeTracker<Query> {
   #increments: Increments<Query> | undefined;
   /** The index entries that `trackTables` has made. */
   #tableUses: TableUse<Query>[] = [];
+  /** The query's time budget. It sets each update's deadline, from the number of keys and the time used lately. */
   #timeShare: TimeShare;
   #lastFailureMs = NEVER;
   #suspendedUntilMs = NEVER;
@@ -76,7 +77,10 @@ export class ChangeTracker<Query> {
     for (const match of allMatches) yield this.#increments?.add(match);
   }
 
-  /** Also suspends updates by key, so that the next runs do not try to collect matches again. */
+  /**
+   * Registers the query for every change of these tables, without a filter on their rows (`equalities`). It also
+   * suspends updates by key, so that the next runs do not try to collect matches again.
+   */
   trackTables(tables: readonly string[]): void {
     if (!this.isSuspended) this.#suspend();
     this.#tableUses = tables.map((table) => ({ query: this.#query, table, key: [], equalities: undefined }));

@@ -17,9 +17,10 @@ async function send(message: FromRun): Promise<void> {
   await new Promise((resolve) => process.send?.(message, resolve));
 }
 
-async function run(order: RunRequest, rowsPerChunk: number): Promise<void> {
+/** Besides its rows, a result has `matches`: the combinations of joined rows, which incremental updates start from. */
+async function run(request: RunRequest, rowsPerChunk: number): Promise<void> {
   const before = process.cpuUsage();
-  const { rows, matches, ...rest } = must(runs, "an open database").run(order);
+  const { rows, matches, ...rest } = must(runs, "an open database").run(request);
   const { user, system } = process.cpuUsage(before);
   for (let at = 0; at < Math.max(rows.length, matches.length); at += rowsPerChunk) {
     await send({
@@ -40,6 +41,7 @@ process.on("message", (message: ToRun) => {
     );
     return;
   }
+  // The only other message comes first, and names the database to open.
   runs = new WholeRuns(openMapped(message.path));
   void send({ kind: "ready" });
 });

@@ -15,7 +15,9 @@ import { INDEX } from "../tier.js";
 import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.js";
 
 export interface AuditParts {
+  /** The index as it is stored in the database. */
   readonly index: IndexRows;
+  /** The index in memory, which supplies the checksums and each region's number of apps. */
   readonly rib: Rib;
   readonly reloads: Pick<Reloads, "assertLoaded">;
 }
@@ -50,7 +52,7 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   let bytes = 0;
   let scanned = 0;
   // Counts one scanned row, and its bytes if it is sent. Returns true if the page must end here.
-  const fillsPage = (sent?: object): boolean => {
+  const countRowAndCheckFull = (sent?: object): boolean => {
     if (sent !== undefined) bytes += Buffer.byteLength(JSON.stringify(sent));
     return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
   };
@@ -60,7 +62,7 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
     for (const each of batch) {
       const sent = isWanted(each.app) ? withdrawnRowJson(each) : undefined;
       if (sent !== undefined) page.withdrawn.push(sent);
-      if (fillsPage(sent)) return { ...page, next: `withdrawn:${each.app}` };
+      if (countRowAndCheckFull(sent)) return { ...page, next: `withdrawn:${each.app}` };
     }
     await slices.next();
   }
@@ -71,7 +73,7 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
     for (const [rowid, name] of names) {
       const sent = isWanted(name) ? liveRowJson(index.placementAt(rowid)) : undefined;
       if (sent !== undefined) page.rows.push(sent);
-      if (fillsPage(sent)) return { ...page, next: `row:${rowid}` };
+      if (countRowAndCheckFull(sent)) return { ...page, next: `row:${rowid}` };
       after = rowid;
     }
     if (names.length < scannedPerStep) return { ...page, next: null };

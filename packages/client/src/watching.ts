@@ -89,9 +89,10 @@ class Watch implements Stream<Placement> {
     const placements = this.#received.apply(events, url);
     const { latest, senderUrl, arrivedMs } = this.#received;
     const nowMs = performance.now();
-    if (latest?.endpoints === undefined) return placements;
-    // A batch without changes (a keep-alive) confirms the list too, but not if the list came from the previous agent.
-    if (senderUrl !== url) return [];
+    if (latest?.endpoints === undefined) return placements; // There is no endpoint list to compare or to date.
+    // Any batch, even a keep-alive, confirms the list that its agent has sent. After a failover, there may be none yet.
+    const isListFromPreviousAgent = senderUrl !== url;
+    if (isListFromPreviousAgent) return [];
     const wasYielded = latest === this.#olderLists.lastAccepted;
     if (!this.#olderLists.tryAccept(latest, url, arrivedMs, nowMs)) return [];
     // A list that was withheld is yielded now, even if these events have not changed it.
@@ -101,7 +102,7 @@ class Watch implements Stream<Placement> {
   }
 }
 
-/** Returns the list in a watch's first event, or undefined if there is none or the agent is too old. */
+/** Returns the list in a watch's first event, or undefined if the event lacks it, as from an early release. */
 function listIn(event: unknown): Listing | undefined {
   const state = placementAfter(undefined, (event ?? {}) as WatchEvent);
   return state?.endpoints === undefined || state.complete === undefined ? undefined : state;

@@ -11,7 +11,7 @@ export const WEIGHT_ADVICE = `write a number from ${WEIGHTS.min} to ${WEIGHTS.ma
 export interface ResolvedWeight {
   /** The service's tags, including at most one tag for the weight. */
   readonly tags: string[];
-  /** Consul's `Weights.Warning`, or undefined if it has the default value. */
+  /** Consul's `Weights.Warning`, unless it is the default. It has no effect, and is only echoed in responses. */
   readonly warningWeight: number | undefined;
   /** Warnings about values that were ignored. */
   readonly unfollowed: string[];
@@ -66,7 +66,8 @@ function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown
   // Go and .NET send zeros for weights that nobody has set.
   if (passing === 0 && (warning ?? 0) === 0) return { unfollowed };
   // Ignoring the warning weight is worth reporting only if it was set on purpose, and differs from the passing weight.
-  if (![undefined, 0, WEIGHTS.usual, passing].includes(warning))
+  const isWarningUnset = warning === undefined || warning === 0 || warning === WEIGHTS.usual;
+  if (!isWarningUnset && !Object.is(warning, passing))
     unfollowed.push('"weights.warning" is ignored: a machine keeps its weight while a check warns');
   // Other clients send 1 for an unset weight, and that must not override a weight tag.
   return { passing: passing === WEIGHTS.usual ? undefined : passing, warning, unfollowed };

@@ -45,11 +45,11 @@ export interface AgentSeen {
 interface StateEffects {
   /** Whether the host's machines get traffic. With `last-resort`, they do only if the app has no healthy machine. */
   readonly traffic: "yes" | "last-resort" | "no";
-  /** The host's agent may write its worker's rows. */
+  /** The host's agent may write its worker's rows. Only waiting for the name prevents that; a removal does not. */
   readonly writes: boolean;
   /** Whether the host counts towards majorities, provided that it has not been evicted. */
   readonly votes: "yes" | "until-departed" | "no";
-  /** A newer host with the same worker name has to wait. */
+  /** A newer host with the same worker name has to wait. Hosts queue by age, so a waiting host blocks newer ones. */
   readonly holdsName: boolean;
   /**
    * The host's absence counts towards its automatic removal, and `status` reports it until it is evicted or removed.
@@ -63,11 +63,11 @@ export const HOST_STATES = {
   up:            { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
   /** The host is reachable, but its worker name is not recorded yet, or an older host holds the name. */
   waiting:       { traffic: "yes",         writes: false, votes: "yes",            holdsName: true,  isMissed: false },
-  /** The host is back after an eviction. Its rows in this replica may be days old, which no list's age reflects. */
+  /** The host is back after an eviction. Its rows in this replica may be days old, and clients could not tell. */
   "catching-up": { traffic: "no",          writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
   /**
-   * The observing agent has just started, or the region was just restored. Without this state, the first host to return
-   * would get the whole region's traffic.
+   * The host has not been heard from yet, because the observing agent has just started or the region was just restored.
+   * Without this state, the first host to return would get the whole region's traffic.
    */
   awaited:       { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
   /** The agent has just stopped cleanly, as in every restart and upgrade, or its host is moving to another region. */

@@ -24,7 +24,7 @@ export interface CatalogParts extends CatalogSource {
   readonly onRegion: (listener: Catalog["setRegion"]) => void;
 }
 
-/** How many of the catalog's gaps `/readyz` lists. */
+/** A gap describes something that the catalog is missing, such as a region. `/readyz` lists this many. */
 const NAMED_MAX = 5;
 /** The first requests wait this long for the catalog, and then get the error for missing machines. */
 const LOADING_MS_MAX = 3000;
@@ -50,16 +50,16 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
 }
 
 /**
- * Returns a function that waits for the initial load. It waits only once, or an unreachable region would slow every
- * request.
+ * Returns a function that waits for the initial load. All requests share one deadline, and none waits once it has
+ * passed. Otherwise an unreachable region would slow every request.
  */
 function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
   const loaded = lazy(async () => {
     for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += POLL_EVERY_MS) await delay(POLL_EVERY_MS);
   });
-  // An agent that is still catching up does not use up the single wait. One whose database rejects writes cannot catch
-  // up, so it waits for what it has.
+  // While the agent is catching up, requests do not wait, so that the deadline does not pass too early. An agent whose
+  // database rejects writes cannot catch up, so it is treated as if it had.
   return async () => (daemon.hasSynced || daemon.database.refusesWrites ? loaded() : undefined);
 }
 

@@ -24,11 +24,14 @@ export type Candidates = ReadonlyMap<string, readonly Candidate[]>;
 export interface EvaluationOptions {
   readonly rules: EndpointRules;
   /**
-   * Evaluates only these regions, which then fail open even if another region has healthy machines. Defaults to all
-   * regions.
+   * Evaluates only these regions, instead of all. If they have no healthy machine, their machines on unreachable
+   * workers are used, even if another region has healthy ones.
    */
   readonly among: readonly string[] | undefined;
-  /** The caller's tags, if any. An unconfirmed machine is demoted only in favour of machines that have them. */
+  /**
+   * The caller's tags. They filter nothing here, but affect health: a machine whose worker's latest changes may be
+   * missing loses its traffic only if machines with these tags can replace it.
+   */
   readonly tags?: readonly string[] | undefined;
   /** Shuffles each region's machines deterministically. Without a seed, they are sorted by id. */
   readonly seed: string | undefined;
@@ -36,6 +39,7 @@ export interface EvaluationOptions {
 
 /** Only apps with at least `machinesMin` machines are cached, each for at most `waysMax` different sets of options. */
 const CACHE_LIMITS = { machinesMin: 200, waysMax: 8 };
+/** A changed app has a new array of regions, so entries never need to be invalidated. */
 const cache = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
 
 export function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
@@ -54,10 +58,9 @@ function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], s
     machine,
     shuffleKey: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),
   }));
+  shuffled.sort((a, b) => a.shuffleKey - b.shuffleKey || (a.machine.id < b.machine.id ? -1 : 1));
   const byRegion = new Map<string, Candidate[]>();
-  for (const { machine } of shuffled.sort(
-    (a, b) => a.shuffleKey - b.shuffleKey || (a.machine.id < b.machine.id ? -1 : 1),
-  )) {
+  for (const { machine } of shuffled) {
     const regionCandidates = byRegion.get(machine.region) ?? [];
     byRegion.set(machine.region, regionCandidates);
     regionCandidates.push({ endpoint: endpointOf(machine, machine.row), ...machine });

@@ -92,7 +92,7 @@ function contributionFromCache(
 /** Describes a region that did not respond from its index entry, if the caller accepts that entry's age. */
 export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Contribution {
   const { region, grade } = ask;
-  // A probed region has no index entry for the app.
+  // A probe asks a region for which the index does not list the app, so there is no entry to fall back on.
   if (ask.reason === "probe") return { missing: { region, reason: note } };
   const ageMs = Math.ceil(ask.ageMs + elapsedMs);
   if (plan.requireLive) return { missing: { region, reason: `${note}; only live answers were asked for` } };
@@ -119,6 +119,7 @@ export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRul
   return instances === placed.instances ? placed : { ...placed, instances, leftOut };
 }
 
+/** Only an answer of age 0 is live. An older one counts as cached (`kept`), even though the region is reachable. */
 function freshnessFields(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
   if (isBehind) return { grade: "stale", source: "region", note: BEHIND };
   return ageMs === 0 ? { grade: "live", source: "region" } : { grade: "fresh", source: "kept" };
@@ -136,6 +137,10 @@ function presentDetails({ hosts, moves, out, leftOut = 0, shortened, lateWorkers
   };
 }
 
+/**
+ * The fields that can move traffic to other regions. `contact` is set if the region is lost or returning, and
+ * `minority` if only a minority of its agents is left.
+ */
 function contactFields(
   { contact, nearerThan, isMinority }: Ask,
   { endpointRules }: Plan,

@@ -49,7 +49,8 @@ export function serviceOfRow(
       ...service,
       host,
       state: state === "started" ? state : "stopped",
-      // Undefined, unlike false, lets `countsAsFailing` decide from the service's state.
+      // The tag marks a service that should be serving but is stopped. Without it, the field is undefined rather than
+      // false, so that the registrar decides from the service's state.
       isFailing: hasFailingTag(row) || undefined,
       isUnreachable: address === "",
     };

@@ -342,10 +342,12 @@ export class Agent {
     // When each live member was last heard from, without those that neither this agent nor a responding peer can reach.
     const heardOf = this.#peers.lastHeardOfLive(now);
     for (const node of this.#reachability.unreached(membersToReach)) heardOf.delete(node);
+    // This is asked only about nodes that `heardOf` lacks. It spares a live member that some peer may still reach.
     const isGone = (node: NodeId): boolean =>
       !membersToReach.includes(node) || this.#reachability.isUnreachedByAll(node);
     // Only the connected member with the lowest id asks the others which members they can reach.
     const hasLowestId = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
+    // A missed member is suspected or disconnected. A returned one has run since its departure was recorded.
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
     const returned = this.#freshnessMonitor.returnedMembers;
@@ -405,9 +407,11 @@ export class Agent {
       default: {
         // These effects tell the failure detector that the sender is alive.
         const signOfLife = this.#duplicatePeers.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
+        // Members measure their lag by asking for each other's latest versions ("marks"), and report expired leases.
         if (frame.kind === "mark-want") return [...signOfLife, ...this.#freshnessMonitor.answer(from, frame, now)];
         if (frame.kind === "mark" || frame.kind === "lapses")
           return [...signOfLife, ...this.#freshnessMonitor.onAnswer(from, frame, now)];
+        // All other frames go to the replica. Version reports and snapshot pieces also show progress in catching up.
         if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
         if (frame.kind === "piece") this.#freshnessMonitor.noteSnapshotPiece(now);
         return [

@@ -50,7 +50,7 @@ export class PeerSelection {
   /** Remembers a member that is not in the member list, unless it left cleanly. Only the latest ones are kept. */
   noteFormer(member: Member): void {
     // Save the member as suspect, so that membership contacts its address after a restart. A saved dead member would be
-    // added to the member list again as a new tombstone.
+    // added to the member list again, as if it had just died.
     if (member.state !== "left") this.#former.set(member.nodeId, { ...member, state: "suspect" });
     const [oldest] = this.#former.keys();
     if (this.#former.size > this.#config.membership.forgottenMax && oldest !== undefined) this.#former.delete(oldest);
@@ -84,10 +84,9 @@ export class PeerSelection {
   /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
   isMissed(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
-    return (
-      state === "suspect" ||
-      (isUpFor("work", state) && this.#disconnected.has(node) && this.#delivery.keepsStreamTo(node))
-    );
+    if (state === "suspect") return true;
+    const isAlive = isUpFor("work", state);
+    return isAlive && this.#disconnected.has(node) && this.#delivery.keepsStreamTo(node);
   }
 
   get count(): number {

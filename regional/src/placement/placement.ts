@@ -59,14 +59,15 @@ export class PlacementFinder {
     const { source, staleMs, view } = this.#options;
     const { link } = source;
     if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, parseOptions(query));
-    // A stale worker reads its own region through a router, so wait until that data has arrived.
+    // If this worker's replica is stale, it subscribes to its own region ("own") at a router. Wait for that data.
     if (staleMs() > 0 && this.#knownRegions.subscribe(app, "own")?.isPending === true) await settled(view, app, "own");
 
     const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
     // The local response is incomplete, because the other regions have not been asked.
     const localPlacement = localRegion && this.#buildResponse(app, [localRegion], { complete: false, missing: [] });
     const ownStatus = this.#ownRegionStatus;
-    const mayAnswerLocally = localPlacement !== undefined && ownStatus.contact === undefined;
+    const isLostOrReturning = ownStatus.contact !== undefined;
+    const mayAnswerLocally = localPlacement !== undefined && !isLostOrReturning;
     if (mayAnswerLocally && (await this.#isEnoughLocally(localPlacement))) return localPlacement;
 
     const options = parseOptions(query);
@@ -77,6 +78,7 @@ export class PlacementFinder {
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
     if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
 
+    // Add cached regions that the router cannot reach, and local rows that its index may not list yet.
     const improved = this.#knownRegions.improve(answer, options, { prefersOwnRows: localRegion !== undefined });
     // For its own region, the worker's assessment replaces the router's.
     const regions = improved.map((it): PlacedRegion => {
@@ -146,6 +148,7 @@ export class PlacementFinder {
     if (endpoints.some(({ health }) => health === "passing")) return true;
     const runsWithoutAddresses = regions[0]?.class === "serving" && listMachines(regions, rules).length === 0;
     if (!runsWithoutAddresses) return false;
+    // Look for endpoints in other regions. If the app cannot be subscribed to, as in a full view, assume none.
     const snapshot = this.#knownRegions.subscribe(app, "endpoints") && (await settled(view, app, "endpoints"));
     return (snapshot?.endpoints()?.length ?? 0) === 0;
   }
@@ -167,7 +170,9 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const snapshot = this.#knownRegions.subscribe(app);
-    const expectsNoOtherRegion = snapshot?.hasPartialMap === false || snapshot?.expectsNoOtherRegion;
+    // No further region is expected if the view knows all of the app's regions, or still has a router's last response.
+    const knowsAllRegions = snapshot?.hasPartialMap === false;
+    const expectsNoOtherRegion = knowsAllRegions || snapshot?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
     return this.#buildResponse(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }

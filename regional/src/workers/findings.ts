@@ -5,7 +5,10 @@
  * that are gone.
  *
  * An "exclusion" is the reason why a worker gets no traffic, such as `drained`, `removed` or `evicted`. "Orders" are
- * the replicated administrative records about a worker or the whole region.
+ * the replicated administrative records about a worker or the whole region. A "requested" exclusion comes from an
+ * operator or from the host itself.
+ *
+ * Most findings skip workers without machines. `WorkersWithMachines.among` does that filtering, and caches its result.
  */
 import { absenceOf, UNCONFIRMED_TEXTS, WHOLE_REGION } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
@@ -62,9 +65,9 @@ function watchRenamed(daemon: HostAgent, workers: Workers, availability: Machine
   const region = database.cluster.name;
   const renamed = new WorkersWithMachines(daemon, availability);
   daemon.watchFinding("renamed-worker", () => {
-    const former = (): string[] =>
+    const formerNames = (): string[] =>
       database.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
-    const [name] = renamed.among(() => former().filter((worker) => workers.down.has(worker)));
+    const [name] = renamed.among(() => formerNames().filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
       : `machines still have this worker's former name, and get no traffic. Register them again, then run \`patina workers remove ${shellWord(name)} --region ${region}\``;
@@ -134,7 +137,7 @@ function watchHidden(
   });
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
-    hidden.forget();
+    hidden.forget(); // The change may be an eviction, so discard the cached result.
     daemon.checkFindingNow("hidden-machines");
   });
 }

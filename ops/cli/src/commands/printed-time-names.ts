@@ -15,7 +15,7 @@ export const MONTHS = [
   "may",
   "june juni",
   "july juli",
-  "augustus",
+  "augustus", // The English name is a prefix of this Dutch one.
   "september septembre",
   "october octobre",
   "november novembre",

@@ -26,7 +26,8 @@ export class Divergence {
     if (event.kind === "divergence") this.#onDiverged(event.peer);
     if (event.kind === "agreed") this.#onAgreedOrGone(event.peer);
     if (event.kind === "member" && !isUpFor("presence", event.member.state)) this.#onAgreedOrGone(event.member.nodeId);
-    // These merges change rows without a new transaction, so no delta would contain the change.
+    // A replica merges a peer's rows to repair a divergence, or to replace transactions that are lost (`restituted`).
+    // Both change rows without a new transaction, so no delta would contain the change.
     const isRepairMerge = event.kind === "merge" && event.reason === "differing";
     if (isRepairMerge || event.kind === "restituted") this.#lastDivergenceMs = this.#nowMs();
   }

@@ -84,8 +84,9 @@ export class IndexAudit {
   }
 
   /**
-   * Prepares index rows for `Summary`, which makes the repairs. The `unreadable` apps have never been read
-   * successfully, so they are left alone.
+   * Prepares index rows for `Summary`, which makes the repairs. It knows each app's class (`serving` or `standby`) both
+   * as observed in the region (`classOf`) and as the index should have it (`advertised`). An undefined class means that
+   * the app is absent. The `unreadable` apps have never been read successfully, so they are left alone.
    */
   compare(
     rows: readonly IndexedRow[],
@@ -128,16 +129,18 @@ export class IndexAudit {
     const detailHighWater = view.highWater(app);
     // A row of an earlier generation contains nothing that this agent could have missed.
     const highWater = isOfEarlierGeneration ? 0n : row.highWater;
-    if (highWater < detailHighWater) return { app, class: cls, highWater, detailHighWater };
-    // Give the correction a later timestamp than the row, so that it wins in the index and in the summary.
-    const corrected = { app, class: cls, highWater, detailHighWater: highWater + 1n };
-    if (highWater - detailHighWater <= CORRECTIONS_MAX) return corrected;
+    const withRealTimestamps = { app, class: cls, highWater, detailHighWater };
+    if (highWater < detailHighWater) return withRealTimestamps; // The data is newer, so the row gets repaired.
+    // To repair a row that is not older than the data, the data must claim to be one tick later than the row.
+    const forcedRepair = { app, class: cls, highWater, detailHighWater: highWater + 1n };
+    const isEarlierCorrection = highWater - detailHighWater <= CORRECTIONS_MAX;
+    if (isEarlierCorrection) return forcedRepair;
     const before = this.#newer.get(app);
     const newerRow = before?.highWater === highWater ? before : { highWater, sinceMs: now.monotonicMs };
     newer.set(app, newerRow);
     const understatesApp = presenceLevel(localClass) > presenceLevel(cls);
     const isWrong = this.#isWrong(newerRow, understatesApp, now);
-    return isWrong ? corrected : { app, class: cls, highWater, detailHighWater };
+    return isWrong ? forcedRepair : withRealTimestamps;
   }
 
   /**
@@ -152,12 +155,12 @@ export class IndexAudit {
     return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
   }
 
-  /** True if no version is missing, and most of the members that may know more are connected. */
+  /** True if no version is missing, and most of the members are either alive or have stopped cleanly. */
   #hasCompleteView(): boolean {
     const { view } = this.#parts;
     if (view.hasGaps()) return false;
-    const connected = view.members().filter(({ state }) => isUpFor("completeness", state));
-    return seesMost(view.voters(), new Set([view.nodeId, ...connected.map(({ nodeId }) => nodeId)]));
+    const accountedFor = view.members().filter(({ state }) => isUpFor("completeness", state));
+    return seesMost(view.voters(), new Set([view.nodeId, ...accountedFor.map(({ nodeId }) => nodeId)]));
   }
 }
 

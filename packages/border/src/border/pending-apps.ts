@@ -22,7 +22,7 @@ export class PendingApps {
   readonly #unreadable = new Set<string>();
   /** The existing apps whose names routers would reject, with the reasons. */
   readonly unpublishable = new Map<string, string>();
-  /** The version of the definition when all apps were last examined. */
+  /** The version of the definition at the last `review`. Undefined if the schema had no definition. */
   #definition: number | undefined;
 
   constructor(view: RegionView) {
@@ -43,7 +43,10 @@ export class PendingApps {
     for (const app of apps) this.#touched.add(app);
   }
 
-  /** If the definition has changed, marks all apps and the `known` ones as changed, and returns true. */
+  /**
+   * If there is a new definition, marks all apps as changed, and returns true. That includes the apps that are `known`
+   * to the publisher from the old definition, because they may no longer exist.
+   */
   review(...known: readonly Iterable<string>[]): boolean {
     const { definition } = this.#view;
     if (definition === this.#definition) return false;
@@ -62,9 +65,10 @@ export class PendingApps {
       if (left-- === 0) break;
       this.#touched.delete(app);
       const cls = this.#publishableClass(app);
-      if (cls !== "unreadable") this.#unreadable.delete(app);
-      else if (this.#unreadable.has(app)) continue;
-      else this.#unreadable.add(app);
+      const remainsUnreadable = cls === "unreadable" && this.#unreadable.has(app);
+      if (remainsUnreadable) continue;
+      if (cls === "unreadable") this.#unreadable.add(app);
+      else this.#unreadable.delete(app);
       examined.push({ app, class: cls });
     }
     return examined;

@@ -1,8 +1,10 @@
 /**
- * Maintains the small records that a cluster keeps beside its checkpoints: the newest generation's record, the owner
- * records and the revocation notices. A new checkpoint cannot replace them, so they are copied into an object called
- * the spare (see `spare.ts`). The agents' five-minute check calls this file to renew the spare, and to recreate missing
- * records from it. Nothing is overwritten or deleted.
+ * Protects the small records that a cluster keeps beside its checkpoints. They say which generation the last restore
+ * began, which fleet owns the store (owner records), and which hosts are revoked (notices). Each is written only once,
+ * so a bucket's expiry rule would eventually delete it.
+ *
+ * The records are therefore copied into one object, the spare. Every five minutes, agents call this file to write a new
+ * spare if one is due, and to recreate missing records from it. Nothing is overwritten or deleted.
  */
 import type { ObjectStore } from "../object-store.js";
 import { generationInSpare, NO_GENERATION, recordedGeneration } from "./generation.js";
@@ -19,7 +21,7 @@ export interface KeptRecords {
 }
 
 /**
- * The spare is rewritten daily, long before a bucket's expiry rule can delete it. The shortest supported rule is a
+ * A new spare is written daily, long before a bucket's expiry rule can delete it. The shortest supported rule is a
  * week.
  */
 const RENEW_AFTER_MS = 86_400_000;
@@ -63,7 +65,10 @@ async function storedKeysUnder(prefix: string, objects: ObjectStore): Promise<st
 }
 
 interface InspectedRecords {
-  /** The valid versions of each record, oldest first, whether from the store or from the old spare. */
+  /**
+   * The valid texts of each record, oldest first, from the store or the old spare. There are two if a record was lost,
+   * and another was then written under its key.
+   */
   readonly validCopies: Copy[];
   /** The records that exist in the store, including the damaged ones. */
   readonly storedKeys: string[];

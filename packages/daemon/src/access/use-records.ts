@@ -1,7 +1,10 @@
 /**
- * The rules for _use records_, from which `ExpiryWatch` computes its warnings. A use record says that a client used a
- * token or a certificate at the time `at`, and that the credential is valid from `fromMs` to `endMs`. A use is _late_
- * if it is close enough to the expiry to justify a warning.
+ * `ExpiryWatch` warns about an expiring token or certificate only if clients still use it. This file decides which uses
+ * to record, and which records lead to a warning. A _use record_ says that a credential was used at the time `at`, and
+ * is valid from `fromMs` to `endMs`.
+ *
+ * Warnings appear during a period around the expiry (`isNearExpiry`), and require a _late_ use. For example, if the
+ * warnings begin 10 days before the expiry, a use is late in the last 20 days, so that rare jobs are noticed in time.
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
 import { ACCESS_RECORDS, type DetailsOf } from "@patina/database";

@@ -1,9 +1,10 @@
 /**
- * Finds the deletions that a restore would undo, but of which the old database has no record, because it has purged
- * their tombstones. `salvage.ts` saves them with the other lost writes.
+ * A restore replaces the current database, and brings back the rows that were deleted since the checkpoint.
+ * `salvage.ts` saves those deletions with the other lost writes. This file finds the deletions that have left no
+ * record, because their tombstones were purged.
  *
- * They are found by comparing the two databases. If the restored database has a row, and the old database once applied
- * the version (transaction) that wrote it but now has neither the row nor a tombstone, then the row was deleted.
+ * It compares the two databases. If the restored database has a row, and the current database once applied the version
+ * (transaction) that wrote it but now has neither the row nor a tombstone, then the row was deleted.
  */
 import { hlcToMs, holds, type SqlValue, valueToJson } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -18,7 +19,7 @@ import type { Table } from "../tables/layout.js";
 import { extractorOf } from "./read-only-extractor.js";
 import { type OnUnreadable, readable, type SalvagedRow } from "./salvaged-row.js";
 
-/** `db` is the old database. `restored` is the path of the database that replaces it. */
+/** `db` is the current database. `restored` is the path of the database that replaces it. */
 export function* purgedDeletions(db: Database, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {
   const origins = new Origins(db);
   // The horizon is the timestamp of the latest purged tombstone, or 0 if none was ever purged.
@@ -38,9 +39,9 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
       const origin = String(storedOrigin);
       const version = Number(storedVersion);
       const keyBytes = encodeKey(key);
-      // If the row's version was never applied here, its absence does not prove a deletion.
+      // The row's absence proves nothing if its version never arrived, or could not be applied (is quarantined).
       if (!holds(origins.holding(origin), version) || quarantine.versions(origin).has(version)) continue;
-      // Nothing was purged if the tombstone is still there, or if the row is stored outside its table.
+      // Nothing was purged if the tombstone is still there, or if the row was set aside for not fitting the schema.
       if (readTombstone(db, name, keyBytes) !== undefined || findUnknownRow.get(name, keyBytes) !== undefined) continue;
       const values = Object.fromEntries(table.key.map((column, i) => [column, valueToJson(key[i] ?? null)]));
       yield { table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true };

@@ -32,6 +32,7 @@ export class WriteRules {
 
   /** Assigns a local write its epoch and ownership mark. Throws `not-owner` if this worker may not make the write. */
   authorize(db: Database, row: PendingRow): PendingRow {
+    // `row` is the pending write, `row.rows` its table, and `row.before` the timestamp of the row that it replaces.
     const { table } = row.rows;
     // A table without an owner column has no rules to enforce, so the write just keeps any mark that the row has.
     if (!row.rows.hasOwners) return withMark(row, this.#marks.read(db, table.name, row.keyBytes, row.epoch));
@@ -39,29 +40,28 @@ export class WriteRules {
 
     const exists = row.before !== undefined;
     const tombstone = row.hasTombstone ? row.rows.tombstone(row.keyBytes) : undefined;
-    const lastClock = row.before ?? tombstone;
-    const mark = lastClock && this.#marks.read(db, table.name, row.keyBytes, lastClock.epoch);
+    const lastWrite = row.before ?? tombstone;
+    const mark = lastWrite && this.#marks.read(db, table.name, row.keyBytes, lastWrite.epoch);
     // A deleted row has no owner column, so its last owner comes from the mark.
     const owner = exists ? row.ownerBefore : mark?.owner;
     const nextOwner = this.#ownerAfter(row, owner);
 
     // Patina itself may delete a row on its owner's behalf, for example when it removes the worker.
-    const deletesExistingRow = exists && row.state === undefined;
+    const deletesExistingRow = exists && isDeletion(row);
     if (deletesExistingRow && row.asOwner === true) return withMark(row, mark);
     this.#assertAllowed(row, exists ? owner : undefined, nextOwner);
 
     // A key without any history starts in the first epoch, and needs no mark.
-    if (lastClock === undefined) return row;
-    if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: lastClock.epoch }, mark);
+    if (lastWrite === undefined) return row;
+    if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: lastWrite.epoch }, mark);
     // The owner changes, or the row is claimed, so a new epoch begins after the last known state.
-    const cut = { hlc: lastClock.hlc, origin: this.#origins.originOf(lastClock.origin), version: lastClock.version };
-    return withMark({ ...row, epoch: lastClock.epoch + 1, beginsEpoch: true }, { cut, owner: undefined });
+    const cut = { hlc: lastWrite.hlc, origin: this.#origins.originOf(lastWrite.origin), version: lastWrite.version };
+    return withMark({ ...row, epoch: lastWrite.epoch + 1, beginsEpoch: true }, { cut });
   }
 
   /** A deletion leaves the owner as it is, unless it is also a claim. */
   #ownerAfter(row: PendingRow, owner: string | undefined): string | undefined {
-    const isDeletion = row.state === undefined;
-    if (!isDeletion) return row.rows.ownerOf(row.values);
+    if (!isDeletion(row)) return row.rows.ownerOf(row.values);
     return row.isClaim === true ? this.#self.worker : owner;
   }
 
@@ -75,9 +75,13 @@ export class WriteRules {
   }
 }
 
+function isDeletion(row: PendingRow): boolean {
+  return row.state === undefined;
+}
+
 /** Attaches the hand-over timestamp to a write. A deletion also gets the last owner, since it has no owner column. */
-function withMark(row: PendingRow, mark: OwnershipMark | undefined): PendingRow {
-  const owner = row.state === undefined ? row.ownerBefore : undefined;
+function withMark(row: PendingRow, mark: Pick<OwnershipMark, "cut"> | undefined): PendingRow {
+  const owner = isDeletion(row) ? row.ownerBefore : undefined;
   return owner === undefined && mark?.cut === undefined ? row : { ...row, mark: { cut: mark?.cut, owner } };
 }
 

@@ -29,8 +29,8 @@ export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
   const { kind } = column;
   if (value === null || kind === "any" || kind === "blob") return value;
   if (value instanceof Uint8Array) {
-    // JSON has no type for bytes, so a list of small numbers arrives here as bytes. Unless the column may hold bytes,
-    // the user meant an ordinary list, so it is turned back into JSON text.
+    // JSON has no type for bytes, so a list of small numbers arrives here as bytes. A column of an unrecognised type
+    // (`other`), such as UUID, may hold bytes. Elsewhere the user meant a list, so it is turned back into JSON text.
     return kind === "other" ? value : columnValue(column, `[${value.join(",")}]`);
   }
   switch (kind) {
@@ -48,7 +48,7 @@ export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
       return looksNumeric(value) ? decimalOf(column, numeral(column, value)) : value;
     case "json":
     case "other":
-      // SQLite turns numeric text into a number here. That is harmless only if the number reads back as the same text.
+      // In these columns, SQLite turns numeric text into a number. That is harmless for "7", but would change "007".
       if (!looksNumeric(value) || plainNumber(String(value)) !== undefined) return value;
       throw refusal(column, value, "which SQLite would turn into a number in a column of this type", AS_TEXT);
   }

@@ -35,9 +35,11 @@ export class LastValidDefinitions {
 
   #choose(name: string, { definitions, isMistake }: FileResult): FileContent {
     if (definitions !== undefined) return definitions;
-    const previous = this.#contents === undefined ? UNKNOWN_CONTENT : this.#contents.get(name);
-    // The content stays unknown for as long as the file is invalid.
-    if (previous === UNKNOWN_CONTENT) return isMistake === true ? UNKNOWN_CONTENT : NOTHING;
+    const isFirstScan = this.#contents === undefined;
+    const previous = this.#contents?.get(name);
+    const wasNeverValid = isFirstScan || previous === UNKNOWN_CONTENT;
+    // `isMistake` tells an invalid or unreadable file, whose content stays unknown, from one that defines nothing.
+    if (wasNeverValid) return isMistake === true ? UNKNOWN_CONTENT : NOTHING;
     // A file that first appears in a later scan cannot have any rows yet.
     return previous ?? NOTHING;
   }

@@ -165,6 +165,7 @@ export class Replica {
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
     const enlist = (): ReplicaEffect[] => {
+      // Two copies of a disk must not write under the same origin, so a database that may be a copy takes a new id.
       this.#diskCheck.replaceUnusedId();
       return [
         ...this.#diskCheck.renewIfPossiblyCopied(now),
@@ -191,16 +192,19 @@ export class Replica {
   /** Handles a timer. `peers` are the candidates for an anti-entropy round. */
   onWake(timer: ReplicaTimer, peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     switch (timer.kind) {
+      // Sending: push the collected local changes, announce new versions, or request those that peers announced.
       case "flush":
         return this.#spread.onFlush();
       case "heads":
         return this.#spread.onHeadsDue();
       case "pull":
         return this.#onPullDue(now);
+      // Long work runs in steps: applying received changes, and answering a peer's request.
       case "apply":
         return this.#remoteChanges.onSliceDue(now);
       case "answer":
         return this.#responder.onStepDue();
+      // Received changes have been waiting, either to form a batch or because their timestamps were in the future.
       case "gathered":
         return this.#remoteChanges.onGatherDue(now);
       case "due":
@@ -211,9 +215,13 @@ export class Replica {
           ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now)),
           // Do not skip idle rounds while tombstones pile up in a large cluster. Purging needs a report from every
           // member, which takes many rounds.
-          ...this.#reconciliation.onRoundDue(peers, now, this.#spread.announcesHeads && this.hasManyTombstones),
+          ...this.#reconciliation.onRoundDue(peers, now, this.#isLargeCluster && this.hasManyTombstones),
         ];
     }
+  }
+
+  get #isLargeCluster(): boolean {
+    return this.#spread.announcesHeads; // Set through `isRelayed`.
   }
 
   /**
@@ -243,14 +251,15 @@ export class Replica {
     this.#planner.forgetPeer(peer);
     this.#responder.forgetPeer(peer);
     this.#spread.forgetPeer(peer);
-    this.#announcements.take(peer);
+    this.#announcements.take(peer); // Taking the peer's announcement discards it.
     this.#diskCheck.forgetPeer(peer);
   }
 
   onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
-    // Only pushed frames may leave received changes waiting. All other frames need the held versions to be up to date.
+    // A busy member gathers pushed changes into a batch. Other frames need current holdings, so they apply it first.
     const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
     const effects = [...(isPush ? [] : this.#remoteChanges.applyGathered(now)), ...this.#dispatch(from, frame, now)];
+    // Handling the frame may have revealed a fork: the peer has different content under the same version numbers.
     if (this.#diskCheck.takeFork()) this.#planner.noteFork(from);
     return effects;
   }

@@ -35,7 +35,7 @@ function asCarriedOver(
   keepMs: number,
 ): KeptRegion | undefined {
   // If the same router sent these machines and now omits them, it does so on purpose: they are too old, or a restore
-  // has replaced them.
+  // has replaced them. Machines that were already carried over came from an earlier router, so they may stay.
   const wasCarriedOver = previous.ageMaxMs !== undefined;
   if (before.isOfSameAgent && !wasCarriedOver) return undefined;
 
@@ -43,7 +43,8 @@ function asCarriedOver(
   const hasAppLeftRegion = missingReason === undefined && next.blind !== true;
   if (hasAppLeftRegion) return undefined;
 
-  // A region that was live is as old as the link that delivered it. Any other has aged since it arrived.
+  // A live region has aged only since the previous state was last known to be current (`before.ageMs`). A region that
+  // arrived with an age has been ageing ever since its arrival (`before.heldMs`).
   const wasLive = previous.ageMs === 0;
   const ageMs = wasLive ? before.ageMs : Math.ceil(previous.ageMs + before.heldMs);
   if (ageMs > keepMs) return undefined;

@@ -19,7 +19,7 @@ import { isVolatile, requireStable } from "./volatile.js";
  * digits or cuts text in the wrong place.
  */
 const CANNOT_UNDO = /^(sum|avg|total|median|percentile\w*|string_agg|group_concat|array_agg|jsonb?_group_\w+)$/;
-/** Matches a window frame whose start moves, so that rows leave it. */
+/** Matches a frame whose start moves, so that rows leave it: ` rows 2 preceding`, but not ` rows unbounded …`. */
 const MOVING_START = /^ \w+ (?!(between )?unbounded)/;
 
 export function compileAggregate(call: Call, args: readonly Typed[], compiled: CompiledCall, scope: Scope): Typed {
@@ -49,8 +49,11 @@ function compileDistinctStringAgg(call: Call, [value = "", separator]: readonly 
 }
 
 /**
- * A `loose` value may be mixed with numbers as in SQLite, and this carries that over to its aggregate. In
- * `max(meta ->> 'n') > 5`, the maximum must be numeric rather than textual, so `native` has the SQL for that variant.
+ * Unlike PostgreSQL, Patina lets queries mix some text with numbers, and marks such values as `loose`. An aggregate
+ * inherits two kinds of this mark from its argument:
+ * - `number` was computed from text, and so was its sum, minimum or maximum.
+ * - `member` is the result of `->>`. In `max(meta ->> 'n') > 5`, the maximum must be numeric rather than textual, so
+ *   `native` has a second version of the SQL, which aggregates the members with their JSON types.
  */
 function looseAggregate(
   { name }: Call,

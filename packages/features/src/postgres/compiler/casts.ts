@@ -2,6 +2,9 @@
  * Compiles explicit casts (`value::type` and CAST), as part of translating a PostgreSQL query into SQLite's SQL.
  * SQLite's own CAST follows different rules, so most casts become calls to `patina_cast`, a function from
  * `sql/functions.ts`. Casts that cannot be given PostgreSQL's behaviour are rejected.
+ *
+ * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type, and its number of decimal places
+ * (`scale`) if that is known. `coerce` applies the conversions that need no explicit cast.
  */
 import { unsupported } from "../refusals.js";
 import type { TypeName } from "../syntax/tree.js";
@@ -16,7 +19,7 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
     throw unsupported(`the type ${name}`, "Cast to text, bigint, numeric, float8, boolean, date or timestamptz.");
   }
   const result = castTo(value, isArray ? `${scalar}[]` : scalar);
-  const [size, scale = 0] = modifiers;
+  const [size, scale = 0] = modifiers; // As in `varchar(10)` or `numeric(10, 2)`.
   if (result.type === "text" && name === "uuid") return { sql: `patina_uuid(${result.sql})`, type: "text" };
   if (size === undefined) return result;
   if (result.type === "text") return { sql: `substr(${result.sql}, 1, ${size})`, type: "text" };
@@ -44,12 +47,14 @@ export function castTo(value: Typed, type: SqlType): Typed {
   if (type === "json" && from === "text")
     return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', -1))`, type };
   if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Extract a value with ->>.");
-  if (itemOf(from) !== undefined && widens(from, type)) return coerce(value, type);
+  const isImplicitArrayCast = isArrayType(from) && widens(from, type);
+  if (isImplicitArrayCast) return coerce(value, type);
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
   if (type === "text") assertReturnable(value);
   // `->>` returns a JSON boolean as the text `true` or `false`. Cast to a number, it becomes 1 or 0, as in SQLite.
-  const source = value.loose === "member" && isNumber(type) ? `patina_truth_as_digit(${value.sql})` : value.sql;
+  const isJsonMember = value.loose === "member";
+  const source = isJsonMember && isNumber(type) ? `patina_truth_as_digit(${value.sql})` : value.sql;
   // A time column is cast from its raw stored value. A scale of -1 means that the decimal places are unknown.
   const sql = `patina_cast(${value.stored ?? source}, '${from}', '${type}', ${value.scale ?? -1})`;
   return { sql, type, scale: scaleOf(value) };
@@ -57,14 +62,20 @@ export function castTo(value: Typed, type: SqlType): Typed {
 
 /** If `sql` is a column, converts it to JSON text where it holds SQLite's binary JSON format. */
 export function jsonText(sql: string): string {
-  return /^patina_\d+\.(c\d+|"[^"]*")$/.test(sql) ? `iif(typeof(${sql}) = 'blob', json(${sql}), ${sql})` : sql;
+  const isColumn = /^patina_\d+\.(c\d+|"[^"]*")$/.test(sql); // Such as `patina_1.c2` or `patina_1."meta"`.
+  return isColumn ? `iif(typeof(${sql}) = 'blob', json(${sql}), ${sql})` : sql;
+}
+
+function isArrayType(type: SqlType): boolean {
+  return itemOf(type) !== undefined;
 }
 
 /**
  * Whether `patina_cast` can convert between these types. It takes no arrays, and turns a regclass only into its oid.
  */
 function isCastable(from: SqlType, to: SqlType): boolean {
-  if (itemOf(from) !== undefined || from === "regclass") return to === "int8" && from === "regclass";
+  if (isArrayType(from)) return false;
+  if (from === "regclass") return to === "int8";
   if (from === "text" || from === "any" || to === "text") return true;
   if (isTime(from)) return isTime(to) || isNumber(to);
   return [from, to].every((type) => isNumber(type) || type === "bool" || type === "json") && to !== "json";
@@ -72,8 +83,10 @@ function isCastable(from: SqlType, to: SqlType): boolean {
 
 /** Throws if a value of this type cannot be sent to the client in the form that PostgreSQL would use. */
 export function assertReturnable({ type, isElapsed }: Omit<Typed, "sql">): void {
-  if (itemOf(type) !== undefined) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
+  if (isArrayType(type)) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
   if (type === "regclass") throw unsupported("a regclass as a result", "Cast it to oid.");
+  // PostgreSQL keeps an interval's days and hours separate, whereas Patina has only microseconds. That is enough only
+  // for the difference of two times (`isElapsed`).
   if (type === "interval" && isElapsed !== true)
     throw unsupported("this interval as a result", "Use extract(epoch from …).");
 }

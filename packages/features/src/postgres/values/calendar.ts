@@ -6,7 +6,7 @@ import { unsupported } from "../refusals.js";
 import { DAY, dayOf, microsOf, timeText } from "./times.js";
 
 /** The character range of each field in a time's text. */
-const PLACES: ReadonlyMap<string, readonly [start: number, end: number]> = new Map([
+const FIELD_RANGES: ReadonlyMap<string, readonly [start: number, end: number]> = new Map([
   ["year", [0, 4]],
   ["month", [5, 7]],
   ["day", [8, 10]],
@@ -25,9 +25,9 @@ const PATTERNS: ReadonlyMap<string, string> = new Map([
 /** Supplies the lowest value of each field that a truncation resets. */
 const START = "0001-01-01 00:00:00";
 
-function placeOf(field: string): readonly [number, number] {
-  const place = PLACES.get(field);
-  if (place !== undefined) return place;
+function rangeOf(field: string): readonly [number, number] {
+  const range = FIELD_RANGES.get(field);
+  if (range !== undefined) return range;
   throw unsupported(`the field "${field}" of a time`, "Use year, quarter, month, week, day, hour, minute or second.");
 }
 
@@ -37,22 +37,28 @@ function daysSinceMonday(time: string): number {
 
 export function fieldOf(field: string, time: string): number {
   if (field === "epoch") return Number(microsOf(time)) / 1e6;
-  if (field === "second") return Number(time.slice(17));
+  if (field === "second") return Number(time.slice(17)); // Includes the fraction.
   if (field === "dow") return dayOf(time).getUTCDay();
   if (field === "isodow") return daysSinceMonday(time) + 1;
   if (field === "doy") return Number((microsOf(time) - microsOf(truncateTime("year", time))) / DAY) + 1;
   if (field === "quarter") return Math.ceil(fieldOf("month", time) / 3);
-  if (field !== "week") return Number(time.slice(...placeOf(field)));
-  const thursday = timeText(microsOf(truncateTime("week", time)) + 3n * DAY); // A week belongs to the year of its Thursday.
+  if (field === "week") return isoWeekOf(time);
+  return Number(time.slice(...rangeOf(field)));
+}
+
+/** A week belongs to the year of its Thursday, so that day's number in the year (`doy`) gives the week's number. */
+function isoWeekOf(time: string): number {
+  const thursday = timeText(microsOf(truncateTime("week", time)) + 3n * DAY);
   return Math.ceil(fieldOf("doy", thursday) / 7);
 }
 
 export function truncateTime(field: string, time: string): string {
   if (field === "week") return timeText(microsOf(time.slice(0, 10)) - BigInt(daysSinceMonday(time)) * DAY);
   if (field === "quarter") {
-    return `${time.slice(0, 5)}${String(fieldOf(field, time) * 3 - 2).padStart(2, "0")}${START.slice(7)}`;
+    const firstMonth = String(fieldOf("quarter", time) * 3 - 2).padStart(2, "0");
+    return `${time.slice(0, "YYYY-".length)}${firstMonth}-01 00:00:00`;
   }
-  const [, end] = placeOf(field);
+  const [, end] = rangeOf(field);
   return time.slice(0, end) + START.slice(end);
 }
 
@@ -63,6 +69,6 @@ export function formatTime(time: string, format: string): string {
     // A pattern must be entirely in upper case or entirely in lower case.
     const field = /^[A-Z\d]+$|^[a-z\d]+$/.test(pattern) ? PATTERNS.get(pattern.toUpperCase()) : undefined;
     if (field === undefined) throw unsupported(`the format "${format}"`, "Use YYYY, MM, DD, HH24, MI and SS.");
-    return time.slice(...placeOf(field));
+    return time.slice(...rangeOf(field));
   });
 }

@@ -1,8 +1,11 @@
 /**
- * The routes with which regions write to the global index. A region's publisher sends a row for each app that appears,
- * disappears or changes its class, and a regular heartbeat. The router first checks each request's signature, and the
- * region, number and timestamps of its rows. A rejected request changes nothing, and is counted in the metrics under
- * its error code.
+ * The routes with which regions write to the global index, the routers' list of which apps run where. One agent of each
+ * region, its publisher, sends a regular heartbeat, and a row for each app that appears, disappears or changes its
+ * class (`serving` or `standby`). A row's `high_water` is the latest timestamp of the app's data.
+ *
+ * The router checks each request's signature, and the region, number and timestamps of its rows. If a check fails, the
+ * whole request is rejected, and counted in the metrics under its error code. A single malformed row is only skipped
+ * and returned as `refused`, so that it does not block other apps.
  */
 import { bodyOf, serve } from "@patina/api";
 import { AppError, asAppError, type RowWrite, usableApi } from "@patina/base";

@@ -1,7 +1,11 @@
 /**
  * Registers a router's lookup routes: an app's endpoints, placement and explanation, and the lists of apps and regions.
- * The list of regions also helps workers during a network partition. It says whether a region has competing publishers,
- * and gives a worker the "roll call": the agents of its region that have recently contacted this router.
+ * They read the router's in-memory index, in which `rib.regions` has each region's last heartbeat, and `rib.fib` maps
+ * apps to their regions.
+ *
+ * The list of regions also helps workers during a network partition. Normally one agent, the publisher, sends a
+ * region's heartbeats, so two competing publishers reveal a divided region. A worker also gets the "roll call": the
+ * agents of its region that have recently contacted this router.
  */
 import { type DirectRoute, leaseOf, serve } from "@patina/api";
 import { isUpFor } from "@patina/base";
@@ -29,15 +33,11 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
   const publishers = new Publishers();
   const rollCall = new RollCall(systemNow().monotonicMs);
-  // Record the sender of each heartbeat, whose URL comes first in `apis`, in order to detect competing publishers.
-  rib.followRegions((region) =>
-    publishers.note(
-      region,
-      rib.regions.get(region)?.apis[0],
-      systemNow().monotonicMs,
-      reachesMostRouters(parts.daemon),
-    ),
-  );
+  // Record the sender of each heartbeat, in order to detect competing publishers.
+  rib.followRegions((region) => {
+    const senderUrl = rib.regions.get(region)?.apis[0];
+    publishers.note(region, senderUrl, systemNow().monotonicMs, reachesMostRouters(parts.daemon));
+  });
   serve(app, API.listRegions, (c) => {
     const { isGuest, cluster, node } = leaseOf(c).caller;
     const now = systemNow();

@@ -45,10 +45,11 @@ export function openDatabase(parts: {
     node: dataDir.identity.nodeId,
     worker: config.worker ?? dataDir.identity.nodeId,
     newDbId,
-    // A clone runs at another address or in another directory, so a change of this text reveals it.
+    // The database uses this text to notice that it is a copy, for example from a cloned disk: a copy runs at another
+    // address or in another directory than the original.
     place: `${config.gossip.advertise ?? config.gossip.address} ${dataDir.inode}`,
     schemaSql: () => schemaFiles.read(),
-    // `Maintenance` writes the log back in a background thread instead.
+    // Turn off SQLite's automatic WAL checkpoints, because a background thread runs them.
     walAutocheckpointPages: 0,
     onRow: (table, key) => blackBox.noteRow(table, key),
   });
@@ -64,9 +65,10 @@ export async function startDriver(parts: {
   readonly time: Timekeeper;
 }): Promise<AgentDriver> {
   const { config, dataDir, database, apiUrl, blackBox, security, time } = parts;
-  const hasNoChanges = database.held.size === 0;
-  const isJoining = dataDir.isJoining || hasNoChanges;
-  // A clock that no member has confirmed yet must not give the first writes timestamps in the far future.
+  const isDatabaseEmpty = database.held.size === 0;
+  const isJoining = dataDir.isJoining || isDatabaseEmpty;
+  // This host's clock may be far ahead. Until a member confirms it, timestamps stay near a time that has certainly
+  // passed: the last write, or the start of the certificate. A lone host that is not joining anyone gets no such limit.
   time.limitTimestamps(database, isJoining, security?.credentials.validFromMs ?? 0);
   const { address, advertise = address, seeds } = config.gossip;
   return AgentDriver.start({

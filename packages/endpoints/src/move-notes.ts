@@ -32,7 +32,7 @@ export interface MoveNote {
    * lack it, and match every life.
    */
   readonly life?: number;
-  /** The region in which the life began. Only there has its row ever been without a note. */
+  /** The region in which the life began. In any other region, the row has arrived together with a note. */
   readonly origin?: string;
   /** The move is unfinished: another region may still have an old row, so this note must not expire. */
   readonly open?: true;
@@ -41,8 +41,9 @@ export interface MoveNote {
    */
   readonly copied?: number;
   /**
-   * Set only in responses, once the index has had time to list the destination. If the index still does not list it,
-   * the app no longer runs there.
+   * Readers learn an app's regions from the routers' index, which lags behind a move, so they use the copy in `row`
+   * meanwhile. Responses get this flag once the index has had time to catch up. If it still lacks the destination, the
+   * app no longer runs there, and readers ignore the copy.
    */
   readonly late?: true;
 }

@@ -35,7 +35,8 @@ export function assessRow(
   out: Out | undefined,
   rules: EndpointRules,
 ): RowAssessment {
-  // The keys of `hosts` are the columns that can name a worker. The first one that is set in this row counts.
+  // `hosts` looks like `{ worker: { "iad-3": "dead" } }`. It has a key for every column that can name a worker, even if
+  // no worker is down. The first of these columns that is set in this row counts.
   const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
   const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
   const worker = column === undefined ? undefined : String(row[column]);
@@ -73,6 +74,7 @@ export function troubleOf(
 ): Cause | "passing" | undefined {
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
   if (!isStartedRow(row, rules)) {
+    // A registrar marks a machine as stopped if it fails a check or is in maintenance. Only the former is trouble.
     const wasStoppedByCheck = isFailing(failedCheck(id, region.out, row));
     if (!wasStoppedByCheck) return undefined;
     return reason ?? "failed-check";

@@ -17,14 +17,14 @@ import type { Contact } from "./region-machines.js";
 /** A region as one caller sees it. */
 export interface SteeredRegion {
   readonly region: string;
-  /** Undefined for a live region. Otherwise the region is unreachable, or has only just returned. */
+  /** Undefined for a live region. A region that is unreachable, or has only just returned, is treated as lost. */
   readonly contact?: Contact | undefined;
   /**
    * Most of the region's agents are unreachable. It spills over regardless of `endpoints.spill`, because its remaining
    * hosts would otherwise get the whole region's traffic.
    */
   readonly isMinority?: boolean;
-  /** Only the region's last known machines are available. */
+  /** Only the region's last known machines are available. It may still be live, as when the routers are down. */
   readonly isUnheard: boolean;
   /** The index says that the region serves the app, but its machines are no longer known. */
   readonly isUncounted: boolean;
@@ -66,6 +66,12 @@ export interface RegionShare {
   readonly reason: ShareReason;
 }
 
+/**
+ * A region with its numbers of machines:
+ * - `counted` are meant to serve, and make up the region's normal size.
+ * - `passing` are healthy. They include the `demoted` ones, whose workers' latest rows may be missing.
+ * - `used` may get traffic. If the app has no healthy machine, they include those on unreachable workers.
+ */
 type CountedRegion = SteeredRegion & RegionCapacity;
 type Slots = Pick<RegionShare, "seats" | "reason">;
 
@@ -80,13 +86,15 @@ export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): Re
   return countedRegions.map((it) => {
     const { seats, reason } = slotsByRegion.get(it) ?? { seats: 0, reason: whyNoSlots(it) };
     const share = seats === 0 ? 0 : seats / totalSeats;
-    // Demoted machines, whose workers' rows may be out of date, earn slots but are not reported as healthy.
+    // Demoted machines earn slots, so that doubt about one worker causes no spill, but are not reported as healthy.
     return { region: it.region, passing: it.passing - it.demoted, counted: it.counted, seats, share, reason };
   });
 }
 
 function withCapacity(region: SteeredRegion): CountedRegion {
-  const { used, passing, demoted, counted } = countCapacity(region.machines, new Set(region.out?.departed));
+  // Workers that have been unreachable for over an hour no longer add to the region's normal size.
+  const departedWorkers = new Set(region.out?.departed);
+  const { used, passing, demoted, counted } = countCapacity(region.machines, departedWorkers);
   return { used, passing, demoted, counted, ...region };
 }
 
@@ -108,7 +116,7 @@ function assignSlots(regions: readonly CountedRegion[], spills: boolean): Map<Co
     // while the routers are down, and a tiny first region must not then get all of a lost region's traffic.
     if (region.isUnheard && !first.isUnheard) continue;
     // The target is half the normal size, scaled by this region's own healthy fraction, so that equally degraded
-    // regions send each other no traffic.
+    // regions send each other no traffic. With 2 of 10 healthy in both, the target is 1, and the first has 2 already.
     const targetSeats = Math.floor((normalSize * region.passing) / region.counted / 2);
     const seats = Math.min(region.passing, targetSeats - totalSeats);
     if (seats <= 0) continue;

@@ -22,7 +22,9 @@ export const REGISTRAR_ROW_ID = /^([^/]+)\/(?:docker|file|consul)\//;
 export function refuseRegistered(states: readonly MoveState[], { id, to }: MoveMachine): void {
   const registrarWorker = REGISTRAR_ROW_ID.exec(id)?.[1];
   const withRow = states.filter(({ row }) => row !== null);
-  if (id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER)) {
+  // The rows that the Kubernetes registrar writes have no worker.
+  const isManagedPod = id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER);
+  if (isManagedPod) {
     throw new AppError(
       "bad-request",
       `${id} is a pod that \`patina register --kubernetes\` manages, so it cannot move`,
@@ -32,7 +34,8 @@ export function refuseRegistered(states: readonly MoveState[], { id, to }: MoveM
     );
   }
   if (registrarWorker === undefined || registrarWorker === to || withRow.length === 0) return;
-  if (withRow.some(({ worker }) => worker !== registrarWorker)) return; // An earlier release has moved it.
+  // Earlier releases allow such moves. A row that already names another worker than its id has no registrar to lose.
+  if (withRow.some(({ worker }) => worker !== registrarWorker)) return;
   throw new AppError(
     "bad-request",
     `${id} is managed by \`patina register\` on ${registrarWorker}, so it cannot move`,
@@ -62,6 +65,7 @@ export async function assertMayWrite(target: Region): Promise<void> {
   try {
     await sendStep(target, { kind: "take", id: "" });
   } catch (thrown) {
-    if (!(thrown instanceof AppError) || isDenied(thrown) || !isDefiniteRejection(thrown)) throw thrown;
+    const hasPassedPermissionCheck = thrown instanceof AppError && !isDenied(thrown) && isDefiniteRejection(thrown);
+    if (!hasPassedPermissionCheck) throw thrown;
   }
 }

@@ -35,12 +35,13 @@ export async function cancelOrExplain(
   if (!isOpen && !mayBeApplied) return error; // The move has not begun.
   const withHint = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
-  // `copied` marks a step that restores a lost row of an earlier move, which cannot be cancelled.
+  // The step `arrive` writes the row at the destination, with a note that names the source region. If the note has
+  // `copied`, the step only restores a row that the destination lost after an earlier move, which cannot be cancelled.
   const wasNewRowRejected = sent?.kind === "arrive" && !mayBeApplied;
   if (wasNewRowRejected && sent.note.copied === undefined) {
-    const { open, unread } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
-    if (open.length + unread.length === 0)
-      return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
+    const { open, unread: unreadRegions } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
+    const isCancelled = open.length === 0 && unreadRegions.length === 0;
+    if (isCancelled) return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
   }
   const state = `The move of ${move.id} ${isOpen ? "is" : "may be"} open`;
   return withHint(`${state}: repeat the command to continue it, or end it with \`${moveCommandFor(move)} --settle\`.`);

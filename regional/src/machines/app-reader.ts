@@ -31,14 +31,14 @@ export type LastClass = (app: string) => PlacementClass | undefined;
 export class AppReader {
   readonly #database: ReplicatedDatabase;
   readonly #lastClass: LastClass;
-  readonly #definition: ViewDefinition;
+  readonly #view: ViewDefinition;
   /** Caches `#source` for the current schema, because it is needed for every changed app. */
   #cachedSource: { readonly schema: string; readonly source: string | undefined } | undefined;
 
   constructor(database: ReplicatedDatabase, lastClass: LastClass = () => undefined) {
     this.#database = database;
     this.#lastClass = lastClass;
-    this.#definition = new ViewDefinition(database);
+    this.#view = new ViewDefinition(database);
   }
 
   /**
@@ -72,7 +72,7 @@ export class AppReader {
     if (this.#source !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
       this.#database.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
-    const unread = this.#database.apps.machineTables().filter((it) => hasAddress(it) && !this.#definition.reads(it));
+    const unread = this.#database.apps.machineTables().filter((it) => hasAddress(it) && !this.#view.reads(it));
     if (unread.length === 0) return undefined;
     return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply FILE --region ${this.#database.cluster.name}\`, or mark the tables of machines with \`-- @machines\``;
   }
@@ -83,14 +83,15 @@ export class AppReader {
 
   /**
    * A number that changes whenever the view, or a column that it uses, changes. The publisher then re-examines all
-   * apps.
+   * apps. The publisher runs only while there is a number, which matters if this agent has no view:
    *
-   * It is 0 if the schema defines no apps: such a region must still send heartbeats, or `patina status` would not find
-   * it. It is undefined if this agent has no view only because it has not adopted the cluster's schema. The agent must
-   * then not publish, because it would withdraw the apps that the other agents have.
+   * - If the cluster's schema defines no apps, the result is 0. The region must still send heartbeats, or
+   *   `patina status` would not find it.
+   * - If this agent has not adopted the cluster's schema, the result is undefined. Publishing would withdraw the apps
+   *   that the other agents have.
    */
   get definition(): number | undefined {
-    const { version } = this.#definition;
+    const { version } = this.#view;
     if (version !== undefined) return version;
     const hasClusterSchema = this.#database.schemas.unadopted === undefined;
     return hasClusterSchema ? DEFINES_NO_APPS : undefined;
@@ -146,7 +147,8 @@ export class AppReader {
     const asText = readClass(app);
     // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
     // converting either.
-    const rows = asText.length === 0 && INTEGER_NAME.test(app) ? readClass(BigInt(app)) : asText;
+    const isAbsentAsText = asText !== "unreadable" && asText.length === 0;
+    const rows = isAbsentAsText && INTEGER_NAME.test(app) ? readClass(BigInt(app)) : asText;
     if (rows === "unreadable") return rows;
     const [row] = rows;
     return row === undefined ? undefined : classFrom(row[0]);

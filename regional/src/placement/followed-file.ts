@@ -61,6 +61,7 @@ export class FollowedFile {
   readonly #options: FollowedFileOptions;
   readonly #path: string;
   readonly #unsaved = new Set<string>();
+  /** Reads and writes the file's rows. Its `apps` are those that the file currently has. */
   readonly #tables = new FollowedTables();
   readonly #saveTimer = new DeadlineTimer(() => this.#onSaveDue());
   #db: Database | undefined;
@@ -118,7 +119,10 @@ export class FollowedFile {
     this.#saveWithin(SAVE_AFTER_MS);
   }
 
-  /** The app's state, or undefined if it has neither regions nor related names, and so is not worth saving. */
+  /**
+   * The app's state, or undefined if it is not worth saving. An app that runs nowhere is saved only if its `names` lead
+   * to other apps, as `shop` leads to `Shop` in DNS.
+   */
   #partToSave(app: string): FleetPart | undefined {
     const part = this.#options.source.link.mirror.get(app)?.part;
     if (part === undefined) return undefined;
@@ -156,7 +160,8 @@ export class FollowedFile {
     db.transaction(() => {
       const unsavedAtStart = this.#unsaved.size;
       for (const app of this.#unsaved) {
-        if (this.#unsaved.size < unsavedAtStart && monotonicMs() > untilMs) break;
+        const hasSavedAny = this.#unsaved.size < unsavedAtStart;
+        if (hasSavedAny && monotonicMs() > untilMs) break;
         const entry = mirror.get(app);
         const part = this.#partToSave(app);
         this.#unsaved.delete(app);
@@ -171,10 +176,15 @@ export class FollowedFile {
       }
       // Advance the contact time only when all changes are saved. Otherwise, an unsaved app would look current after a
       // crash.
-      if (this.#unsaved.size === 0)
-        this.#savedContactMs = Math.min(mirror.currentAtMs, ...mirror.lateApps().map(([, atMs]) => atMs));
+      if (this.#unsaved.size === 0) this.#savedContactMs = this.#allAppsCurrentAtMs();
       writeContact(db, toWallMs(this.#savedContactMs), places);
     })();
+  }
+
+  /** The time up to which all of the router's changes have arrived, even for the apps whose updates are delayed. */
+  #allAppsCurrentAtMs(): number {
+    const { mirror } = this.#options.source.link;
+    return Math.min(mirror.currentAtMs, ...mirror.lateApps().map(([, atMs]) => atMs));
   }
 
   #restartLongLog(): void {

@@ -1,13 +1,14 @@
 /**
- * Regularly asks the routers which agents are publishing for this region. The responses serve four purposes:
- * - A host can find its region again after all its seeds and peers have been replaced.
- * - An agent with an empty database does not start a second copy of a region that already exists.
- * - A region with two publishers, one on each side of a network partition, reports `divided-region`.
- * - An agent that can reach less than half of its region learns which hosts are still running (the "roll call").
+ * Finds agents of this region that gossip cannot see, for example across a network partition, or after all of this
+ * host's seeds and peers have been replaced. One agent of each region, its publisher, sends the routers heartbeats that
+ * list the agents it can reach. This class polls the routers for that list, and tries to join an "unknown peer": a
+ * listed agent with which it has no contact.
  *
- * Each poll asks the routers, lets `OtherAgents` interpret the response, and tries to join one "unknown peer": an agent
- * that the routers list, but that this agent has no contact with. An agent that started empty `isUnproven` until it has
- * ruled out that its region already exists, and `mustJoin` while it is waiting for unknown peers.
+ * For example, `iad-4` starts with an empty database, and must not found a second copy of its region. It `isUnproven`
+ * until it has ruled that out. If a router lists `iad-1`, it `mustJoin` that peer first. `OtherAgents` has both flags.
+ *
+ * The responses also reveal a second publisher (a "rival"), which is reported as `divided-region`. Their "roll call"
+ * tells an agent that reaches less than half of its region which hosts are still running.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -72,6 +73,7 @@ export class RegionFinder implements RouterReports {
     this.#daemon.onEvent((event) => {
       if (event.kind === "synced" && this.#otherAgents.mustJoin) setImmediate(() => this.#recheckUnknownPeers());
       if (event.kind !== "member") return;
+      // Record each contact, because a publisher is a rival only if it keeps publishing after contact was lost.
       const isOrWasLive = isLive(event.member.state) || isLive(event.previous);
       if (!isOrWasLive) return;
       const api = usableApi(event.member.meta.api);
@@ -127,7 +129,7 @@ export class RegionFinder implements RouterReports {
     }
   }
 
-  /** Asks all routers, and assesses the first response. If none responds, it returns the first router's error. */
+  /** Asks all routers, and uses the first response. If none responds, it returns the first router's error. */
   async #askRouters(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.database.cluster;
     const asking = this.#routers.inOrder(name).map(async (api) => {
@@ -142,7 +144,7 @@ export class RegionFinder implements RouterReports {
       this.#recheckUnknownPeers();
       return answer;
     }
-    this.#assess(answer.regions.find((it) => it.region === name && it.generation === generation));
+    this.#compareWithMembers(answer.regions.find((it) => it.region === name && it.generation === generation));
     return undefined;
   }
 
@@ -151,11 +153,12 @@ export class RegionFinder implements RouterReports {
    * while the routers are down.
    */
   #recheckUnknownPeers(): void {
-    if (this.#otherAgents.mustJoin)
-      this.#assess({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
+    if (!this.#otherAgents.mustJoin) return;
+    // No router has sent this list. The zeros keep it from proving that the region is lost, or that it is undivided.
+    this.#compareWithMembers({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
-  #assess(region: RegionAtRouter | undefined): void {
+  #compareWithMembers(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
     const hadToJoin = this.#otherAgents.mustJoin;
     this.#otherAgents.update(region, this.#knownAgents(), systemNow().monotonicMs);
@@ -182,6 +185,7 @@ export class RegionFinder implements RouterReports {
 
   /**
    * The URLs of this agent and its live peers. `hasPast` is true if the database also lists absent or evicted members.
+   * Its data is then older than the present members, so this agent is not founding a second copy of the region.
    */
   #knownAgents(): KnownHere {
     const { database, apiUrl, nodeId } = this.#daemon;

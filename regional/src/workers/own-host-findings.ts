@@ -31,13 +31,14 @@ export function watchOwnHost(
       : `node ${joinNames(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
   });
   daemon.watchFinding("waiting-machines", () => {
+    // Machines of hosts that have been removed need no warning, because their rows will be deleted automatically.
     const ids = availability.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
     return ids.length === 0 || ownName.nameConflict !== undefined
       ? undefined
       : `machines of a former host with this worker's name get no traffic: ${joinNames(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;
   });
   daemon.watchFinding("inherited-drain", () => {
-    // The `tenure` record says when this host got its worker name.
+    // `orders` has the name's administrative records: when it was drained, and when each host got it (`tenure`).
     const orders = daemon.database.orders.of(worker);
     const tenure = orders[`tenure/${daemon.nodeId}`];
     if (orders.drain === undefined || tenure === undefined) return undefined;
@@ -46,6 +47,7 @@ export function watchOwnHost(
       ? `the name ${name} was drained before this host got it, so its machines get no traffic. End the drain with \`patina workers resume ${name}\`, or drain the worker again to confirm it`
       : undefined;
   });
+  // If the region deleted this worker's rows while the host was away, `ownReturn` tries to write them again.
   daemon.watchFinding(
     "dropped-rows",
     () =>

@@ -24,17 +24,17 @@ export class OwnName {
   readonly #workers: Workers;
   readonly #worker: string;
   /** True if the region did not know this node when the agent started. */
-  readonly #isNew: boolean;
+  readonly #wasUnknownAtStart: boolean;
   #isWriting = false;
-  /** Once this is true, a later name conflict does not make the agent unready. */
-  #hasBeenReady = false;
+  /** The name delays readiness only at startup. Once that wait is over, no name conflict makes the agent unready. */
+  #isStartupWaitOver = false;
 
   constructor(daemon: Inputs, workers: Workers) {
     const { database, nodeId } = daemon;
     this.#daemon = daemon;
     this.#workers = workers;
     this.#worker = database.owners.self.worker;
-    this.#isNew =
+    this.#wasUnknownAtStart =
       !database.workers.all().has(nodeId) && database.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
   }
 
@@ -45,7 +45,7 @@ export class OwnName {
   tick(): void {
     const rows = this.#isWriting ? [] : this.#pendingWrites();
     if (rows.length === 0) {
-      // The agent must notice that it has been ready even if nobody requests `/readyz`.
+      // The startup wait must end even if nobody requests `/readyz`.
       this.#updateReadiness();
       return;
     }
@@ -53,7 +53,8 @@ export class OwnName {
     void writeRows(this.#daemon, rows)
       .then(() => this.#workers.refresh())
       .catch((err: unknown) => {
-        this.#hasBeenReady = true;
+        // An agent that cannot write becomes ready without its name. The next tick tries again.
+        this.#isStartupWaitOver = true;
         this.#daemon.log.debug({ err }, "cannot name this agent's worker yet");
       })
       .finally(() => (this.#isWriting = false));
@@ -77,8 +78,11 @@ export class OwnName {
       // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
       // case.
       const wasRevertedByRestore = tenure !== undefined && !database.workers.all().has(nodeId);
-      const isNewHost = !wasRevertedByRestore && this.#workers.isDistinct;
-      return isNewHost ? [...namingWrites, database.orders.ordering(worker, kind, nowMs, [])] : namingWrites;
+      if (wasRevertedByRestore) return namingWrites;
+      const isEarlierHostWithNewDisk = !this.#workers.isDistinct;
+      if (isEarlierHostWithNewDisk) return namingWrites;
+      const tenureWrite = database.orders.ordering(worker, kind, nowMs, []);
+      return [...namingWrites, tenureWrite];
     }
     const hosts = database.workerRows.hosts(worker);
     // A removed host never takes over, or two removed hosts would take the name from each other for ever.
@@ -102,21 +106,22 @@ export class OwnName {
     return reason === undefined ? [] : [reason];
   }
 
-  /** Returns why the agent is not ready, or else remembers that it has been ready. */
+  /** Returns why the agent is not ready, or else ends the startup wait. */
   #updateReadiness(): string | undefined {
     const { database, hasSynced } = this.#daemon;
-    if (this.#hasBeenReady || !hasSynced) return undefined;
+    if (this.#isStartupWaitOver || !hasSynced) return undefined;
     const isRecording = this.#isRecordingName();
-    const conflict = this.#isNew ? this.nameConflict?.message : undefined;
+    const conflict = this.#wasUnknownAtStart ? this.nameConflict?.message : undefined;
     const reason = conflict ?? (isRecording ? this.#recordingMessage : undefined);
-    this.#hasBeenReady = reason === undefined || database.refusesWrites;
-    return this.#hasBeenReady ? undefined : reason;
+    if (reason !== undefined && !database.refusesWrites) return reason;
+    this.#isStartupWaitOver = true;
+    return undefined;
   }
 
   #isRecordingName(): boolean {
     const recordedName = this.#daemon.database.workers.all().get(this.#daemon.nodeId);
     if (recordedName !== this.#worker) return true;
-    if (!this.#isNew) return false;
+    if (!this.#wasUnknownAtStart) return false;
     return this.#isWriting || this.#pendingWrites().length > 0;
   }
 
@@ -140,7 +145,8 @@ export class OwnName {
   /** The error that explains why this agent may not act for its worker. Undefined if it holds the name. */
   get refusal(): AppError | undefined {
     const { database, nodeId } = this.#daemon;
-    if (HOST_STATES[this.#workers.stateOf(nodeId)].writes && !this.#workers.isReplaced) return undefined;
+    const stateAllowsWrites = HOST_STATES[this.#workers.stateOf(nodeId)].writes;
+    if (stateAllowsWrites && !this.#workers.isReplaced) return undefined;
     // If an unwritable disk prevents recording the name, let the write fail with the disk's error, which is more
     // useful.
     if (database.refusesWrites) return this.nameConflict;

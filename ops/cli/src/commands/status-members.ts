@@ -2,7 +2,7 @@
  * Checks a cluster's gossip membership for `patina status`, by comparing one agent's member list with the agents that
  * responded to the command. An agent that responds although its peer considers it dead is either revoked or behind a
  * network partition (`cut`). The check also reports `unheard` members, which the agent knows from its database but has
- * had no contact with since it started.
+ * had no contact with since it started, and `routerHosts`, the members' hosts on which a router runs.
  */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
@@ -19,7 +19,7 @@ const TIMEOUT_MS = 3000;
 
 /**
  * Uses the first agent that responds. One view is enough, because in a partition every member loses contact with the
- * other side.
+ * other side. `up` has the agents that responded to the command.
  */
 export async function membershipFacts(
   cluster: string,
@@ -35,6 +35,7 @@ export async function membershipFacts(
     // A responding agent counts as revoked only if no valid member has taken over its address.
     const revokedButRunning = up.filter(({ api }) => revokedMembers.some(isAt(api)) && !validMembers.some(isAt(api)));
     const partitioned = runningButDeclaredDead(validMembers, up);
+    // The global cluster's members are the routers themselves, so only a region needs their URLs for comparison.
     const routerApis = cluster === GLOBAL_CLUSTER ? undefined : routers.map(({ api }) => api);
     return {
       revoked: revokedButRunning.map(({ name }) => name),

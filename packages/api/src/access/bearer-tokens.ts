@@ -45,22 +45,29 @@ export class BearerTokens {
   }
 }
 
-/** Builds a verified token's caller. Its `whyEnded` records a use, and returns why the token is invalid now, if so. */
+/**
+ * Builds a verified token's caller. The token can expire, be extended or be revoked while the caller is cached, so
+ * `ifStillValid` calls its `whyEnded` for each request. That records the use, and returns any reason for rejecting it.
+ */
 function tokenCaller(stored: StoredToken, options: IdentifierOptions): Caller {
   const { tokenOf, onUsed } = options;
   const { ids, problem } = checkToken(stored, options);
   const { right, apps } = parseScope(stored.right);
   const used = { kind: "token", id: stored.id } as const;
-  let lastCheck = { stored, problem };
+  let checkedToken = stored;
+  let findProblem = problem;
 
   const whyEnded = (): string | undefined => {
     const current = tokenOf(stored.id);
     const isSameToken = current?.hash === stored.hash && current.right === stored.right;
     if (!isSameToken) return UNKNOWN_TOKEN;
-    // `checkToken` is costly, so it is repeated only for a new object. The `problem` function that it returns is cheap.
-    if (current !== lastCheck.stored) lastCheck = { stored: current, problem: checkToken(current, options).problem };
+    // `checkToken` is costly, so it is repeated only if the stored token has changed, as when it is extended.
+    if (current !== checkedToken) {
+      findProblem = checkToken(current, options).problem;
+      checkedToken = current;
+    }
     onUsed?.(used);
-    return lastCheck.problem();
+    return findProblem();
   };
 
   const name = `token ${stored.id} ${stored.name}`.trim();

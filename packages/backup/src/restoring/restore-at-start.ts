@@ -71,6 +71,10 @@ class StartingNode {
   readonly #isEmpty: boolean;
   /** Whether the previous process exited because it learned that the cluster was restored. */
   readonly #expectsNewGeneration: boolean;
+  /**
+   * True from the outset for an empty node that is configured to start from a checkpoint (`bootstrap`). For any other
+   * node, it becomes true once the store has named a generation to restore, and stays true if that restore fails.
+   */
   #mustRestore: boolean;
   #generationInStore = FIRST_GENERATION;
 
@@ -84,7 +88,8 @@ class StartingNode {
   }
 
   /**
-   * True if the node has usable data. The caller must also promise, with `lookWithinMs`, to keep checking the store.
+   * True if the node has usable data, and the agent will keep checking the store after it has started. An agent that
+   * does so sets `lookWithinMs`, which limits how long its start waits for the store.
    */
   get canStartDespiteAnyError(): boolean {
     const hasUsableData = !this.#isEmpty && !this.#mustRestore;
@@ -115,13 +120,18 @@ class StartingNode {
   #storeTimeoutMs(isFirstAttempt: boolean): number | undefined {
     const noTimeout = undefined;
     const { generationAtSeeds, lookWithinMs } = this.#start;
-    if (this.#mustRestore) return isFirstAttempt && generationAtSeeds !== undefined ? ASK_SEEDS_AFTER_MS : noTimeout;
-    return this.#isEmpty || this.#expectsNewGeneration ? noTimeout : lookWithinMs;
+    if (this.#mustRestore) {
+      const canAskSeeds = generationAtSeeds !== undefined;
+      return isFirstAttempt && canAskSeeds ? ASK_SEEDS_AFTER_MS : noTimeout;
+    }
+    const dataSeemsCurrent = !this.#isEmpty && !this.#expectsNewGeneration;
+    return dataSeemsCurrent ? lookWithinMs : noTimeout;
   }
 
   /** Returns the generation in which the node starts although the store has failed. */
   async startWithoutStore(error: AppError): Promise<number | "must-wait"> {
-    // A seed may have missed a rollback. The store corrects that once it responds, but a moved store never will.
+    // A seed may have missed an operator's restore. Following it is acceptable, because the store will later reveal the
+    // newer generation. But if the fleet has moved to another store, this one never will, so the node waits.
     const needsMovedStore = this.#mustRestore && error.code === "object-store-moved";
     if (this.#isEmpty && !needsMovedStore) {
       const seedGeneration = await this.#start.generationAtSeeds?.();

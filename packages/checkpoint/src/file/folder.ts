@@ -1,6 +1,7 @@
 /**
  * Walks down to a folder, such as `v1/iad/m`, in an object store that is a directory, and creates any missing folders
- * on the way. `FileObjectStore` does this for each write. A folder is called shared if its Unix group may use it too.
+ * on the way. `FileObjectStore` does this for each write. Several Unix users may use one store, so a new folder
+ * inherits its parent's `Access`: its owner, its group, and whether it is "shared", which lets that group use it too.
  *
  * Root needs special care, because another user could replace a folder with a symbolic link, and so make root write
  * outside the store. Root therefore opens one folder after the other without following symbolic links. It then
@@ -40,24 +41,25 @@ export interface Folder {
 }
 
 /**
- * Runs `work` in the folder whose path below `root` has the segments `names`. Missing folders are created and synced
+ * Runs `work` in the folder whose path below `storeDir` consists of `segments`. Missing folders are created and synced
  * first.
  */
 export async function inFolder<T>(
-  root: string,
-  names: readonly string[],
+  storeDir: string,
+  segments: readonly string[],
   work: (folder: Folder) => Promise<T>,
 ): Promise<T> {
   const isSuperuser = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
   // Other users can address an existing folder by its path, whereas root must always walk down to it.
-  const existing = isSuperuser ? undefined : await unlessAbsent(folderAt(join(root, ...names)));
+  const existing = isSuperuser ? undefined : await unlessAbsent(folderAt(join(storeDir, ...segments)));
   if (existing !== undefined) return work(existing);
-  // If the store itself must be created as shared, start one level higher, and create it like any other folder.
-  if (await isMissingFromSharedFolder(root)) return inFolder(dirname(root), [basename(root), ...names], work);
-  await makeDirectory(root);
-  let folder = isSuperuser ? await openFolder(root, root, OPEN_FOLDER) : await folderAt(root);
+  // A new store in a shared folder must be shared too, so start one level higher, and create it like any other folder.
+  if (await isMissingFromSharedFolder(storeDir))
+    return inFolder(dirname(storeDir), [basename(storeDir), ...segments], work);
+  await makeDirectory(storeDir);
+  let folder = isSuperuser ? await openFolder(storeDir, storeDir, OPEN_FOLDER) : await folderAt(storeDir);
   try {
-    for (const name of names) {
+    for (const name of segments) {
       const parent = folder;
       folder = (await unlessAbsent(enter(parent, name))) ?? (await createAndEnter(parent, name));
       await parent.handle?.close();
@@ -70,7 +72,7 @@ export async function inFolder<T>(
   }
 }
 
-/** Whether `path` does not exist yet, and the nearest folder above it is shared. A store that is created there must be shared too. */
+/** Whether `path` does not exist yet, and the nearest folder above it is shared. */
 async function isMissingFromSharedFolder(path: string): Promise<boolean> {
   if (await exists(path)) return false;
   const parent = await unlessAbsent(stat(dirname(path)));
@@ -118,7 +120,7 @@ async function createAndEnter(parent: Folder, name: string): Promise<Folder> {
 
 /** Creates the folder, and syncs its parent. Without `access`, this process's own user and umask apply. */
 async function createFolder(parent: Folder, name: string, access: Access | undefined): Promise<void> {
-  const isCreated = access !== undefined && (await createInChild(parent, name, access));
+  const isCreated = access !== undefined && (await createInChildProcess(parent, name, access));
   if (!isCreated) await createInThisProcess(parent, name, access);
   await syncPath(parent.path);
 }
@@ -130,7 +132,7 @@ async function createFolder(parent: Folder, name: string, access: Access | undef
  * concurrent writer. This process cannot do the same: its umask applies to all its threads, and under the systemd
  * units' `RestrictSUIDSGID=`, a later chmod(2) cannot keep the setgid bit.
  */
-async function createInChild({ path, handle }: Folder, name: string, access: Access): Promise<boolean> {
+async function createInChildProcess({ path, handle }: Folder, name: string, access: Access): Promise<boolean> {
   const script = `umask ${modesOf(access).umask} && exec mkdir -- "$0"`;
   // The child inherits the parent folder's handle as descriptor 3, through the fourth entry of `stdio`.
   const target = join(handle === undefined ? path : `${DESCRIPTORS}/3`, name);

@@ -6,6 +6,8 @@
  * A change that cannot be applied, for example because it violates a CHECK, goes into quarantine and does not delay the
  * others. Its version still counts as held (received), because requesting it again would return the same bytes. If the
  * quarantine is full, the change and all later versions of its origin are skipped, and fetched again later.
+ *
+ * Despite its name, an outcome's `quarantined` lists every rejected change, even one that the quarantine does not keep.
  */
 import {
   type ApplyOutcome,
@@ -34,9 +36,9 @@ export class RemoteApplier {
    * Applies changes in the given order and records their versions as held, in one transaction. Versions that are
    * already held are skipped.
    *
-   * `empties` are versions whose rows have all been overwritten. `dependencies` are given if the peer rebuilt the
-   * changes from its current rows. They name, for each origin, the latest version that may have overwritten omitted
-   * rows. The replica counts as incomplete until it holds those versions too.
+   * A peer may rebuild old changes from its current rows. If version 9 has overwritten a row of version 7, then 7
+   * arrives without that row, or among `empties` if it has no rows left. The replica is then incomplete until it holds
+   * 9 too. `dependencies` names, for each origin, the latest version that may have overwritten such rows.
    *
    * Throws `store-failed` if the transaction could not be committed, in which case nothing has changed.
    */
@@ -53,12 +55,14 @@ export class RemoteApplier {
         if (deferredOrigins.has(change.origin)) continue;
         const refusal = this.#applier.tryApply(change, effects, "complete");
         if (refusal !== undefined) quarantined.push({ change, reason: refusal.reason });
-        if (refusal?.isDeferred === true) {
+        const isQuarantineFull = refusal?.isDeferred === true;
+        if (isQuarantineFull) {
           deferredOrigins.add(change.origin);
           continue;
         }
         // The change is now either applied or in quarantine. In both cases, its version counts as held.
-        if (!this.#continuesChain(change)) forked.push(change);
+        const followsPreviousVersion = this.#advanceHashChain(change);
+        if (!followsPreviousVersion) forked.push(change);
         origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
         clock.observe(change.hlc);
         applied++;
@@ -105,6 +109,7 @@ export class RemoteApplier {
       const quarantined: { change: Change; reason: string }[] = [];
       let applied = 0;
       for (const change of changes) {
+        // If the change fails again, `tryApply` puts it back.
         quarantine.drop(origins.indexOf(change.origin, db), change.version);
         const refusal = this.#applier.tryApply(change, effects, "retry");
         if (refusal === undefined) applied++;
@@ -119,7 +124,7 @@ export class RemoteApplier {
    * Returns false only if the change provably does not follow from the previous version. The origin has then forked:
    * two databases have written under it.
    */
-  #continuesChain(change: Change): boolean {
+  #advanceHashChain(change: Change): boolean {
     const { origins } = this.#parts;
     const previousLink = origins.link(change.origin);
     const { origin, version, chain } = change;

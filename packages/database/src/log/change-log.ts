@@ -1,8 +1,8 @@
 /**
  * Records which rows each version (transaction) wrote, so that the version can be rebuilt for a peer that missed it.
- * Each version appends one entry with the keys of its rows, or several entries if there are many keys. An index on each
- * row's (origin, version) would give the same information, but every write would move an index entry to a random page,
- * which costs more than writing the row.
+ * Each origin (writer) numbers its own versions. A version appends one entry with the keys of its rows, or several if
+ * there are many keys. An index on each row's (origin, version) would give the same information, but every write would
+ * move an index entry to a random page, which costs more than writing the row.
  *
  * A logged key is dead once a later version has overwritten its row. Readers skip dead keys, and a background sweep
  * removes them. This class estimates their number to decide when a sweep is due. With 100,000 live keys, for example,
@@ -73,8 +73,9 @@ export class ChangeLog {
   }
 
   /**
-   * Returns the keys of rows that arrived in a merge and whose version is not held yet. It includes rows that have
-   * since been overwritten or deleted.
+   * Returns the keys, live or dead, that are logged under versions which this replica has not received in full. They
+   * arise when it copies a peer's snapshot: rows are logged as they arrive, but the latest version received from each
+   * origin (its `head`) advances only when the copy is finished.
    */
   unheld(): LoggedKey[] {
     const sql = `SELECT keys FROM _patina_origins AS known CROSS JOIN _patina_log AS log

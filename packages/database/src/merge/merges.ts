@@ -28,9 +28,12 @@ import { decodeBody } from "../rows/row-codec.js";
 import { ReceivedRows } from "./received-rows.js";
 import { RowSweep } from "./row-sweep.js";
 
+const NO_TIMESTAMP = 0n;
+
 export class Merges {
+  /** `origins` tracks which versions this replica holds, and `plain` is the SQLite connection for internal work. */
   readonly #context: DatabaseContext;
-  readonly #collector: TombstoneCollector;
+  readonly #tombstones: TombstoneCollector;
   readonly #onRemoved: (rows: readonly ChangedRow[]) => void;
   #received = new ReceivedRows();
   /** The versions whose changes could not be decoded. Their rows are unknown, so the sweep removes none of them. */
@@ -43,7 +46,7 @@ export class Merges {
     onRemoved: (rows: readonly ChangedRow[]) => void,
   ) {
     this.#context = context;
-    this.#collector = collector;
+    this.#tombstones = collector;
     this.#onRemoved = onRemoved;
   }
 
@@ -102,19 +105,22 @@ export class Merges {
   finish(peerVersions: ReadonlyMap<OriginId, Ranges>, purgeRecord: PurgeRecord | undefined): void {
     const { origins, plain, clock } = this.#context;
     this.#write("NORMAL", () => {
-      for (const [origin, versions] of peerVersions)
-        this.#holdWithoutChanges(origin, versions.subtract(heldVersions(origins.holding(origin))));
+      for (const [origin, versions] of peerVersions) {
+        const alreadyHeld = heldVersions(origins.holding(origin));
+        this.#holdWithoutChanges(origin, versions.subtract(alreadyHeld));
+      }
       if (purgeRecord === undefined) return;
       for (const [origin, version] of purgeRecord.heads)
-        this.#collector.recordPurged(origins.indexOf(origin, plain), version);
-      this.#collector.raiseHorizon(purgeRecord.horizon, purgeRecord.settled);
+        this.#tombstones.recordPurged(origins.indexOf(origin, plain), version);
+      this.#tombstones.raiseHorizon(purgeRecord.horizon, purgeRecord.settled);
       for (const [origin, versions] of peerVersions) this.#discardQuarantined(origin, versions);
     });
     clock.observe(purgeRecord?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
   }
 
   /**
-   * Stops waiting for versions of permanently lost origins. Returns whether rows remain whose versions are not held.
+   * Stops waiting for the missing versions of permanently lost origins. Returns whether rows of an unfinished merge
+   * remain: a merge stores rows as they arrive, but only `finish` records their versions as held.
    */
   giveUp(lost: readonly OriginId[]): boolean {
     const { origins, engine } = this.#context;
@@ -129,8 +135,8 @@ export class Merges {
   }
 
   /**
-   * Discards the quarantined changes of merged versions. The merge has brought all their surviving rows, so a retry
-   * could only bring deleted rows back.
+   * The quarantine keeps changes that could not be applied, for a later retry. This discards those of merged versions:
+   * the merge has brought all their surviving rows, so a retry could only bring deleted rows back.
    */
   #discardQuarantined(origin: OriginId, merged: Ranges): void {
     const { quarantine } = this.#context;
@@ -139,11 +145,14 @@ export class Merges {
     }
   }
 
-  /** Records versions as held without their changes, which makes the end of the origin's hash chain unknown. */
+  /**
+   * Records versions as held although their changes never arrived. Each change normally extends a running hash of its
+   * origin's history (the "link"). That hash cannot be computed without the changes, so it becomes unknown.
+   */
   #holdWithoutChanges(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;
     const { origins, plain } = this.#context;
-    origins.hold(origin, versions, 0n, plain);
+    origins.hold(origin, versions, NO_TIMESTAMP, plain);
     origins.setLink(origin, undefined);
   }
 

@@ -6,7 +6,8 @@
  * 2. `isStalled`, because the cache gets no updates while the main thread's heartbeats are missing.
  * 3. `find`, and after a miss `ask`, which sends the main thread a question and calls back with the result.
  *
- * A name's cache key is its lower-case form, or its `exactKey` if `Web` and `web` may be different apps.
+ * DNS ignores case, but app names do not. All spellings of a name normally share one entry under its lower-case form.
+ * While `Web` and `web` may be different apps, each spelling has its own entry under its `exactKey`.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { MainThreadLookups } from "./main-thread-lookups.js";
@@ -63,6 +64,7 @@ export class KnownNames<Prepared> {
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
   readonly #questions = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
+  /** Reports cache hits to the main thread, which would otherwise take a busy name for idle, and evict it. */
   readonly #useReports = new UseReports((message) => this.#send(message));
   #heartbeatMs: number;
   /** True from the detection of a stall until the next heartbeat. */
@@ -134,6 +136,7 @@ export class KnownNames<Prepared> {
     for (const [key, state] of states) if (state !== null) this.#update(key, state);
     // Null evicts a name. Evictions come second, because a new entry may inherit an evicted entry's counters.
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
+    // Each answer gives the cache key under which its result is now stored, or null if the lookup has failed.
     for (const [name, key] of answers) {
       const waiting = this.#questions.get(name) ?? [];
       this.#questions.delete(name);

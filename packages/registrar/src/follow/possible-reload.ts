@@ -64,21 +64,29 @@ export class PossibleReload {
 
   observe({ missing, lostCount, hasGained, isCertainReload }: PollDifference, present: Items): void {
     const stillMissing = new Set([...this.#wave].filter((item) => !present.has(item)));
-    const isMassLoss = lostCount >= LOST_AT_ONCE;
-    // A mass loss after items have begun to return may be another reload, which is believed only a few times.
-    const mayBeAnotherReload = isMassLoss && !this.#isWaveGrowing;
-    const isNewWave = mayBeAnotherReload && this.#furtherReloads < FURTHER_RELOADS_MAX;
-    if (mayBeAnotherReload) this.#furtherReloads++;
-    const doLossesJoinWave = this.#isWaveGrowing || isNewWave || isCertainReload;
-    // A sign of either phase of a reload restarts the count of calm polls.
     const isRestoring = stillMissing.size < this.#wave.size && lostCount === 0;
-    const isInRemovalPhase = doLossesJoinWave && !hasGained;
-    const isRemoving = isMassLoss && isInRemovalPhase;
-    const hasSignOfReload = isCertainReload || isRestoring || isRemoving;
-    this.#calmPolls = hasSignOfReload ? 0 : this.#calmPolls + 1;
+    const isMassLoss = lostCount >= LOST_AT_ONCE;
+    const isRemoving = isMassLoss && !hasGained;
 
-    this.#wave = doLossesJoinWave ? missing : stillMissing;
-    // The removal phase is over as soon as any item appears, unless this poll has started a new wave.
-    this.#isWaveGrowing = isNewWave || isInRemovalPhase;
+    // A mass loss after the removal phase may be the start of another reload.
+    const mayBeAnotherReload = isMassLoss && !this.#isWaveGrowing;
+    if (mayBeAnotherReload) this.#furtherReloads++;
+    const startsNewWave = mayBeAnotherReload && this.#furtherReloads <= FURTHER_RELOADS_MAX;
+
+    if (this.#isWaveGrowing || startsNewWave || isCertainReload) {
+      // A reload explains this poll's losses, so they join the wave.
+      this.#wave = missing;
+      this.#countPoll(isRemoving || isRestoring || isCertainReload);
+      // The removal phase ends as soon as any item appears, unless it has only begun with this poll.
+      this.#isWaveGrowing = startsNewWave || !hasGained;
+    } else {
+      // The removal phase is over, so new losses are ignored, and only a returning item extends the wait.
+      this.#wave = stillMissing;
+      this.#countPoll(isRestoring);
+    }
+  }
+
+  #countPoll(hasSignOfReload: boolean): void {
+    this.#calmPolls = hasSignOfReload ? 0 : this.#calmPolls + 1;
   }
 }

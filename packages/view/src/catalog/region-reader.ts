@@ -35,7 +35,7 @@ export class RegionReader {
     return this.#borrowed?.replacementFor(app, part)?.part ?? part;
   }
 
-  /** Leaves out destroyed machines. Undefined for an app without other machines and without moves. */
+  /** Leaves out destroyed machines. Undefined for an app with no machines left, and no moves between regions. */
   machines(app: string): AppInRegion | undefined {
     const part = this.part(app);
     if (part === undefined) return undefined;
@@ -51,13 +51,20 @@ export class RegionReader {
     const { mirror, failure, staleness } = this.link;
     const entry = app === undefined ? undefined : mirror.get(app);
     const nowMs = this.#clock.monotonicMs();
-    const relayed = app === undefined ? undefined : this.#borrowed?.replacementFor(app, entry?.part);
-    if (relayed !== undefined) return Math.max(minMs, relayed.staleMs, relayed.part.age_ms ?? 0, relayed.ageMs(nowMs));
+    const borrowed = app === undefined ? undefined : this.#borrowed?.replacementFor(app, entry?.part);
+    if (borrowed !== undefined) {
+      // A borrowed state is as old as its oldest source. `staleMs` covers any rows added from the stale replica.
+      const ageWhenSentMs = borrowed.part.age_ms ?? 0;
+      const ageThroughRouterMs = borrowed.ageMs(nowMs);
+      return Math.max(minMs, borrowed.staleMs, ageWhenSentMs, ageThroughRouterMs);
+    }
 
-    // A working link counts as current, unless this particular app has stopped arriving or is delayed.
+    // Find the last time at which the cache had all of the app's changes. On a working link that is now, unless this
+    // app's updates have stopped (`staleSinceMs`), or the sender has reported them as delayed (`lateSinceMs`).
     const linkCurrentAtMs = failure === undefined ? nowMs : mirror.currentAtMs;
     const appCurrentAtMs = entry?.staleSinceMs ?? entry?.lateSinceMs ?? linkCurrentAtMs;
-    // The sending agent may itself be behind its region, either for this app or with its whole replica.
+    // The sending agent may itself be behind its region, either for this app or with its whole replica. It reports
+    // the app's lag as `age_ms`, which has kept growing since the state arrived at `atMs`.
     const appBehindMs = entry?.part?.age_ms === undefined ? 0 : entry.part.age_ms + nowMs - entry.atMs;
     const replicaBehindMs = staleness.msAt(nowMs);
     return Math.ceil(Math.max(minMs, nowMs - appCurrentAtMs, appBehindMs, replicaBehindMs));

@@ -1,6 +1,10 @@
 /**
  * The long messages ("transfers") that a feed is sending to one subscriber, at most one for each app. They are sent in
  * pieces, round robin, so that a large app does not delay the others.
+ *
+ * A message holds one version of an app's state, and can be outdated in two ways. The app may change during the
+ * transfer, or the feed may have reused pieces that it had cached for an earlier version. Either way the transfer runs
+ * to its end, and its `changedMs` then tells the feed to send the missing changes.
  */
 import type { PacedOutput } from "./paced-output.js";
 import type { AppVersion, OutgoingUpdate } from "./topic-messages.js";
@@ -14,7 +18,7 @@ interface Transfer {
   readonly isEarlier: boolean;
   /** The time of the oldest change that the message contains. */
   readonly sinceMs: number;
-  /** The time of the oldest change that the message lacks, which has to be sent afterwards. */
+  /** The time of the oldest change that the message lacks, if any. The feed sets it when the app changes. */
   changedMs: number | undefined;
 }
 

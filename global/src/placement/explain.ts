@@ -20,6 +20,7 @@ const ROWS = `SELECT region, class, _patina_epoch, _patina_hlc, _patina_version,
 
 export interface ExplainParts {
   readonly daemon: Daemon;
+  /** The router's in-memory state: the regions' heartbeats, the map of apps to regions (`fib`) and the quarantine. */
   readonly rib: Rib;
   readonly routerDriver: RouterDriver;
 }
@@ -66,6 +67,7 @@ function indexRows(daemon: Daemon, app: string): Explanation["router"]["index"] 
   }));
 }
 
+/** Puts what the router knows of a region, such as its heartbeat's age and grade, next to what the region `says`. */
 async function explainRegion(
   { rib, routerDriver }: ExplainParts,
   app: string,
@@ -73,7 +75,7 @@ async function explainRegion(
 ): Promise<Explanation["regions"][number]> {
   const now = systemNow();
   const state = rib.regions.get(region);
-  const known = {
+  const routerFacts = {
     region,
     generation: state?.generation ?? null,
     ...gradeOf(state, now, routerDriver.config),
@@ -81,12 +83,12 @@ async function explainRegion(
   };
   try {
     return {
-      ...known,
+      ...routerFacts,
       says: await regionRequests(routerDriver.router.links).ask(region, async (client) =>
         client.call(API.explainInRegion, { path: { app } }),
       ),
     };
   } catch (thrown) {
-    return { ...known, says: null, problem: messageOf(thrown) };
+    return { ...routerFacts, says: null, problem: messageOf(thrown) };
   }
 }

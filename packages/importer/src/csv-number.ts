@@ -37,10 +37,12 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
   const byComma = readAs("comma", text);
   if (byPoint === undefined && byComma === undefined) return text;
   // 1.234 normally has a decimal point. But in a file with semicolons, or in an integer column, it may mean 1234.
-  if (decimal === undefined && AMBIGUOUS.test(text) && (delimiter === ";" || kind === "integer")) {
+  const isAmbiguous = decimal === undefined && AMBIGUOUS.test(text) && (delimiter === ";" || kind === "integer");
+  if (isAmbiguous) {
     throw refuse("which may have decimals or thousands", DECIMAL_HINT);
   }
   // Without `--decimal`, accept a number that needs no rewriting, or a decimal comma in a file with semicolons.
+  // For example, 1.5 is accepted, 1,5 needs a file with semicolons, and 1,234.5 needs the flag.
   let number: string | undefined;
   if (decimal !== undefined) number = decimal === "point" ? byPoint : byComma;
   else if (byPoint === text) number = text;

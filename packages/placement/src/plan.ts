@@ -8,8 +8,11 @@
  *
  * For example, `shop` has a route to `iad`, and the heartbeat of `fra` is overdue: ask `iad`, and fall back to `fra`.
  *
- * Each round has a size limit. Beyond it, a region with a route is described from the map alone (`unasked`), and a
- * probe is reported as `missing` in round 1, or as `unverified` in round 2.
+ * Each round has a size limit, and the plan lists the regions that do not fit:
+ *
+ * - `unasked`: regions with a route. The result describes them from the map alone.
+ * - `missing`: probes of round 1. The result always reports them as missing.
+ * - `unverified`: probes of round 2. The result reports them as missing only if round 2 is needed.
  */
 import type { Now } from "@patina/base";
 import { checkRouterConfig, type RouterConfig } from "./config.js";
@@ -36,22 +39,22 @@ export function planResolve(
     .filter(({ region }) => isWanted(region))
     .map((route) => planRequest(view, route.region, route, now, config));
   const unreliable = unreliableRegions(view, routes, options, now, config).filter(({ region }) => isWanted(region));
-  // The awaited write may be in any region, so all of them are asked like indexed ones.
-  const isWaiting = options.wait !== undefined;
+  // `wait` names a write that the result must include. The map may not show it yet, so round 1 asks every region.
+  const awaitsWrite = options.wait !== undefined;
   // An `unheard` region responds to this router, but its updates to the index do not arrive here.
-  const isUrgent = ({ region }: Ask): boolean => isWaiting || view.unheard?.includes(region) === true;
+  const isUrgent = ({ region }: Ask): boolean => awaitsWrite || view.unheard?.includes(region) === true;
   const chooseBest = (candidates: readonly Ask[], max: number) =>
     limitAsks(sortByPreference(view, app, candidates, options.near), max);
 
   // First round: the regions with a route, and the probes that cannot wait.
-  const urgentProbes = chooseBest(unreliable.filter(isUrgent), isWaiting ? config.candidatesMax : config.probesMax);
+  const urgentProbes = chooseBest(unreliable.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
   const { asks, unasked } = chooseBest([...indexed, ...urgentProbes.asks], config.candidatesMax);
   // Second round: all other probes.
   const notUrgent = unreliable.filter((ask) => !isUrgent(ask));
   const fallbackProbes = chooseBest(notUrgent, config.probesMax);
 
   const gaps = uncoveredRegions(view, routes, wanted);
-  const mustBypassCache = options.requireLive === true || isWaiting;
+  const mustBypassCache = options.requireLive === true || awaitsWrite;
   return {
     app,
     regions: options.regions,
@@ -65,7 +68,7 @@ export function planResolve(
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
     requireLive: options.requireLive ?? false,
     maxAgeMs: options.maxAgeMs ?? Infinity,
-    keptMaxMs: mustBypassCache ? 0 : (options.maxAgeMs ?? 0),
+    keptMaxMs: mustBypassCache ? 0 : (options.maxAgeMs ?? 0), // This is how old a cached response may be.
     wait: options.wait,
     instancesMax: config.instancesMax,
     endpointRules: config.endpointRules,
@@ -89,8 +92,8 @@ function planRequest(view: RouterView, region: string, route: Route | undefined,
 
 /**
  * The regions that have no route but could still have the app. These are regions whose heartbeats are overdue, whose
- * index entries may be outdated, or that have published more apps than the map holds. While the map is incomplete, all
- * regions qualify.
+ * index entries may be outdated, or that have published more apps than the map holds. All regions qualify while the map
+ * is incomplete, or if the caller waits for a write.
  */
 function unreliableRegions(
   view: RouterView,

@@ -75,7 +75,7 @@ export class RowSync {
     const currentProblems = (): string[] => [
       ...listing.problems,
       ...warnings,
-      ...health.sharedIds(name),
+      ...health.sharedIds(name), // These are warnings about checks with duplicate ids.
       ...this.#writeProblems,
     ];
     // `write` corrects the stale rows, then calls `takeLease`, and only then adds new rows. A row that never had a
@@ -94,16 +94,18 @@ export class RowSync {
       .map(({ existedAtStart, running }) => ({
         ...running.result,
         name: running.check.name || running.check.id,
+        // A check is awaited if the registrar has just started, and the first probe has not finished.
         isAwaited: existedAtStart && !running.hasResult,
       }));
     checks.push(...(service.results ?? []).map((result) => ({ ...result, isAwaited: false })));
     const maintenance = health.maintenanceOf(service.id) ?? health.maintenanceOf(WHOLE_WORKER);
-    const state = earlier.get(service.id)?.["state"];
-    return verdictOn({ service, maintenance, checks, earlier: state as string | undefined, isOnlyPassing });
+    const stateAtStart = earlier.get(service.id)?.["state"] as string | undefined;
+    return verdictOn({ service, maintenance, checks, earlier: stateAtStart, isOnlyPassing });
   }
 
   #buildRow(service: DiscoveredService, verdict: Verdict): Row {
     const { app, host, port, meta, isUnreachable = false } = service;
+    // Only the verdict sets the failing tag, which marks a service that should be serving but is stopped.
     const serviceTags = service.tags.filter((tag) => tag !== FAILING_TAG);
     const tags = countsAsFailing(verdict, service) ? [...serviceTags, FAILING_TAG] : serviceTags;
     const toCell = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));

@@ -19,7 +19,7 @@ export interface ViewOptions {
   readonly source: ViewSource;
 }
 
-/** The levels of detail at which an app can be cached, with the highest first. */
+/** The levels of detail, highest first: whole rows, the endpoints in all regions, and those in this region only. */
 const NEEDS: readonly Need[] = ["rows", "endpoints", "own"];
 const SWEEP_EVERY_MS = 1000;
 /** Only one in this many sweeps checks all apps for idleness. */
@@ -65,7 +65,7 @@ export class Entries {
     const existing = this.#entries[need].get(app);
     if (existing !== undefined) return existing;
     const { clock, source } = this.#options;
-    if (this.highestNeed(app) === undefined) this.#makeRoomFor(app);
+    if (this.highestNeed(app) === undefined) this.#admitNewApp(app);
     const entry = new Entry(app, need, clock.monotonicMs(), this.#refresh);
     this.#entries[need].set(app, entry);
     source.want(app, this.highestNeed(app));
@@ -101,13 +101,13 @@ export class Entries {
   }
 
   /** Validates a new app's name, and counts the app in `#size`. A full view drops unknown names first. */
-  #makeRoomFor(app: string): void {
+  #admitNewApp(app: string): void {
     const { config } = this.#options;
     const problem = appNameProblem(app);
     if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
     if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
     if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
-    // An app frees its place only once its entries for all needs have been dropped.
+    // This may take one round per level of detail, because an app counts until its last entry has been dropped.
     for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--)
       this.#dropOldest(this.#allEntries());
     if (this.#size >= config.appsMax)
@@ -132,7 +132,10 @@ export class Entries {
     }
   }
 
-  /** Call it when the source's map of apps has become more or less reliable, which decides whether an app is absent. */
+  /**
+   * Runs when the source reports a change without an app, which means that its map of apps has become more or less
+   * reliable. That affects the entries for which the map has listed no region, or possibly not all regions.
+   */
   #invalidateUnknown(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#allEntries()) {

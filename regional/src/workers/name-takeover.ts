@@ -14,7 +14,7 @@ import type { Workers } from "../machines/workers.js";
 /** The naming time of a host that has no `tenure` record. */
 const SINCE_THE_BEGINNING_MS = 0;
 
-interface SharedName {
+interface TakeoverContext {
   readonly daemon: Pick<HostAgent, "database" | "nodeId" | "now">;
   readonly workers: Workers;
   readonly worker: string;
@@ -24,29 +24,30 @@ interface SharedName {
   readonly runningDuplicates: readonly string[];
 }
 
-export function takeoverWrites(name: SharedName, nowMs: number): RowWrite[] {
-  const { worker, hosts } = name;
-  const { database, nodeId } = name.daemon;
+export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrite[] {
+  const { worker, hosts } = context;
+  const { database, nodeId } = context.daemon;
   const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
   if (ownHost === undefined) return [];
   const kind = `tenure/${nodeId}` as const;
   const namedMs = database.orders.of(worker)[kind]?.atMs ?? SINCE_THE_BEGINNING_MS;
   // This is the host with the latest takeover, or else the oldest.
   const latestHolder = holderAt(hosts, Infinity);
-  const isTakingOver = latestHolder !== ownHost && mayTakeOver(name);
+  const isTakingOver = latestHolder !== ownHost && mayTakeOver(context);
   const otherNodes = hosts.flatMap((host) => (host === ownHost ? [] : host.nodes));
-  const writes = writesToEndShutdown(name, otherNodes, namedMs);
+  const writes = writesToEndShutdown(context, otherNodes, namedMs);
+  // The new `tenure` order keeps its naming time, and adds `nowMs` to its list of takeovers.
   if (isTakingOver) writes.push(database.orders.ordering(worker, kind, namedMs, withTakeover(ownHost, nowMs)));
   return writes;
 }
 
 /**
- * Whether no older host stands in the way of a takeover. An older host that is restarting does not, because a row
- * that is handed to this name in the meantime is meant for this host.
+ * An older host prevents a takeover while its agent may be running. An agent that is known to have stopped does not,
+ * even if it is only restarting, because a row that is handed to this name in the meantime is meant for this host.
  */
-function mayTakeOver({ daemon: { database, nodeId }, workers, worker, runningDuplicates }: SharedName): boolean {
+function mayTakeOver({ daemon: { database, nodeId }, workers, worker, runningDuplicates }: TakeoverContext): boolean {
   const { olderNodes } = workers;
-  // An `awaited` host is expected back.
+  // An `awaited` host has not been heard from yet, and is still within its grace period.
   const mayRun = (node: string): boolean => runningDuplicates.includes(node) || workers.stateOf(node) === "awaited";
   if (olderNodes.some(mayRun)) return false;
   // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
@@ -61,8 +62,8 @@ function mayTakeOver({ daemon: { database, nodeId }, workers, worker, runningDup
  * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
  * not apply to this host, and nobody needs to wait for the other agent to restart.
  */
-function writesToEndShutdown(name: SharedName, otherNodes: readonly string[], namedMs: number): RowWrite[] {
-  const { daemon, worker, runningDuplicates } = name;
+function writesToEndShutdown(context: TakeoverContext, otherNodes: readonly string[], namedMs: number): RowWrite[] {
+  const { daemon, worker, runningDuplicates } = context;
   const { orders, members } = daemon.database;
   const { shutdown } = orders.of(worker);
   if (shutdown === undefined || runningDuplicates.length > 0) return [];

@@ -43,9 +43,11 @@ export function isAhead(hlc: Hlc, nowMs: number): boolean {
 }
 
 /**
- * Returns the latest timestamp that a checkpoint may contain. If members are running, the limit is the checkpoint's own
- * date. They already have any future-dated writes that reached them, and restoring the others could bring back rows
- * that they have since deleted.
+ * Returns the latest timestamp that a checkpoint may contain. Without running members, that is the present.
+ *
+ * With running members, it is the time at which the checkpoint was taken. Suppose that a checkpoint from 12:00 has a
+ * write dated 13:00. If that write reached the members, they have it already. If it did not, restoring it could bring
+ * back a row that they have since deleted.
  */
 export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: number): number {
   return clock.behindMs + (hasMembers ? Math.min(takenAtMs, clock.nowMs) : clock.nowMs);
@@ -63,8 +65,8 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
 }
 
 /**
- * Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept it. A generation's
- * initial checkpoint is always accepted, because an operator chose it.
+ * Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept it. The checkpoint that
+ * an operator's restore has prepared is always accepted. It is marked by a reserved generation number.
  */
 export function rejectionCheck(admission: Admission): (manifest: Manifest) => string | undefined {
   const { revoked, ended: replacedAtMs } = admission;

@@ -46,9 +46,13 @@ export async function replaceOldGeneration(
     now: generation,
     reason: opened?.reason ?? "",
   });
-  // A null `manifestId` means that the generation started empty, so there is no checkpoint to compare the rows with.
-  const fence = opened?.manifestId === null ? undefined : await readFence(objects, cluster, opened?.manifestId);
+  // `opened` is the generation's record, and is undefined if that is lost. It names the initial checkpoint, unless the
+  // generation began empty, in which case there is nothing to compare the old rows with.
+  const beganEmpty = opened?.manifestId === null;
+  const fence = beganEmpty ? undefined : await readFence(objects, cluster, opened?.manifestId ?? undefined);
   if ((await restoreGeneration(start, objects, current, fence)) === "restored") return;
+
+  // A successful restore saves the reverted rows and moves the old data aside. Without one, both are done here.
   if (fence !== undefined) salvageInto(nodeDir, fence, say);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
@@ -56,7 +60,7 @@ export async function replaceOldGeneration(
 
 /**
  * Returns the checkpoint that separates kept writes from reverted ones, which is the generation's initial checkpoint.
- * If that or its record is lost, a later checkpoint will do, because it has the same versions of the earlier writers.
+ * If that or its record is lost, the latest checkpoint will do, because it has the same writes of the old generation.
  */
 async function readFence(objects: ObjectStore, cluster: string, initial?: string): Promise<Manifest | undefined> {
   const found = initial === undefined ? undefined : await tryReadManifest(objects, cluster, initial);

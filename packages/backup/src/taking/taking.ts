@@ -91,11 +91,12 @@ export class CheckpointWriter {
     if (onNewBase !== undefined) return onNewBase;
     const delta = await deltas.takeDelta(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
-    // Tombstones have been purged since the parent, so the delta would miss deletions. A five-minute delta then
-    // builds on the newest checkpoint instead. An hourly delta needs a new base, or chains would grow to thousands of
-    // short deltas.
+    // Any other failure means that the parent is too old: the delta would be too long, or would miss deletions whose
+    // tombstones have been purged. A five-minute delta then builds on the newest checkpoint instead. An hourly delta
+    // needs a new base, or chains would grow to thousands of short deltas.
     if (delta.kind !== "delta") return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : "base";
     const hasSameRows = delta.facts.digest === parent.digest;
+    // Even while nothing changes, a delta is taken every `heartbeatMs`.
     const isHeartbeatDue = nowMs - parent.takenAtMs >= heartbeatMs;
     const maySkip = level === "d0" && !isHeartbeatDue;
     if (hasSameRows && maySkip) return "unchanged";
@@ -120,7 +121,8 @@ export class CheckpointWriter {
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#uploadDelta(path, delta.facts, "d2", base);
     // If this replica is merely behind the base, the next delta tries again. Otherwise the base is lost, or tombstones
-    // have been purged since it was taken. Another base might do no better, so the old chain continues.
+    // have been purged since it was taken. Another base might do no better, so the old chain continues, and `settle`
+    // stops further attempts on this base at this level.
     if (delta?.kind !== "behind") this.#skipped.settle(id, level);
     await rm(path, { force: true });
     return undefined;

@@ -1,7 +1,7 @@
 /**
  * Keeps the summary of a region's apps up to date, for `Border`. The summary has one row per app with its class
- * (serving or standby), and is what the region publishes to the global index. Only the publisher and the next few
- * agents keep one.
+ * (serving or standby), and is what the region publishes to the global index. One agent of the region is the
+ * publisher. Only that agent, and the few that are next in line to replace it, keep a summary.
  *
  * 1. An app becomes pending when its rows change. All apps do when the summary is new, or the schema redefines apps.
  * 2. Each `look` timer examines a batch of pending apps, and tells the summary about those whose class has changed.
@@ -81,8 +81,9 @@ export class SummaryKeeper {
   reviewDefinition(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
-    if (pending.review(summary.apps(), summary.overflow.apps()))
-      this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
+    // Pass the apps of the old definition, which may no longer exist. `overflow` has those beyond the region's limit.
+    const hasMarkedAllPending = pending.review(summary.apps(), summary.overflow.apps());
+    if (hasMarkedAllPending) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
   }
 
   /** Examines one batch of pending apps. `highWater` is the latest timestamp of an app's rows. */
@@ -90,7 +91,7 @@ export class SummaryKeeper {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
     for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
-      // An absent app is always passed on, because it may still be among the apps beyond the region's limit.
+      // An app without a class is gone. It is always passed on, because the summary may still have it in `overflow`.
       const hasChanged = cls === undefined || cls !== summary.classOf(app);
       if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
       else if (hasChanged)
@@ -105,7 +106,7 @@ export class SummaryKeeper {
     for (const effect of summary.handle(input, now)) {
       if (effect.kind === "publish" || effect.kind === "withdraw") {
         const { app, highWater } = effect;
-        // An audit's request is in flight, so its response may still show the old row.
+        // An audit compares the index with the summary. If one is in flight, its response may still show the old row.
         if (this.#rounds.underWay !== undefined) indexAudit.onPublished(app);
         this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
       } else if (effect.kind === "wake") {

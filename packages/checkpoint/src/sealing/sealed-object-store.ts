@@ -6,6 +6,9 @@
  *   names their hashes.
  * - In an encrypted store, all objects are encrypted, and a chunk is named by an HMAC of its hash.
  *
+ * A parameter called `key` is always an object's path. The secret key is inside the `Seal`, whose `close` signs or
+ * encrypts an object, and whose `open` returns the content if it is authentic.
+ *
  * Sealing cannot stop anyone from deleting objects, or from making an older state appear to be the newest. Bucket
  * versioning and object lock protect against that.
  */
@@ -45,13 +48,14 @@ export class SealedObjectStore implements ObjectStore {
     if (stored === undefined || this.#isStoredPlain(key)) return stored;
     const bytes = await seal.open(key, stored);
     if (bytes !== undefined) return bytes;
-    // Authentication has failed. The store may have a new key, so reload the key and try once more.
+    // Authentication has failed. The store may have a new secret key, so reload the seal and try once more.
     const reloadedSeal = await this.#sealCache.reload();
     const bytesAfterReload = await reloadedSeal?.open(key, stored);
     if (bytesAfterReload !== undefined) return bytesAfterReload;
     // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
     // forgery.
-    if (CONTENT_NAMED.test(key)) throw damageError(damaged(key, "data encrypted with this store's key", "other bytes"));
+    const isChunk = CONTENT_NAMED.test(key);
+    if (isChunk) throw damageError(damaged(key, "data encrypted with this store's key", "other bytes"));
     throw new AppError("checkpoint-forged", `${key} in ${this.url} was not written with this store's key`, {
       hint: "The object was forged, moved or damaged. Find out who can write there, and restore another checkpoint.",
       details: { object: key, store: this.url },
@@ -84,9 +88,9 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   contentName(sha256: string): string {
-    const { mode, names } = this.#sealCache.ring;
+    const { mode, names: namingSecret } = this.#sealCache.ring;
     if (mode === "signed") return this.#inner.contentName(sha256);
-    return createHmac("sha256", Buffer.from(names, "hex")).update(sha256).digest("hex");
+    return createHmac("sha256", Buffer.from(namingSecret, "hex")).update(sha256).digest("hex");
   }
 
   async keepKey(): Promise<KeptKey | undefined> {

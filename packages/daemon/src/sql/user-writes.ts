@@ -21,7 +21,7 @@ import type { AgentDriver } from "../agent-driver.js";
  */
 const COUNTED_MS = 2000;
 /**
- * After a transaction that took more than `LONG_MS`, the next one waits for this share of its duration, so that
+ * After a rehearsal that took more than `LONG_MS`, the next one waits for this share of its duration, so that
  * replication can catch up.
  */
 const REST_SHARE = 0.25;
@@ -29,21 +29,21 @@ const LONG_MS = 100;
 
 export class UserWrites {
   readonly #driver: AgentDriver;
-  readonly #writer: ReaderPool;
+  readonly #rehearsalPool: ReaderPool;
   readonly #runMs: number;
   /** The monotonic time before which no transaction may start in the child process. See `REST_SHARE`. */
   #nextRehearsalMs = 0;
   readonly #isCommitLate = commitDeadline();
   /**
-   * The previous transaction, for which the next one waits. The pool's queue is not enough, because a killed process
+   * The previous rehearsal, for which the next one waits. The pool's queue is not enough, because a killed process
    * frees its place in the pool immediately, but releases SQLite's write lock a moment later.
    */
-  #previousTransaction: Promise<unknown> = Promise.resolve();
+  #previousRehearsal: Promise<unknown> = Promise.resolve();
 
-  /** `writer` is a pool with a single process. `runMs` is how long a transaction may keep all other writes waiting. */
-  constructor(driver: AgentDriver, writer: ReaderPool, runMs: number) {
+  /** `rehearsalPool` has a single process. `runMs` is how long a rehearsal may keep all other writes waiting. */
+  constructor(driver: AgentDriver, rehearsalPool: ReaderPool, runMs: number) {
     this.#driver = driver;
-    this.#writer = writer;
+    this.#rehearsalPool = rehearsalPool;
     this.#runMs = runMs;
   }
 
@@ -59,9 +59,9 @@ export class UserWrites {
     if (driver.agent.defersWrites) await driver.earlierWrites();
     try {
       // `rehearsing` waits for the child process, and passes the function that runs statements in it.
-      return await this.#writer.rehearsing(async (rehearse) => {
-        const outcome = this.#previousTransaction.then(async () => this.#rehearseAndCommit(statements, rehearse));
-        this.#previousTransaction = outcome.catch(() => undefined);
+      return await this.#rehearsalPool.rehearsing(async (rehearse) => {
+        const outcome = this.#previousRehearsal.then(async () => this.#rehearseAndCommit(statements, rehearse));
+        this.#previousRehearsal = outcome.catch(() => undefined);
         return outcome;
       }, client);
     } catch (thrown) {

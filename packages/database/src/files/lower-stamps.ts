@@ -62,7 +62,7 @@ function timestampsAfter(db: Database, { table, column }: TimestampColumn, now: 
   return db.prepare(sql).pluck().safeIntegers(true).all(now) as Hlc[];
 }
 
-/** Updates the row hashes and the digest, because a row's hash includes its timestamp. */
+/** A row's hash includes its timestamp, so this updates the hashes, and the digest, which adds them up. */
 function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   const origins = new Origins(db);
   const digest = new Digest(db);
@@ -85,7 +85,7 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
     }
     for (const params of updates) update.run(...params);
   }
-  // Do the same for the rows of tables that the schema lacks.
+  // Do the same for the rows of tables that the schema lacks, which are set aside in `_patina_aside`.
   const update = db.prepare("UPDATE _patina_aside SET hash = ? WHERE tbl = ? AND key = ?");
   for (const table of unknownRows.tables()) {
     for (const { key, row } of Array.from(unknownRows.rows(db, table)))

@@ -35,7 +35,8 @@ export class Owners {
   readonly marks: OwnershipMarks;
   readonly conflictLog: ConflictLog;
   /**
-   * Conflicts that were found while the quarantine was retried for a new schema. The next `ApplyOutcome` reports them.
+   * After a schema change, the database retries the changes that it could not apply before. The conflicts that this
+   * reveals wait here, and are reported with the next batch of replicated changes.
    */
   readonly unreported: OwnershipConflict[] = [];
   readonly #db: Database;
@@ -67,14 +68,16 @@ export class Owners {
   noteWritten(db: Database, { rows, keyBytes, epoch, mark, beginsEpoch, state }: PendingRow): void {
     const { name } = rows.table;
     this.marks.put(db, name, keyBytes, epoch, mark ?? NO_MARK);
-    if (beginsEpoch === true || state === undefined) this.conflictLog.clearContested(db, name, keyBytes);
+    const isDeletion = state === undefined;
+    if (beginsEpoch === true || isDeletion) this.conflictLog.clearContested(db, name, keyBytes);
   }
 
   /** Like `noteWritten`, for a replicated row that has replaced the local state. */
   noteMerged(db: Database, row: RowChange, epochBefore: number | undefined): void {
     const { table, key, epoch, cut, owner, state } = row;
     this.marks.put(db, table, key, epoch, { cut, owner });
-    if (epoch !== epochBefore || state === undefined) this.conflictLog.clearContested(db, table, key);
+    const isDeletion = state === undefined;
+    if (epoch !== epochBefore || isDeletion) this.conflictLog.clearContested(db, table, key);
   }
 
   /** Records a conflict between two states of a row, and returns what is new about it for callers to report. */

@@ -3,8 +3,9 @@
  * turns out to be alive.
  *
  * The transaction that drops the rows also writes a drop record, with a hash of each row's key. This record outlives
- * the tombstones. A returning host saves its own rows as the deletions arrive (`rows/kept-rows.ts`). It then rewrites
- * the rows that a drop record lists, and leaves deleted the rows that a user has deleted.
+ * the tombstones. A returning host saves a copy (a `KeptRow`) of each of its rows as the deletion arrives.
+ * `RewritePolicy` then decides about each copy. For example, a row that a drop record lists is rewritten, whereas a
+ * row that a user has deleted stays deleted.
  */
 import type { RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -52,14 +53,16 @@ export class DroppedRows {
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
     const { self, origins } = this.#context;
-    const kind = DROP.key.of(`${self}:${origins.holding(self).head}`);
+    const latestVersion = origins.holding(self).head;
+    const recordKey = DROP.key.of(`${self}:${latestVersion}`);
     const nodes = [...new Set(rows.flatMap(({ claimants }) => claimants))];
     const detail = DROP.details.encode({
       nodes,
       hashes: rows.map(({ table, keyValues }) => hashKey(table, encodeKey(keyValues))),
     });
     // The record is stored among the orders (administrative state). It is inactive, so that agents do not cache it.
-    return [{ table: ORDERS.table, values: { worker, kind, active: 0n, detail } }, ...rows.map(deletionOf)];
+    const dropRecord: RowWrite = { table: ORDERS.table, values: { worker, kind: recordKey, active: 0n, detail } };
+    return [dropRecord, ...rows.map(deletionOf)];
   }
 
   /**

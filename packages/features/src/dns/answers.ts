@@ -2,7 +2,7 @@
  * Chooses which of a name's records go into one DNS response, and in which order. An app may have more machines than a
  * response can hold, so `responder.ts` calls this for every query. Address records rotate from one response to the
  * next, whereas each client gets a stable subset of the SRV records. If several regions split the traffic, `seats`
- * gives each region's capacity slots, which are its relative share.
+ * gives their relative shares: with `[3, 1]`, the first region gets three quarters.
  */
 import { must, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
@@ -47,12 +47,13 @@ export class Answers {
 
   /**
    * Builds a response of A or AAAA records. These have no weights, and resolvers reorder them. To split traffic between
-   * regions, each response therefore contains a single region, drawn at random in proportion to its capacity slots.
+   * regions, each response therefore contains a single region, drawn at random in proportion to its seats.
    */
   addresses({ byRegion, seats, count }: AddressSet, { turn, room }: ReplyLayout): Reply {
     // Without `seats`, the regions do not split the traffic, and the response draws on all of them.
     const rotations = seats === undefined ? byRegion : [must(byRegion[this.#drawRegion(seats)], "a region")];
     const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
+    // `select` takes records from each region in turn, up to the limit.
     const selected = select(ordered, this.#recordsMax);
     const eligibleCount = seats === undefined ? count : (rotations[0]?.size ?? 0);
     if (selected.length < eligibleCount) this.#onLeftOut(eligibleCount - selected.length);
@@ -78,7 +79,7 @@ export class Answers {
     };
   }
 
-  /** Returns the index of a random slot's region. With `[3, 1]`, slots 0 to 2 give region 0, and slot 3 region 1. */
+  /** Returns the index of a random seat's region. With `[3, 1]`, seats 0 to 2 give region 0, and seat 3 region 1. */
   #drawRegion(seats: readonly number[]): number {
     let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
     return seats.findIndex((regionSeats) => (seat -= regionSeats) < 0);
@@ -90,7 +91,8 @@ export class Answers {
     const cached = this.#subsets.get(key);
     if (cached !== undefined) return cached;
     const ordered = set.byRegion.map((services) => stableOrder(services, client));
-    const subset = set.isWeighted || set.seats ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
+    const needsWeights = set.isWeighted || set.seats !== undefined;
+    const subset = needsWeights ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
     this.#subsets.set(key, subset);
     return subset;
   }
@@ -101,7 +103,7 @@ export class Answers {
    */
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
     const recordCounts = this.#recordsPerRegion(ordered, seats);
-    // In a region with 3 slots, a record that represents half of the region's traffic has a share of 1.5.
+    // In a region with 3 seats, a record that represents half of the region's traffic has a share of 1.5.
     const sharesByRegion = ordered.map((services, at) => {
       const regionShare = seats?.[at] ?? recordCounts[at] ?? 1;
       const representatives = pickRepresentatives(services, recordCounts[at] ?? 0);

@@ -31,7 +31,10 @@ export class SteadyView {
   readonly #checks = new Map<string, ListedCheck>();
   /** The items in the last poll. */
   #present: Items = new Set();
-  /** The items that are kept although Consul no longer lists them, each with the reload that may explain its loss. */
+  /**
+   * The items that are kept although Consul no longer lists them, each with its wait. A `PossibleReload` is one such
+   * wait, and `isOver` after three consecutive polls without a sign of a reload.
+   */
   readonly #missing = new Map<string, PossibleReload>();
   /** New services, by id, that are held back because a reload may not have loaded their checks yet. */
   readonly #withheldServices = new Map<string, PossibleReload>();
@@ -41,7 +44,7 @@ export class SteadyView {
     return this.#missing.size + this.#withheldServices.size > 0;
   }
 
-  /** The ids of the missing services that no reload explains. They stay in the view until `forget`. */
+  /** The ids of the missing services whose wait is over. They stay in the view until `forget`. */
   get lost(): string[] {
     return [...this.#services.keys()].filter((id) => this.#missing.get(serviceItem(id))?.isOver === true);
   }
@@ -87,7 +90,7 @@ export class SteadyView {
     this.#endWaits();
   }
 
-  /** Counts the checks that have disappeared or returned while their service was in both polls. */
+  /** Counts the checks that came or went while their service stayed. Many of these in one poll prove a reload. */
   #countReloadedChecks(presentBefore: Items, present: Items): number {
     return [...this.#checks.values()].filter(({ CheckID, ServiceID }) => {
       const check = checkItem(CheckID);
@@ -107,7 +110,10 @@ export class SteadyView {
     this.#endWaits();
   }
 
-  /** Call this if a lost service turns out to exist. The wait then starts again, for the service and for its checks. */
+  /**
+   * Call this if a lost service turns out to exist. It cancels the waits of the service and its checks. If the next
+   * poll still lacks them, they count as newly missing, and a new wait starts.
+   */
   keep(id: string): void {
     this.#missing.delete(serviceItem(id));
     for (const { CheckID, ServiceID } of this.#checks.values())

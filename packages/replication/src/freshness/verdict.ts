@@ -76,13 +76,16 @@ export function verdictOf(
   // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
   // one of its processes has exited.
   const excessOverHalf = weightOf(lateMembers) * 2 - members;
-  const isMajority = excessOverHalf > 0 || (excessOverHalf === 0 && lateMembers.every(({ kind }) => kind !== "ended"));
-  const causesOfStaleness = isMajority ? lateMembers : lateMembers.filter(({ isOffered }) => isOffered);
+  const isMajorityLate = excessOverHalf > 0;
+  const mayBeEvenSplit = excessOverHalf === 0 && lateMembers.every(({ kind }) => kind !== "ended");
+  const causesOfStaleness = isMajorityLate || mayBeEvenSplit ? lateMembers : lateMembers.filter((it) => it.isOffered);
   const isStale = causesOfStaleness.length > 0;
-  // Silence is expected from a member that is down, so it is reported only if the replica is stale.
-  const stalled = lateMembers.filter(
-    ({ kind, isStalled }) => isStalled && (kind === "asked" || (isStale && kind !== "told")),
-  );
+  const stalled = lateMembers.filter(({ kind, isStalled }) => {
+    if (!isStalled || kind === "told") return false;
+    // Silence is expected from a member that is down, so it is reported only if the replica is stale.
+    const isDown = kind === "silent" || kind === "ended";
+    return isDown ? isStale : true;
+  });
   const stalledButRunning = stalled.filter(({ kind }) => kind === "asked");
   return {
     staleSinceMs: isStale ? Math.min(...causesOfStaleness.map(({ currentAtMs }) => currentAtMs)) : undefined,

@@ -37,12 +37,18 @@ export class MemberWrites {
     const { members, origin } = this.#database;
     const self = originNode(origin);
     return [
-      // Take a new origin id, because agents of earlier releases never accept an evicted id again.
+      // Take a new writer id (origin), because agents of earlier releases never accept an evicted id again.
       ...(members.isSelfEvicted ? this.#diskCheck.renew("evicted", now) : []),
       ...this.#enlistAgain(self, now),
-      // If a departure is recorded for this node, withdraw it by writing one without a cause.
-      ...this.#writes.writeOwn(members.departure(self) && members.departing(self, undefined), now),
+      ...this.#withdrawDeparture(self, now),
     ];
+  }
+
+  /** If a departure is recorded for this node, withdraws it by writing one without a cause. */
+  #withdrawDeparture(self: NodeId, now: Now): ReplicaEffect[] {
+    const { members } = this.#database;
+    if (members.departure(self) === undefined) return [];
+    return this.#writes.writeOwn(members.departing(self, undefined), now);
   }
 
   /**
@@ -55,10 +61,12 @@ export class MemberWrites {
     // If the node was not evicted and its origin has already written, a row that is not in effect must have lost.
     const isRepair = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
     if (isRepair && this.#hasRepairedRow) return [];
+    // `enlistment` returns the row to write, or undefined if the row is already in effect.
     const row = members.enlistment();
-    const written = this.#writes.writeOwn(row, now);
-    // `enlistment` returns undefined once the row is in effect, so only a successful write is counted.
-    if (row !== undefined && members.enlistment() === undefined) this.#hasRepairedRow = isRepair;
-    return written;
+    if (row === undefined) return [];
+    const effects = this.#writes.writeOwn(row, now);
+    const hasTakenEffect = members.enlistment() === undefined;
+    if (hasTakenEffect) this.#hasRepairedRow = isRepair;
+    return effects;
   }
 }

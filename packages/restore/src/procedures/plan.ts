@@ -51,6 +51,7 @@ export async function planOf(
     digest,
     rows,
     tokens: countTokens(database),
+    // Agents compare their rows with `parent`, the checkpoint in the fleet's own store that the restore builds on.
     changed: parent === undefined ? {} : await changedRows(running, parent.id, rows),
     running: running.map(({ api }) => api),
     ...(schemaFiles.length === 0 ? {} : { schemaFiles }),
@@ -58,7 +59,10 @@ export async function planOf(
   };
 }
 
-/** Skips the initial checkpoint of an earlier restore, whose rows are as old as the checkpoint it was built from. */
+/**
+ * Returns the time at which a chain's rows were current. An earlier restore may have added an "initial" checkpoint to
+ * the chain. That checkpoint is skipped, because it has a new date but the old rows.
+ */
 function dataTakenAtMs(chain: Chain): number {
   const lastRegular = chain.findLast((it) => it.generation !== INITIAL_CHECKPOINT_GENERATION);
   return (lastRegular ?? tipOf(chain)).takenAtMs;

@@ -1,14 +1,14 @@
 /**
- * Decides what a feed, the sending end of a link between agents, sends next to one subscriber.
+ * Decides which app's state an agent sends next to one subscriber, so that a change of a small app does not wait behind
+ * an app with 10,000 machines. A subscriber asks for apps by name (`isNamed`), or for all apps (`isListing`).
  *
  * 1. An app is queued when it changes (`changed`) or is newly subscribed (`mayBegin`).
- * 2. The outbox asks the feed's scheduler for a turn, which is a chance to send a few messages.
- * 3. An urgent turn sends changes, and then initial states if only a few are waiting. A bulk turn sends pieces of long
- *    messages, then initial states, and then continues the load of all apps.
- * 4. `wake` asks for further turns while work is left and the connection has room.
- *
- * Each message comes from the app's topic, which serialises it once for all subscribers. A long message becomes a
- * "transfer", and is sent in pieces. A change of a small app can thus overtake an app with 10,000 machines.
+ * 2. The outbox asks the scheduler for a turn, which is a chance to send a few messages. Each message comes from the
+ *    app's topic, which serialises it once for all subscribers.
+ * 3. An urgent turn sends changes, and then initial states if only a few are waiting. A long message is put aside as a
+ *    "transfer".
+ * 4. A bulk turn sends pieces of the transfers, then initial states, and then continues the load of all apps.
+ * 5. `wake` asks for further turns while work is left and the connection has room.
  */
 import { FullLoad } from "./full-load.js";
 import { PacedOutput } from "./paced-output.js";
@@ -102,7 +102,7 @@ export class Outbox implements TopicReader, TurnTaker {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sendApp(app);
-    if (this.subscriptions.get(app) === undefined) return "unfollowed"; // It was refused.
+    if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `#sendApp` has refused the subscription.
     return this.#transfers.byApp.has(app) ? "in-transfer" : "sent";
   }
 
@@ -167,13 +167,16 @@ export class Outbox implements TopicReader, TurnTaker {
     if (topic === undefined || this.#transfers.byApp.has(app)) return;
     const isInSameProcess = this.#context.output.take !== undefined;
     if (isInSameProcess) return this.#passAsObject(app, subscription, topic);
+    // There is no update for an unchanged app, unless the subscriber is waiting for a reply (`mustSend`).
     const update = topic.next(subscription.deliveredVersion, subscription.mustSend);
     if (update === undefined) return;
     if (typeof update.text === "string") {
       this.pacedOutput.send(update.text);
       return subscriptions.noteDelivered(app, subscription, update.version);
     }
-    this.#transfers.start(app, update.text, update, changedDuringTransferMs ?? queuedMs ?? nowMs);
+    // The text is too long for one message, and comes in pieces.
+    const unsentSinceMs = changedDuringTransferMs ?? queuedMs ?? nowMs;
+    this.#transfers.start(app, update.text, update, unsentSinceMs);
     this.#context.turns.ask(this, "bulk");
   }
 

@@ -1,7 +1,7 @@
 /**
- * A round is one request on a link, which may be sent to several agents in turn until one responds. Callers that ask at
- * the same moment share a round. `Rounds` drives the round, and this file holds its state and derives each caller's
- * result from the response.
+ * Holds the state of one request for apps, and derives each caller's result from the response. The request is called a
+ * round, because `Rounds` may send it to several agents in turn until one responds. Callers that ask at the same moment
+ * share a round. `Part` is the type of one app's state.
  */
 import type { Cancel } from "../clock.js";
 import type { Answer, AppReply, Question } from "../wire/messages.js";
@@ -39,6 +39,7 @@ export class Round<Part> {
   readonly reasons: string[] = [];
   /** The response of an agent that has not caught up. It is used if no better one arrives. */
   secondBest: { readonly peer: Peer<Part>; readonly answer: Answer<Part>; readonly sentMs: number } | undefined;
+  /** Cancels the timer that also asks the next agent if the current one is slow. */
   cancelHedge: Cancel | undefined;
   cancelDeadline: Cancel | undefined;
 
@@ -62,8 +63,10 @@ export class Round<Part> {
 }
 
 /**
- * Returns a function that gives each caller its result. A response omits subscribed apps, so they are read from
- * `mirror`, which is passed only if the agent is the link's primary.
+ * Returns a function that gives each caller its result.
+ *
+ * One of the agents continuously sends us the apps that we subscribe to, and `mirror` caches them. That agent omits
+ * those apps from its responses, so they are read from the mirror. For any other agent, `mirror` is undefined.
  */
 export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;

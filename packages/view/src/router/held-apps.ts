@@ -24,15 +24,17 @@ interface Subscription {
   readonly stop: () => void;
 }
 
+/** What one worker currently uses. */
 interface Share {
-  /** The number of the worker's subscriptions. `names` lists those that are for unknown names. */
+  /** The number of its subscriptions. */
   apps: number;
+  /** Its subscribed names that were unknown at the time. Some may have become apps since. */
   readonly names: Set<string>;
 }
 
 /** The fraction of `appsMax` that unknown names may take before workers are limited to their quota. */
 const NAMES_PART = 0.1;
-/** The same for all subscriptions. */
+/** The fraction of `appsMax` that all subscriptions together may take before workers are limited to their quota. */
 const OPEN_PART = 0.9;
 /** What each worker may still subscribe to once those fractions are used up. */
 const QUOTA = { names: 10, apps: 100 };
@@ -54,7 +56,7 @@ export class HeldApps {
     const isFirst = !this.#has(app);
     const isUnknownName = isFirst && this.#options.isUnknown(app);
     // The limits apply only to an app that no worker subscribes to yet.
-    if (isFirst) this.#admit(share, isUnknownName);
+    if (isFirst) this.#assertWithinQuota(share, isUnknownName);
     const subscription = this.#subscriptions[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
     this.#subscriptions[need].set(app, subscription);
     subscription.readers++;
@@ -78,7 +80,7 @@ export class HeldApps {
     return this.#subscriptions.endpoints.has(app) || this.#subscriptions.rows.has(app);
   }
 
-  #admit(share: Share, isUnknownName: boolean): void {
+  #assertWithinQuota(share: Share, isUnknownName: boolean): void {
     const { appsMax } = this.#options.config;
     const refuse = (what: string): never => {
       throw new AppError(

@@ -16,13 +16,13 @@ import { fenced } from "./volatile.js";
 
 /** In SQLite, a comma binds as tightly as JOIN. That would change a RIGHT or FULL join, so those get parentheses. */
 export function compileFrom(sources: readonly Source[], scope: Scope): From {
-  const keepsRight = (source: Source): boolean =>
-    source.kind === "join" && (source.side === "right" || source.side === "full" || keepsRight(source.left));
+  const hasRightOrFullJoin = (source: Source): boolean =>
+    source.kind === "join" && (source.side === "right" || source.side === "full" || hasRightOrFullJoin(source.left));
   const fields: Field[] = [];
   const sqls = sources.map((source, i) => {
     const from = compileSource(source, { ...scope, fields });
     fields.push(...from.fields);
-    return i > 0 && keepsRight(source) ? `(${from.sql})` : from.sql;
+    return i > 0 && hasRightOrFullJoin(source) ? `(${from.sql})` : from.sql;
   });
   return { sql: sqls.length === 0 ? "" : ` FROM ${sqls.join()}`, fields };
 }
@@ -62,9 +62,10 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "sto
     // Normalise stored times, because they come in many formats whose text does not sort chronologically.
     if (isStored && isTime(shape.type))
       return { ...shape, stored: columnSql, sql: `patina_time(${columnSql}, '${shape.type}')` };
-    // A view's text column that SQLite may compute as a number is cast to text. `native` keeps its original value.
+    // A view's text column that SQLite may compute as a number is cast to text. It then behaves like a JSON `member`
+    // from `->>`: it may still be mixed with numbers (it is `loose`), and `native` keeps its original value.
     if (needsCast) return { ...shape, sql: `CAST(${columnSql} AS TEXT)`, loose: "member", native: columnSql };
-    // Stored text is marked `loose`, so that it may be compared with numbers as in SQLite.
+    // A stored text `column` may be mixed with numbers too, as in SQLite, although PostgreSQL would reject that.
     return { ...shape, sql: columnSql, loose: isStored && shape.type === "text" ? "column" : shape.loose };
   };
   const fields = columns.map((column, i) => ({
@@ -97,7 +98,8 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
     const argumentsSql = args.map((arg) => withDefaultType(arg).sql).join();
     return aliased({ ...table, sql: `${table.sql}(${argumentsSql})` }, alias, scope, "stored");
   }
-  // Any other function is a scalar one, and becomes a table with a single row.
+  // Any other function is a scalar one, and becomes a table with a single row. `fenced` keeps SQLite from evaluating
+  // a function such as `random()` again wherever the column is used.
   const { sql, type } = withDefaultType(compile(call, scope));
   return oneColumnTable(`(${fenced(`SELECT ${sql} AS value`)})`, type);
 }

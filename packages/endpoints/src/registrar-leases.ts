@@ -63,16 +63,18 @@ export class RegistrarLeases {
   }
 
   /**
-   * Returns the expiries that are not stored yet, as a bit mask. The mask is partial while a registrar still has time
-   * to reconnect to its restarted agent.
+   * Returns the expiries that are not stored yet, as a bit mask. `docker`, `file` and `consul` have one bit each, and
+   * all schedulers share a fourth, `SCHEDULERS`. The mask is partial, so more expiries may follow, while a registrar
+   * still has time to reconnect to its restarted agent.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const unstoredExpiries = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
     const lapsed = unstoredExpiries.map(({ source }) => source);
     if (this.#shouldReportSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
-    const isAwaited = ({ source, isLapsed }: RegistrarState): boolean => !isLapsed && !this.#lastRenewals.has(source);
+    const hasYetToReconnect = ({ source, isLapsed }: RegistrarState): boolean =>
+      !isLapsed && !this.#lastRenewals.has(source);
     const hasJustStarted = this.#tick <= LEASE_TICKS;
-    return { leases: encodeLapses(lapsed), isPartial: hasJustStarted && stored.some(isAwaited) };
+    return { leases: encodeLapses(lapsed), isPartial: hasJustStarted && stored.some(hasYetToReconnect) };
   }
 
   /** The names of the schedulers' leases, whether or not they have lapsed or been written. */

@@ -48,14 +48,16 @@ export function visibleNoteAt(noted: NotedAt): MoveNote | undefined {
 export function isSameMachine(a: NotedAt, b: NotedAt): boolean {
   if (a.note.life !== undefined && b.note.life !== undefined)
     return isSameLife(a.note, b.note) && a.note.origin === b.note.origin;
-  const isPair = a.note.number === b.note.number && a.note.region === b.region && b.note.region === a.region;
-  return isPair || isSameApp(appOfNote(a), appOfNote(b));
+  const isSameMove = a.note.number === b.note.number && a.note.region === b.region && b.note.region === a.region;
+  return isSameMove || isSameApp(appOfNote(a), appOfNote(b));
 }
 
 /** Whether the region's note is about the row that it has now. */
 export function hasNotedRow(place: MachineAt): boolean {
   if (place.row === undefined || !isNoted(place) || !isSameApp(appOfNote(place), place.app)) return false;
-  return place.note.state !== "gone" || !hasExpired(place);
+  // `gone` says that the machine has left this region. Once that note has expired, a new machine may reuse the id.
+  const isIdReusable = place.note.state === "gone" && hasExpired(place);
+  return !isIdReusable;
 }
 
 /** Like `hasNotedRow`, but false once the note has expired. The row's next move then begins a new life. */
@@ -69,9 +71,10 @@ export function hasUnexpiredNotedRow(place: MachineAt): boolean {
  */
 export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
   if (isNoted(place) && hasNotedRow(place) && isSameMachine(place, noted)) return true;
-  if (hasUnexpiredNotedRow(place)) return false;
-  // A note's `life` is the time at which the machine's first move began.
-  const predatesFirstMove = (place.writtenMs ?? 0) <= (noted.note.life ?? noted.notedMs ?? Infinity);
+  if (hasUnexpiredNotedRow(place)) return false; // The row's own note shows that it is another machine.
+  // Notes of earlier releases have no `life`, so the time at which the note was written is used instead.
+  const firstMoveMs = noted.note.life ?? noted.notedMs ?? Infinity;
+  const predatesFirstMove = (place.writtenMs ?? 0) <= firstMoveMs;
   const isAtOrigin = originOf(noted) === place.region && isSameApp(place.app, appOfNote(noted));
   return place.row !== undefined && isAtOrigin && predatesFirstMove;
 }

@@ -18,14 +18,16 @@ import type { MovedMachine } from "./move-request.js";
 export function findCancelledMove(initialStates: readonly MoveState[], { name }: Region): MovedMachine["cancelled"] {
   const { row = null, note = null, worker = null } = initialStates.find(({ region }) => region === name) ?? {};
   if (row === null || note === null) return undefined;
-  // A note's `region` is the other end of its move, and each later move has a higher `number`.
+  // A note's `region` is the other end of its move (fra in the example), and each later move has a higher `number`.
+  const cancelled = { to: note.region, worker };
+  const isLatestMove = initialStates.every((it) => (it.note?.number ?? 0) <= note.number);
+  if (note.state === "leaving" && isLatestMove) return cancelled;
+
+  // An interrupted cancellation leaves `here` in fra, and a newer note in iad that is still `open` (unfinished).
   const otherNote = initialStates.find(({ region }) => region === note.region)?.note;
-  const hasArrived = otherNote?.state === "here" && otherNote.region === name;
-  // The machine had arrived there, but a newer, unfinished note here shows that a cancellation had already begun.
-  const isUndone = note.open === true && hasArrived && otherNote.number < note.number;
-  // The machine was leaving this region, and no region knows of a later move.
-  const isLeaving = note.state === "leaving" && initialStates.every((it) => (it.note?.number ?? 0) <= note.number);
-  return isLeaving || isUndone ? { to: note.region, worker } : undefined;
+  const hasArrivedThere = otherNote?.state === "here" && otherNote.region === name;
+  const wasBeingCancelled = hasArrivedThere && note.open === true && note.number > otherNote.number;
+  return wasBeingCancelled ? cancelled : undefined;
 }
 
 /** Returns the reasons why the machine gets no traffic on its new worker. A failed request only omits a warning. */

@@ -64,12 +64,16 @@ export class View {
     if (!this.#isInBackground) entry.askedMs = nowMs;
     const cached = entry.snapshot;
     const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
-    // Only the other region can tell whether a machine that moves still counts here.
+    // If a machine is moving between this region and another, only the other region can tell whether it still counts
+    // here. A caller that needs only this region then gets all regions.
     const isMoving = need === "own" && Object.keys(snapshot.placement.regions[0]?.moves ?? {}).length > 0;
     return isMoving ? this.peek(app, "endpoints") : snapshot;
   }
 
-  /** Like `peek`, for clients that poll. The snapshot of a large app that changes constantly may be slightly older. */
+  /**
+   * Like `peek`, for clients that poll. If the app is large, `notePolled` pins its snapshot: for a short time, further
+   * polls get the same one even if the app changes.
+   */
   poll(app: string, need: Need): AppSnapshot {
     if (this.#isInBackground) return this.peek(app, need);
     const entry = this.#entries.getOrAdd(app, need);
@@ -98,6 +102,7 @@ export class View {
    * Resolves an app's name case-insensitively. If it returns undefined, wait for `settled` with the lower-case name.
    */
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
+    // The snapshot of `web` lists the apps with other spellings, such as `Web`, in `names.others`.
     const lower = name.toLowerCase();
     const { placement, names, isPending } = this.peek(lower, need);
     const hasLowerCaseApp = placement.regions.length > 0;
@@ -125,7 +130,7 @@ export class View {
     if (!first.isPending) return done(first);
     const stopWaiting = this.admitWaiting();
     const { clock } = this.#options;
-    const waitsFor = need === "own" ? "endpoints" : need;
+    const waitsFor = need === "own" ? "endpoints" : need; // `watch` always covers all regions.
     // Check again after each change, and when the snapshot expires, which is when it stops waiting for a region.
     let cancel: Cancel | undefined;
     const checkAfter = (ms: number): void => {

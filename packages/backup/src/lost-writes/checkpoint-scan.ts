@@ -5,6 +5,9 @@
  * 1. `readNewManifests`, to read what has appeared since the previous scan,
  * 2. `withMissingWrites`, to select the checkpoints that matter,
  * 3. `markScanned`, once everything has succeeded. After a failure, the next scan thus covers the same checkpoints.
+ *
+ * A member announces each checkpoint that it takes by writing a note to the replicated database. The scan uses these
+ * announcements to read fewer manifests.
  */
 import { authoritiesOf, includes, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
@@ -14,7 +17,7 @@ import { holdsWrites } from "./held-writes.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
 /**
- * Each check overlaps the previous one by this much, because a base's manifest appears long after the time in its id.
+ * Scans overlap by this much, because a full checkpoint's manifest appears long after the time in its id.
  */
 const OVERLAP_MS = 30 * 60_000;
 
@@ -60,8 +63,10 @@ export class CheckpointScan {
    */
   async withMissingWrites(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
     const { objects, database } = this.#options;
-    const withMissingWrites = manifests.filter((manifest) => !holdsWrites(database, manifest));
-    if (withMissingWrites.length === 0) return [];
+    const aheadOfAgent = manifests.filter((manifest) => !holdsWrites(database, manifest));
+    if (aheadOfAgent.length === 0) return [];
+    // A restore rejects checkpoints from a revoked host or a replaced (`ended`) CA, and those with future timestamps.
+    // `hasMembers: false` selects the more lenient limit on timestamps.
     const whyRejected = rejectionCheck({
       clock: { nowMs, behindMs: 0 },
       hasMembers: false,
@@ -71,7 +76,7 @@ export class CheckpointScan {
     const ownDigests = [database.digest()];
     // The first scan also accepts the digest from startup, because the agent may have changed rows since then.
     if (!this.hasScanned) ownDigests.push(this.#atStart.digest);
-    const admitted = withMissingWrites.filter((manifest) => whyRejected(manifest) === undefined);
+    const admitted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
     const withSameRows = admitted.filter(({ digest }) => ownDigests.includes(digest));
     // A checkpoint with the same rows as this agent adds nothing, and neither does any checkpoint that it includes.
     return admitted.filter((manifest) => !withSameRows.some((later) => includes(later, manifest)));

@@ -18,8 +18,9 @@ const STEPS_MAX = 36;
  * Whether the branch that ends in `tip` has changed no row since it diverged from this agent's versions. `idleIds` has
  * the checkpoints that were already found to be idle.
  *
- * The search goes back from the tip to a checkpoint that has the same rows, and all versions that both sides share. The
- * same rows alone are not enough, because the branch may have deleted a row that was created after that checkpoint.
+ * The search goes back through the tip's ancestors, which must all have the tip's rows. It stops at the first one that
+ * is known to be idle, or whose versions (transactions) this agent has. `includes(a, b)` means that `a` has every
+ * version of `b`.
  */
 export async function isIdleBranch(
   objects: ObjectStore,
@@ -39,10 +40,12 @@ export async function isIdleBranch(
       visitedIds.add(manifest.id);
       untilMs = Math.min(untilMs, manifest.takenAtMs);
       if (!includes(tip, manifest)) continue; // This checkpoint belongs to another branch.
-      if (manifest.digest !== tip.digest) return false;
-      // Stop at a checkpoint that is known to be idle, or whose writes this agent has. `includes(a, b)` means that `a`
-      // has every version of `b`.
-      if (idleIds.has(manifest.id) || includes(ownVersions, manifest)) return includes(manifest, shared);
+      const hasSameRows = manifest.digest === tip.digest;
+      if (!hasSameRows) return false;
+      const endsSearch = idleIds.has(manifest.id) || includes(ownVersions, manifest);
+      // The ancestor must have every version that both sides share. Otherwise, a later shared version may have inserted
+      // a row that the branch then deleted, and the equal rows would hide that deletion.
+      if (endsSearch) return includes(manifest, shared);
     }
   }
   return false;

@@ -21,7 +21,7 @@ export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
   /** Checks whether other members are running. That can take seconds, so it is called only if the result matters. */
   readonly findMembers?: () => Promise<boolean>;
-  /** Whether the caller can fall back on the generation's initial checkpoint. */
+  /** Whether the caller can fall back on the checkpoint with which the last restore started this generation. */
   readonly hasInitialCheckpoint?: boolean;
   readonly say: (message: string) => void;
 }
@@ -57,7 +57,7 @@ export class GuardedSearch {
     return this.#options.hasMembers;
   }
 
-  /** The branches that the latest call of `next` left out. */
+  /** The rejected branches that the latest `next` left out. Empty if it returned them for lack of any others. */
   get refused(): readonly Chain[] {
     return this.#refused;
   }
@@ -93,17 +93,19 @@ export class GuardedSearch {
   async #withoutRejected(proposed: Branches): Promise<Branches | undefined> {
     const { hasMembers, hasInitialCheckpoint = false, say } = this.#options;
     const whyRejected = rejectionCheck(this.#options);
-    const recordIfRejected = (manifest: Manifest): boolean => {
+    const rejectsAndRecordsNode = (manifest: Manifest): boolean => {
       const isRejected = whyRejected(manifest) !== undefined;
       if (isRejected) this.#rejectedNodes.add(manifest.by.node);
       return isRejected;
     };
-    const rejected = proposed.filter((chain) => recordIfRejected(tipOf(chain)));
+    const rejected = proposed.filter((chain) => rejectsAndRecordsNode(tipOf(chain)));
     if (rejected.length === 0) return proposed;
 
-    const alternatives = await this.#search.without(recordIfRejected);
+    // Search again for chains with acceptable tips. The result is undefined if there are none.
+    const alternatives = await this.#search.without(rejectsAndRecordsNode);
     // Without this exemption, `confirm` would throw for a rejected checkpoint that is restored on purpose.
-    for (const tip of (alternatives ?? rejected).map(tipOf)) if (recordIfRejected(tip)) this.#exemptIds.add(tip.id);
+    const fallbackTips = (alternatives ?? rejected).map(tipOf);
+    for (const tip of fallbackTips) if (rejectsAndRecordsNode(tip)) this.#exemptIds.add(tip.id);
 
     const hasOtherSource = hasMembers || hasInitialCheckpoint;
     if (alternatives === undefined && !hasOtherSource) {
@@ -130,8 +132,8 @@ export class GuardedSearch {
   /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
   confirm(branches: Branches): void {
     const whyRejected = rejectionCheck(this.#options);
-    const isRefused = (tip: Manifest): boolean => !this.#exemptIds.has(tip.id) && whyRejected(tip) !== undefined;
-    if (branches.map(tipOf).some(isRefused))
+    const isRuledOut = (tip: Manifest): boolean => !this.#exemptIds.has(tip.id) && whyRejected(tip) !== undefined;
+    if (branches.map(tipOf).some(isRuledOut))
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
   }
 

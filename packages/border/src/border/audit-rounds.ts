@@ -42,7 +42,7 @@ export class AuditRounds {
 
   /**
    * The request for the next round, or for the start of a new audit. `to` is the router's position in the region's
-   * order of preference.
+   * order of preference, and `summary` is the publisher's own list of the region's apps.
    */
   request(to: number, summary: Summary): AuditRequest {
     const [parts] = this.#rounds;
@@ -69,11 +69,13 @@ export class AuditRounds {
     this.#sumsAtRequest = [];
     this.#indexedRowCount = routerSums.rows;
     const { rowsPerRound } = this.#config;
-    // The parts are far too large to read, so the next request asks for more of them.
+    // If even one part is too large for a round, start again. With the row count just saved, the parts will be smaller.
     if (routerSums.rows / count > rowsPerRound && count < INDEX_PARTS_MAX) return undefined;
     // Accept the old checksum too, because a row that was published meanwhile may not have reached the router in time.
     const wanted = summary.sums(count).flatMap((sum, part) => {
-      return routerSums.sums[part] === sum || routerSums.sums[part] === sumsAtRequest[part] ? [] : part;
+      const routerSum = routerSums.sums[part];
+      const isInSync = routerSum === sum || routerSum === sumsAtRequest[part];
+      return isInSync ? [] : part;
     });
     const partsPerRound = Math.ceil((rowsPerRound * count) / Math.max(1, routerSums.rows, summary.appCount));
     for (let at = 0; at < wanted.length; at += partsPerRound) {

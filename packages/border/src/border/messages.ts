@@ -2,6 +2,9 @@
  * The inputs and effects of `Border`, the state machine that publishes a region's apps to the global index. It does no
  * I/O itself. Its driver in the regional agent performs each effect, such as sending rows to a router, and reports the
  * result as an input.
+ *
+ * One agent of the region is elected to publish. It sends an index row for each app, and a regular heartbeat. It also
+ * audits the index: it divides the rows into parts, and reads those parts whose checksum differs at the router.
  */
 import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass, SummaryCounts, SummaryEffect, SummaryTimer } from "../summary.js";
@@ -34,11 +37,12 @@ export interface IndexSums {
   readonly sums: readonly (number | null)[];
 }
 
+/** Timed work. `look` examines the apps whose rows have changed, and `role` reviews whether this agent publishes. */
 export type Deadline = "look" | "role" | "heartbeat" | "audit";
 
 export type BorderTimer =
   | { readonly kind: "retry" }
-  /** `atMs` identifies the timer, since an earlier one may have replaced it. */
+  /** `atMs` identifies the timer, which may since have been replaced by one that is due sooner. */
   | { readonly kind: Deadline; readonly atMs: number }
   | { readonly kind: "summary"; readonly timer: SummaryTimer };
 
@@ -66,7 +70,7 @@ export type BorderInput =
   | { readonly kind: "globals"; readonly count: number }
   /** A router reports wrong or invalid rows of this region. Null stands for the region's heartbeat row. */
   | { readonly kind: "doubts"; readonly apps: readonly (string | null)[] }
-  /** An operator confirms that the apps whose removal is held are gone. */
+  /** An operator confirms that the apps are really gone, after a `held` effect. */
   | { readonly kind: "confirm-withdrawals" };
 
 /** `to` is a router's position in the region's order of preference. */
@@ -85,6 +89,10 @@ export type BorderEffect =
   | { readonly kind: "role"; readonly publishing: boolean }
   /** The app's published row stays unchanged until its data, or the schema's definition of an app, is corrected. */
   | { readonly kind: "unreadable"; readonly app: string }
+  /**
+   * Reports that a mass removal of apps is being `held` back, that an audit has found rows to `repair`, or that an app
+   * was `refused` because the region has too many.
+   */
   | Extract<SummaryEffect, { kind: "held" | "repair" | "refused" }>;
 
 /**

@@ -56,7 +56,8 @@ export class TombstoneCollector extends PurgeHistory {
     super(db);
     this.#db = db;
     this.#quota = new TombstoneQuota(keptMax);
-    // The last column tells whether the row has changed its owner, in which case its mark has a hand-over timestamp.
+    // The last column is `hasChangedOwner`. A row's mark is its ownership metadata, and has a timestamp (`hlc`) only if
+    // the row was handed over to another owner.
     this.#readBatch = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (
@@ -127,8 +128,8 @@ export class TombstoneCollector extends PurgeHistory {
 
   #isUnneeded(tbl: string, key: Uint8Array, hlc: Hlc, origin: bigint, version: bigint): boolean {
     if (hlc >= this.#keepFrom) return false;
-    // A row that arrived in a merge without its version keeps its tombstone, because the version vector does not show
-    // that such a row was ever received.
+    // Merging a peer's snapshot can deliver a row before this replica holds the version that wrote it. Such a row keeps
+    // its tombstone, because the list of held versions does not show that the row was ever received.
     if (this.#held.unheld.size > 0 && this.#held.unheld.has(rowId(tbl, key))) return false;
     return Number(version) <= (this.#stableVersions.get(Number(origin)) ?? 0);
   }

@@ -73,14 +73,20 @@ export class Schemas {
     return planChange(this.#parts.db, { sql, ignored, author: this.#parts.author });
   }
 
-  /** The write that erases hidden tables and columns everywhere. Throws `bad-request` for names that are not hidden. */
+  /**
+   * Removing a table or column from the schema only hides it. This returns the write that erases its data on every
+   * member. Throws `bad-request` for names that are not hidden.
+   */
   drop(names: readonly string[]): RowWrite {
     return schemaWrite(
       dropVersion(schemaHistory(this.#parts.db), names, hiddenNames(this.#parts.db), this.#parts.author),
     );
   }
 
-  /** Adds the records of dropped and added names to schema versions in local writes. */
+  /**
+   * Extends each write of a schema version with a separate row (a record) for each name that it drops or column that it
+   * adds. The version may lose to a concurrent one, but its records survive, so all members erase the same data.
+   */
   withRecords(writes: readonly Write[]): readonly Write[] {
     return writes.map((write) => withRecords(this.#parts.db, this.#schema, write));
   }

@@ -56,7 +56,8 @@ async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): P
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
   const { path } = c.req;
   const singleAppPrefix = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
-  // A token that is limited to some apps is admitted if it covers `app`, or if `checksApps` exempts the route.
+  // A token that is limited to some apps must cover `app`. `checksApps` tells `auth` to leave that check to the route.
+  // It is set for the paths that concern no app, and so have nothing to check.
   const appScope = {
     app: singleAppPrefix && appToAuthorise(catalog, path.slice(singleAppPrefix.length)),
     checksApps: APP_INDEPENDENT_PATHS.test(path),

@@ -56,8 +56,8 @@ function assertAnswerable(api: CatalogApi, { dc, filter, key }: Query, app: stri
   const filtersOnMeta = filter !== undefined && key.includes("Meta");
   if (app !== undefined && filtersOnMeta && catalog.isShortened(app, dc))
     throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
-  const areAllRegionsKnown = catalog.regions("known").length === regions.length;
-  if (!areAllRegionsKnown) assertNoRegionMissing(api, dc, app);
+  const areAllRegionsLoaded = catalog.regions("known").length === regions.length;
+  if (!areAllRegionsLoaded) assertNoRegionMissing(api, dc, app);
 }
 
 /** An unreachable region is an error only if there is nothing else to return, so that it does not hide the others. */
@@ -80,9 +80,10 @@ function assertNoRegionMissing(api: CatalogApi, dc: string | undefined, app: str
 /** Lists the machines of one service, or of all, that match the query's region and tags. The views apply `filter`. */
 export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
   const { dc, tags, filter } = query;
-  // Machines on unconfirmed workers (whose rows may be outdated) are normally demoted in favour of accepted machines. A
-  // filter runs later and might match only the demoted ones, so with a filter no machine counts as accepted.
-  const isAccepted = (row: MachineRow): boolean => filter === undefined && hasTags(row, tags);
+  // The catalog takes traffic from a machine whose row may be outdated, provided that other machines can replace it.
+  // Only a machine that the client will receive is a replacement. `filter` runs later and might drop any machine, so
+  // with a filter, none counts.
+  const countsAsReplacement = (row: MachineRow): boolean => filter === undefined && hasTags(row, tags);
   const isSelective = filter !== undefined || tags.length > 0;
   // With a tag, health is evaluated across all regions. Otherwise, a request for `primary` in one region could fail
   // open to an unreachable former primary, although another region has the new one.
@@ -90,7 +91,7 @@ export function select(catalog: Catalog, query: Query, service: string | undefin
   const apps = service === undefined ? catalog.apps() : [service];
   return apps.flatMap((app) =>
     catalog
-      .machines(app, evaluatedRegion, isSelective ? isAccepted : undefined)
+      .machines(app, evaluatedRegion, isSelective ? countsAsReplacement : undefined)
       .filter(({ region }) => selectsRegion(query, region))
       .filter(({ row }) => hasTags(row, tags))
       .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),

@@ -1,7 +1,12 @@
 /**
  * Encodes and decodes the entries of a router's crash journal. A router notes each index row in the journal while it
  * applies the row, so that it can quarantine the row after a crash. An entry names either one version of one row, in
- * the form that the quarantine also uses, or a whole batch of apps.
+ * the form that the quarantine also uses, or a whole batch of apps. Each entry is a JSON array:
+ *
+ *   ["placements", "shop", "iad", "1", "42"]   a row: its table, app, region and timestamp (`epoch` and `hlc`)
+ *   ["apps", "shop", "blog"]                   a batch
+ *
+ * A region's heartbeat row is in another table, and has null as its app.
  */
 import type { SqlValue } from "@patina/base";
 import type { RowName } from "./quarantine.js";
@@ -31,8 +36,8 @@ export function appsOfEntry(entry: string): string[] {
 }
 
 /**
- * The entries to blame for a crash. They are blamed only if they all belong to one app, or to one region's heartbeat
- * row.
+ * The entries to blame for a crash. They are blamed only if all are rows of one app, or all are heartbeat rows. A batch
+ * is never blamed, because it names no row.
  */
 export function suspectsIn(entries: readonly string[]): readonly string[] {
   const fields = entries.map(fieldsOf);

@@ -53,7 +53,8 @@ export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
  */
 export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan; machine: FleetHost } {
   const existingHost = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
-  // A new router gets its name in its configuration. An unnamed one stays so, as it may own rows under its node id.
+  // `named` puts a router's name in its configuration. A router that was added without this flag must not get it,
+  // because it goes by its node id, and may own rows under that id.
   const isNamed = isRouter(wanted) && (existingHost === undefined || existingHost.named === true);
   const machine = withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
   // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.
@@ -69,7 +70,8 @@ export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan;
     );
   }
   const machines = index === -1 ? [...plan.machines, machine] : plan.machines.with(index, machine);
-  const standaloneChanges =
-    plan.standalone === true && isRouter(machine) ? { standalone: undefined, existing_regions: plan.regions } : {};
+  // `existing_regions` records the regions that ran before the fleet had routers.
+  const endsStandalone = plan.standalone === true && isRouter(machine);
+  const standaloneChanges = endsStandalone ? { standalone: undefined, existing_regions: plan.regions } : {};
   return { plan: { ...plan, ...standaloneChanges, machines }, machine };
 }

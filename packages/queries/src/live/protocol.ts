@@ -3,6 +3,10 @@
  * thread sends a `LiveRequest` and gets a `LiveReply`; the other thread also sends a `LiveEvent` on its own, for
  * example when a result changes. Replies and events arrive in the order in which they happened, so a client that joins
  * misses no change.
+ *
+ * For a new client, the main thread sends `join`, and then fetches the initial result in chunks with `rows`. After
+ * commits, it sends `changes` with the primary keys of the changed rows. Each query applies those keys to its result,
+ * or runs again in full, and the differences come back in a `changed` event.
  */
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import type { QuerySpec } from "../engine/query-spec.js";
@@ -76,7 +80,7 @@ export type LiveReply =
       readonly hash: string;
       /** NDJSON lines to send first. */
       readonly lines: string;
-      /** Rows follow on request. Their last chunk ends with the `eoq` line. */
+      /** Rows follow on request. Their last chunk ends with the `eoq` (end of query) line. */
       readonly hasRows: boolean;
     }
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
@@ -92,6 +96,7 @@ export type LiveReply =
 export type LiveEvent =
   | {
       readonly kind: "changed";
+      /** `count` is the number of NDJSON `lines`, and `run` identifies the full run that produced them, if any. */
       readonly queries: readonly { id: string; lines: string; count: number; run: number | undefined }[];
     }
   /** A full run has finished, so the lines sent so far add up to the query's result at one commit. */

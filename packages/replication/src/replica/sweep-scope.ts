@@ -6,7 +6,8 @@
  * and yet its snapshot lacks the row.
  *
  * A `PurgeRecord` has each writer's latest purged version (`heads`), the versions that were held in full at that time
- * (`settled`), and the latest timestamp of any purged tombstone (`horizon`).
+ * (`settled`), and the latest timestamp of any purged tombstone (`horizon`). A snapshot arrives in pieces, and it
+ * covers a version (`coveredVersions`) if the sender of every piece held that version.
  */
 import { type Heads, type OriginId, type PurgeRecord, Ranges } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -24,7 +25,9 @@ export function findMissedPurge(database: DatabasePort, progress: MergeProgress)
   for (const [origin, version] of senderPurge.heads)
     heads.set(origin, isEarlierRelease ? Math.min(version, lastCovered.get(origin) ?? 0) : version);
   const purgedHere = database.deletions.forgotten();
-  if (!isOutdated(database.held, purgedHere, heads)) return undefined;
+  const lacksPurgedVersion = isOutdated(database.held, purgedHere, heads);
+  if (!lacksPurgedVersion) return undefined;
+  // If the peer has sent no horizon, this replica's latest timestamp stands in for it.
   return { heads, horizon: senderPurge.horizon ?? database.highWater(), settled: senderPurge.settled ?? lastCovered };
 }
 
@@ -34,8 +37,10 @@ function highestVersion({ spans }: Ranges): number {
 }
 
 /**
- * The versions whose rows count as deleted if the snapshot lacks them. After a fork, two copies of this database used
- * the same version numbers. The rows that were written since are kept, because the peer may never have had them.
+ * The versions whose rows count as deleted if the snapshot lacks them: those that are both covered and settled.
+ *
+ * If this database was copied at version 7, and both copies kept writing, `forks` has 7 for it. The peer's version 8
+ * may then be the other copy's. Rows of versions above 7 are kept, because the peer may never have had them.
  */
 export function sweepableVersions(progress: MergeProgress, settled: Heads, forks: Heads): Map<OriginId, Ranges> {
   const versions = new Map<OriginId, Ranges>();

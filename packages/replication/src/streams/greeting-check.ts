@@ -43,6 +43,8 @@ export function findGreetingFault(
   if (stream.authenticatedNode !== undefined && stream.authenticatedNode !== hello.node) {
     return { code: "wrong-node", reason: "its certificate names another node" };
   }
+  // This node's own id is a fault only if a specific node was expected. Otherwise the greeting passes, so that two
+  // processes with the same id can find out which of them must stop writing.
   if (hello.node === ownNode && stream.node !== undefined) {
     return { code: "own-node", reason: "this agent's own node id answers at another member's address" };
   }

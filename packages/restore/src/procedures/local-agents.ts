@@ -3,6 +3,9 @@
  * fleet file gives their directories, and may give the URL of a supervisor (`control`) that can start them. Before the
  * restore, these steps check that no data would be replaced by accident. Afterwards, they start the agents or restore
  * their directories.
+ *
+ * The mode `restore` requires empty directories, `replace` moves existing data aside, and `rollback` leaves stopped
+ * agents alone.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";

@@ -87,23 +87,24 @@ async function addLatestCheckpoint(
   const damage: string[] = [];
   const isStoreEmpty = storeGeneration === 0;
   try {
-    // What the routers hold can be compared with the checkpoints only within the same generation.
-    const replicas =
+    // Ask which transactions each router holds. They can be compared with a checkpoint's only within one generation.
+    const routerHoldings =
       storeGeneration === routerGeneration
         ? (await mapLimited(newestRouters, async ({ api }) => recordsAtAgent(api))).flat()
         : [];
     if (isStoreEmpty || storeGeneration < routerGeneration) return { checkpointTables, damage };
     // These are the latest checkpoints with writes that no router has.
-    const tips = await tipsBeyond(objects, cluster, replicas);
+    const tips = await tipsBeyond(objects, cluster, routerHoldings);
     if (tips.length === 0) return { checkpointTables, damage };
     for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
 
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
     // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
-    // that the routers have since deleted.
+    // that the routers have since deleted. A checkpoint counts only if it has writes beyond each router's, and is of
+    // the current generation or is an initial checkpoint (the state with which a restore starts a generation).
     const hasNewWrites = (tip: Manifest): boolean =>
       [storeGeneration, INITIAL_CHECKPOINT_GENERATION].includes(tip.generation) &&
-      !replicas.some((replica) => includes(replica, tip));
+      !routerHoldings.some((held) => includes(held, tip));
     await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
       if (newestRouters.length === 0 || state.branches.map(tipOf).some(hasNewWrites))
         await image.add(selectIn(state.database));

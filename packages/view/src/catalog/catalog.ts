@@ -70,7 +70,10 @@ export class Catalog {
     this.#checkRegions();
   }
 
-  /** Adds or replaces a region, or removes it if there is no link. A stale worker gets some apps from `borrowed`. */
+  /**
+   * Adds or replaces a region, or removes it if there is no link. While a worker's own replica is stale, it reads its
+   * region's requested apps through a router, and `borrowed` supplies those.
+   */
   setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
     const { clock, keepMs } = this.#options;
     this.#regions.get(name)?.listing.end();
@@ -104,7 +107,10 @@ export class Catalog {
     return this.#apps.get(app)?.version ?? this.#version;
   }
 
-  /** All regions, or only those with one of these statuses. */
+  /**
+   * All regions, or only those with one of these statuses. A region is `loading` until all its apps have arrived, and
+   * then `known`. If it fails while loading, it becomes `unknown`, and after a long outage later on, `lost`.
+   */
   regions(...statuses: readonly RegionStatus[]): string[] {
     return [...this.#regions]
       .filter(([, { listing }]) => statuses.length === 0 || statuses.includes(listing.status))
@@ -123,7 +129,8 @@ export class Catalog {
 
   /**
    * The app's machines, sorted by region and id because Traefik pairs two responses by position. With `region`, health
-   * is evaluated as if there were no other regions. `isAccepted` is passed to `listMachines`.
+   * is evaluated as if there were no other regions. `isAccepted` says which rows the caller will keep. Only those can
+   * take over the traffic of an unconfirmed worker, whose rows may be outdated.
    */
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     const appEntry = this.#apps.get(app);

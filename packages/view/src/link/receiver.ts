@@ -2,6 +2,11 @@
  * Reassembles the messages of one link connection into whole app states. The sender splits long messages into pieces,
  * and sends changes as patches against the previous state. A state is returned only once all of it has arrived, so no
  * client sees half of an update.
+ *
+ *   { app, part }           a whole state (a region's `Part` of the app); with `base: true`, patches of it may follow
+ *   { app, patch }          a change to the app's previous state
+ *   { piece: app, text }    some JSON text of a long message; the last piece also has `end`
+ *   { forget: app }         no further patch or piece of this app follows
  */
 import { assert, must } from "@patina/base";
 import type { AppReply, LinkReply, WireReply } from "../wire/messages.js";
@@ -13,7 +18,7 @@ const PIECES_CHARS_MAX = 384 << 20;
 export class Receiver<Part> {
   /** The states that the agent's next patches refer to. */
   readonly #bases = new Map<string, Part>();
-  /** The text that has arrived so far, by app. A message's `piece` and `forget` fields both hold the app's name. */
+  /** The text that has arrived so far, by app. */
   readonly #pieces = new Map<string, string>();
   #chars = 0;
 
@@ -21,15 +26,16 @@ export class Receiver<Part> {
   take(reply: Exclude<WireReply<Part>, { readonly mark: number }>): LinkReply<Part> | undefined {
     if ("forget" in reply) {
       this.#bases.delete(reply.forget);
-      return void this.#takeText(reply.forget);
+      this.#takeText(reply.forget); // Discards an unfinished message.
+      return undefined;
     }
-    if (!("piece" in reply)) return "app" in reply ? this.#stateOf(reply) : reply;
+    if (!("piece" in reply)) return "app" in reply ? this.#applyAndRemember(reply) : reply;
     this.#chars += reply.text.length;
     assert(this.#chars <= PIECES_CHARS_MAX, "the texts under way are within their limit");
     this.#pieces.set(reply.piece, (this.#pieces.get(reply.piece) ?? "") + reply.text);
     if (reply.end === undefined) return undefined;
-    const state = this.#stateOf(JSON.parse(this.#takeText(reply.piece)) as AppReply<Part>);
-    // A message that ends with `base` is outdated, and is only stored for the patch that follows.
+    const state = this.#applyAndRemember(JSON.parse(this.#takeText(reply.piece)) as AppReply<Part>);
+    // With `end: "base"`, the state is already outdated, and is only stored for the patch that follows.
     return reply.end === "state" ? state : undefined;
   }
 
@@ -40,7 +46,7 @@ export class Receiver<Part> {
     return text;
   }
 
-  #stateOf(reply: Extract<WireReply<Part>, { readonly app: string }>): AppReply<Part> {
+  #applyAndRemember(reply: Extract<WireReply<Part>, { readonly app: string }>): AppReply<Part> {
     const { app } = reply;
     if ("patch" in reply) {
       const part = applyPatch(must(this.#bases.get(app), "the state that a patch refers to"), reply.patch);

@@ -2,6 +2,9 @@
  * Requests a link's subscribed apps again after the link has switched to another agent. Only `inFlightMax` apps are
  * requested at a time, so that a client's first lookup can overtake the rest. With 2,000 apps and a limit of 500, the
  * first 500 are requested at once, and each arrival releases one more.
+ *
+ * Until the apps have arrived, their cached states may be out of date. The link reports that to clients as an age,
+ * which it counts from `interruptedAtMs`.
  */
 
 /**

@@ -78,7 +78,7 @@ export class AppWatch {
   readonly #question: Question;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
-  /** The missing regions, while the lookup's result is `unknown`. */
+  /** Set only while the lookup cannot tell whether the app exists (`unknown`). Lists the regions that it lacks. */
   #missingWhileUnknown: readonly Missing[] | undefined;
   /** Everything other than the regions' states on which the list depends, kept to detect changes. */
   #listInputs: unknown;
@@ -93,7 +93,8 @@ export class AppWatch {
     this.app = app;
     this.#history = new EventHistory(epoch, config.historyMax);
     this.#config = config;
-    // Released clients use every endpoint in the list, so they must not get a lost region beside a live one.
+    // A list normally ends with the endpoints of lost (unreachable) regions. Clients of earlier releases send traffic
+    // to every endpoint, so those regions are left out while there is a live one.
     this.#question = { ...question, omitsLost: true };
   }
 
@@ -144,7 +145,7 @@ export class AppWatch {
     if (repeatedChars > this.#config.historyCharsMax) return ["snapshot"];
     if (events.length === 0 && before.listJson !== this.#listJson) return ["snapshot"];
 
-    // Clients append a new region to those that they have, and released clients read `complete` only from a snapshot. A
+    // Clients append a new region to those that they have, and older clients read `complete` only from a snapshot. A
     // different order or completeness therefore needs a snapshot.
     const withAppended = new Set([...before.regionNames, ...namesOf(changed)]);
     const orderAtClients = [...withAppended].filter((region) => !gone.includes(region));

@@ -71,6 +71,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
     case "subquery": {
       const { sql, columns } = tableFrom(scope.context.query(node.query, scope));
       assertWidth(columns.length, 1);
+      // The result has the type of the subquery's only column, which is named `c0`.
       // `patina_single` fails if there are several rows, as PostgreSQL does. SQLite would silently take the first.
       return { type: "text", ...columns[0], sql: `(SELECT patina_single(count(*), c0) FROM (${sql}))` };
     }
@@ -120,6 +121,7 @@ function compileColumn({ table, name }: Node<"column">, scope: Scope): Typed {
 
 function compilePrefix(operator: string, value: Typed): Typed {
   if (operator === "not") return bool(`NOT ${condition(value)}`);
+  // This leaves a sign, or `~` (bitwise NOT). Text is accepted as a number, which `loose` records in the result.
   const given = typeOf(value);
   const typeAfterSign: SqlType = isNumber(given) || given === "interval" ? given : "float8";
   const { sql, type, scale } = coerce(asNumber(value), operator === "~" ? "int8" : typeAfterSign);
@@ -128,8 +130,9 @@ function compilePrefix(operator: string, value: Typed): Typed {
 
 function compileBinary({ operator, left, right }: Node<"binary">, scope: Scope): Typed {
   if (operator === "is") return compileIs(left, right, scope);
-  if (/^(=|<>|[<>]=?)$/.test(operator))
-    return bool(comparable([left, right], scope, /^(=|<>)$/.test(operator)).join(` ${operator} `));
+  const isEquality = operator === "=" || operator === "<>";
+  const isComparison = isEquality || /^[<>]=?$/.test(operator);
+  if (isComparison) return bool(comparable([left, right], scope, isEquality).join(` ${operator} `));
   const first = compile(left, scope);
   if (operator === "and" || operator === "or")
     return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);

@@ -2,6 +2,9 @@
  * Lets queries on the PostgreSQL listener use text as a number and a number as text, as SQLite does, for example in
  * `sum(meta ->> 'cpus')`. Clients whose SQL was written for Patina's other listeners rely on this. PostgreSQL rejects
  * such queries, so accepting them does not change the result of any valid PostgreSQL query.
+ *
+ * A `Typed` is a fragment of SQL with its type. These functions change that type to `any` (known only at run time),
+ * which passes the compiler's type checks. `loose: "number"` marks a number that was computed from text.
  */
 import { isNumber, isTime } from "../values/sql-types.js";
 import { coerce, type Typed, typeOf } from "./typed.js";
@@ -35,13 +38,14 @@ export function argumentsFor(name: string, args: readonly Typed[]): readonly Typ
   if (TEXT_FUNCTIONS.test(name)) return [asStored(first), ...(name.startsWith("substr") ? rest : rest.map(asStored))];
   if (!NUMBER_FUNCTIONS.test(name)) return args;
   const number = asNumber(first);
+  const comesFromText = typeOf(first) === "text" || first.loose === "number";
   // SQLite rounds a half away from zero, as PostgreSQL does for a numeric.
-  return [name === "round" && number !== first ? coerce(number, "numeric") : number, ...rest];
+  return [name === "round" && comesFromText ? coerce(number, "numeric") : number, ...rest];
 }
 
 /**
  * A view's column that uses text or a JSON member as a number has no PostgreSQL type, so it returns whatever SQLite
- * computes.
+ * computes. Such a column is recognised by the conversion function that the compiler has put in its SQL.
  */
 export function inView(value: Typed): Typed {
   return /patina_(member_value|number)\(/.test(value.sql) ? { sql: value.sql, type: "any" } : value;

@@ -49,8 +49,9 @@ export function isNoWorse(tried: Listing, present: Listing): boolean {
 /** Whether the list has this gap. A list with unnamed missing regions may lack any region that it does not include. */
 function hasGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
-  const isUnlisted = gap !== NO_LIST && list.regions?.every(({ region }) => region !== gap) === true;
-  return gaps.includes(gap) || (gaps.includes(UNNAMED) && isUnlisted);
+  if (gaps.includes(gap)) return true;
+  if (gap === NO_LIST || !gaps.includes(UNNAMED)) return false;
+  return list.regions?.every(({ region }) => region !== gap) === true;
 }
 
 /**

@@ -44,11 +44,11 @@ export class WorkerHealth {
   readonly #trackedNodes = new Map<string, TrackedNode>();
   /** Each host's state by contact alone, before name conflicts and an operator's removal are considered. */
   readonly #presences = new Map<string, Presence>();
-  /** The nodes that are definitely down, although the region could not record their departure. */
+  /** The nodes that are definitely down, although the region's database has no record (`departure`) that says so. */
   readonly #surelySilent: Set<string>;
   #minoritySinceMs: number | undefined;
   #hasRollCall = false;
-  #isWaiting = false;
+  #mayChangeWithTime = false;
 
   /** `surelySilent` is the list that this agent saved during its last run. */
   constructor(surelySilent: readonly string[] = []) {
@@ -57,7 +57,7 @@ export class WorkerHealth {
 
   /**
    * Updates the hosts' states, and returns the workers that are down. `agents` must include this agent and all others
-   * on the roster. If it includes any further agent, it must include all agents with that worker name.
+   * that have not been evicted. If it includes an evicted agent, it must include all agents with that worker name.
    */
   evaluate(
     agents: readonly AgentSeen[],
@@ -69,17 +69,17 @@ export class WorkerHealth {
     const { isMinority, roll, isAskingRouters } = checkMajority(hosts, askRouters);
     this.#minoritySinceMs = isMinority ? (this.#minoritySinceMs ?? nowMs) : undefined;
     this.#hasRollCall = isMinority && roll !== undefined;
-    this.#isWaiting = isAskingRouters;
+    this.#mayChangeWithTime = isAskingRouters;
 
     // First settle every host's presence, because one host's state can depend on that of another with its name.
     for (const host of hosts) {
       const { node } = host.agent;
       this.#updateSurelySilent(host, roll, nowMs);
       if (this.#isSilentButMayBeRunning(host, roll)) {
-        this.#isWaiting = true;
-        if (isMinority && !this.#staysSilent(node, roll, nowMs)) host.presence = "doubted";
+        this.#mayChangeWithTime = true;
+        if (isMinority && !this.#staysSilentInMinority(node, roll, nowMs)) host.presence = "doubted";
       }
-      if (TRANSIENT_PRESENCES.includes(host.presence)) this.#isWaiting = true;
+      if (TRANSIENT_PRESENCES.includes(host.presence)) this.#mayChangeWithTime = true;
       this.#presences.set(node, host.presence);
     }
     for (const host of hosts) this.#recordState(host, nowMs);
@@ -91,7 +91,7 @@ export class WorkerHealth {
     return [...this.#surelySilent];
   }
 
-  /** Since when this agent has been able to reach less than half of the voters. */
+  /** Since when this agent has been able to reach less than half of its region. */
   get minoritySinceMs(): number | undefined {
     return this.#minoritySinceMs;
   }
@@ -105,7 +105,7 @@ export class WorkerHealth {
    * Whether the result may change with time alone, because a host is in a grace period or the routers are being asked.
    */
   get isWaiting(): boolean {
-    return this.#isWaiting;
+    return this.#mayChangeWithTime;
   }
 
   /** Undefined for a node that has never been evaluated. */
@@ -132,7 +132,7 @@ export class WorkerHealth {
   #updateSurelySilent({ agent, presence }: ObservedHost, roll: Roll | undefined, nowMs: number): void {
     const { node, departure } = agent;
     const isUnrecorded = presence === "silent" && departure === undefined;
-    if (isUnrecorded && this.#isDefinitelyDown(node, roll, nowMs)) this.#surelySilent.add(node);
+    if (isUnrecorded && this.#isSurelySilent(node, roll, nowMs)) this.#surelySilent.add(node);
     else this.#surelySilent.delete(node);
   }
 
@@ -141,13 +141,13 @@ export class WorkerHealth {
    * not get traffic again just because this agent becomes isolated. Only the host itself ends this state, by contacting
    * this agent or a router.
    */
-  #isDefinitelyDown(node: string, roll: Roll | undefined, nowMs: number): boolean {
+  #isSurelySilent(node: string, roll: Roll | undefined, nowMs: number): boolean {
     if (roll?.nodes.includes(node) === true) return false;
     if (this.#surelySilent.has(node)) return true;
     if (this.#minoritySinceMs === undefined)
       return this.#trackedNodeOf(node).contact.unreachableForMs(nowMs) >= SURE_AFTER_MS;
     // A host that is running behind the network partition would have noticed it at about the same time, and would have
-    // contacted the routers by now.
+    // contacted the routers by now. A roll is whole once its router has had time to hear from every such host.
     return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= ROLL_CALL.heardMs;
   }
 
@@ -162,7 +162,7 @@ export class WorkerHealth {
    * When most hosts die at once, some are declared dead before this agent notices that it is in a minority. Their
    * machines stay hidden as long as no roll call lists them, and for the short time that the routers need to respond.
    */
-  #staysSilent(node: string, roll: Roll | undefined, nowMs: number): boolean {
+  #staysSilentInMinority(node: string, roll: Roll | undefined, nowMs: number): boolean {
     const previousPresence = this.#presences.get(node);
     if (previousPresence !== "silent") return false;
     if (roll !== undefined) return !roll.nodes.includes(node);

@@ -50,7 +50,10 @@ export class Suspicions {
     return this.#running.get(node)?.accuser;
   }
 
-  /** Starts or restarts a suspicion, and returns its deadline on the monotonic clock. */
+  /**
+   * Starts or restarts a suspicion, and returns its deadline on the monotonic clock. The timeout grows with each
+   * tenfold increase (decade) of the cluster's size, and by the factor `slowdown` while this host is overloaded.
+   */
   start(node: NodeId, accuser: NodeId, clusterSize: number, now: Now, slowdown = 1): number {
     const { suspicionMinMs, suspicionPerDecadeMs, confirmations, confirmationsFrom } = this.#config;
     const suspicion: Suspicion = {

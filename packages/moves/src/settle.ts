@@ -20,10 +20,11 @@ import { Survey } from "./survey.js";
 
 /**
  * Returns the next step, or else what keeps a move open. Returns undefined if all moves of this id are finished.
- * `isWhole` means that `places` covers every region of the fleet.
+ * `places` has the row and the note of one machine id in each region that was read. `isWhole` means that all were read.
  */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
   const survey = new Survey(places, isWhole);
+  // These rows have moved recently, and count as current machines rather than as the leftovers of a move.
   const moved = survey.machines().filter(hasUnexpiredNotedRow);
   // One row can have moved to two regions, if a restore brought it back after the first move.
   const twins = moved.filter((one) => moved.some((other) => other !== one && other.app === one.app));
@@ -42,6 +43,10 @@ export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling
 
 /** The machine has not arrived at its destination, so it stays where it is. */
 function cancel(survey: Survey, head: NotedAt): Settling {
-  const isUnread = survey.at(head.note.region) === undefined && !survey.isWhole;
-  return isUnread ? { kind: "unread" } : keepMachineAt(survey, head, head, head.note.region);
+  const destination = head.note.region;
+  const isDestinationUnread = survey.at(destination) === undefined && !survey.isWhole;
+  if (isDestinationUnread) return { kind: "unread" };
+  // A `leaving` note is in the same region as the row to keep. The new note says that the machine is back there.
+  const placeToKeep = head;
+  return keepMachineAt(survey, head, placeToKeep, destination);
 }

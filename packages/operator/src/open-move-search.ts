@@ -9,8 +9,8 @@ import { hasTable, type NoteRead, notesIn, unfinishedIn } from "./move-screening
 import { type SettleRun, recordUnreadRegion } from "./settle-run.js";
 
 /**
- * Returns the move notes of each region that responds, and adds the other regions to `unread`. With `only`, no notes
- * are needed, so each region's list is empty.
+ * Returns the move notes of each region that responds, and adds the other regions to `unread`. If the caller has
+ * named the machines to check (`only`), no notes are needed, so each region's list is empty.
  */
 export async function readNotes({
   fleet,
@@ -38,7 +38,7 @@ export async function readNotes({
       hint: "Correct --table, or leave it out to settle the moves of all tables.",
     });
   return new Map(
-    regionResults.map(({ name, notes }) => [name, notes.filter((it) => it.table === (table ?? it.table))]),
+    regionResults.map(({ name, notes }) => [name, notes.filter((it) => table === undefined || it.table === table)]),
   );
 }
 
@@ -58,7 +58,9 @@ export async function unfinishedMoves(run: SettleRun, notes: Map<string, readonl
       );
       keys.push(...unfinishedIds.map((id) => ({ table, id })));
     } catch (thrown) {
-      if (recordUnreadRegion(run, thrown)) {
+      const hasRegionFailed = recordUnreadRegion(run, thrown);
+      if (hasRegionFailed) {
+        // That region is now in `run.unread`. Start over without it.
         for (const name of run.unread.keys()) notes.delete(name);
         return unfinishedMoves(run, notes);
       }

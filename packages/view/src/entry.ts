@@ -1,9 +1,9 @@
 /**
- * One entry of the view, an agent's in-memory cache of subscribed apps. There is an entry for each app and level of
- * detail (`Need`). It holds the app's current snapshot and the listeners that wait for changes. A change only
- * invalidates the snapshot, and the next request builds a new one.
+ * One entry of the view, an agent's in-memory cache of subscribed apps. There is an entry for each app and `Need`,
+ * which says whether callers want only endpoints or whole `rows`. It holds the app's current snapshot and the listeners
+ * that wait for changes. A change only invalidates the snapshot, and the next request builds a new one.
  *
- * Interfaces cache their formatted responses per snapshot, so two rules let a larger app keep its snapshot for longer:
+ * Formatted responses are cached per snapshot, so two rules let a larger app keep a snapshot of endpoints for longer:
  * - Renewal: if a change affects only columns that endpoints do not use, the outdated snapshot becomes current again.
  * - Pinning: polling clients get the same snapshot of a very large app for a moment, whatever changes meanwhile.
  */
@@ -48,8 +48,8 @@ export class Entry implements SnapshotOwner {
   #pin: { readonly snapshot: AppSnapshot; readonly untilMs: number } | undefined;
   /** The regions and their locations when the last snapshot was built. */
   #regions: ViewSource["regions"] | undefined;
-  /** A snapshot has been ready before. From then on, an app with endpoints does not wait for an additional region. */
-  #hasSettled = false;
+  /** A snapshot is pending while clients should wait for some region's data, and is ready otherwise. */
+  #wasEverReady = false;
   #dependents: SnapshotOwner["dependents"] | undefined;
   readonly #refresh: (entry: Entry) => void;
 
@@ -68,6 +68,7 @@ export class Entry implements SnapshotOwner {
     return snapshot.recheck(nowMs);
   }
 
+  /** Called by `snapshot.recheck`. It leads to `compose`, which renews the outdated snapshot if that is possible. */
   tryToRenew(snapshot: AppSnapshot): void {
     if (this.#outdated === snapshot) this.#refresh(this);
   }
@@ -104,7 +105,7 @@ export class Entry implements SnapshotOwner {
     this.#regions = source.regions;
     const present = this.#withoutNeedlessWait(composed, source);
     this.#outdated = undefined;
-    this.#hasSettled ||= !present.isPending;
+    this.#wasEverReady ||= !present.isPending;
     const isRenewed = outdated?.renew(present, source.columns) === true;
     this.snapshot = isRenewed ? outdated : new AppSnapshot(present, this, source.rules, nowMs);
     return this.snapshot;
@@ -112,16 +113,18 @@ export class Entry implements SnapshotOwner {
 
   /** If an app that is already being served spreads to another region, its clients do not wait for that region. */
   #withoutNeedlessWait(composed: Composed, source: ViewSource): Composed {
-    if (!composed.isPending || !this.#hasSettled) return composed;
+    if (!composed.isPending || !this.#wasEverReady) return composed;
     const { endpoints = [] } = callerList(composed, {}, { rules: source.rules });
     return endpoints.length > 0 ? { ...composed, isPending: false } : composed;
   }
 
   invalidate(nowMs: number, kind: AppChangeKind = "content"): void {
-    // Dependents learn of every change, because they may still be serving a snapshot whose age alone had changed.
+    // A change of the kind `age` leaves the machines as they are, so dependents may keep serving their copies after it.
+    // They must therefore hear of the next change too, although the snapshot is already invalid by then.
     for (const dependent of this.#dependents ?? []) dependent(kind);
     const { snapshot } = this;
     if (snapshot === undefined) return;
+    // A pinned snapshot is still served, so the age that it reports must grow from now on.
     if (snapshot === this.#pin?.snapshot) snapshot.beginAgeing(nowMs);
     this.snapshot = undefined;
     if (this.need !== "rows" && machineCount(snapshot.placement) >= RENEWED_MACHINES_MIN) this.#outdated = snapshot;

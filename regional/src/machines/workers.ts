@@ -42,6 +42,7 @@ export class Workers {
   readonly #routerReports: Pick<RouterReports, "roll">;
   readonly #savedSilentNodes: SilentNodes;
   readonly #health: WorkerHealth;
+  /** A region remembers every worker that it ever had, so a refresh covers only those that are in use or changed. */
   readonly #scope: RefreshScope;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #minorityListeners = new Set<() => void>();
@@ -87,6 +88,7 @@ export class Workers {
   /** Refreshes the states if something has changed or may have timed out. Call it every second. */
   tick(): void {
     this.#ticks++;
+    // A worker without an `exclusion` (such as an eviction) is merely unreachable, and is long gone after an hour.
     const mayBecomeLongGone = (it: Absence): boolean => it.exclusion === undefined && it.isLongGone === undefined;
     const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(mayBecomeLongGone);
     const mayHaveTimedOut = this.#health.isWaiting || isAgeCheckDue;
@@ -134,8 +136,8 @@ export class Workers {
   #storeResult(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined, wallMs: number): boolean {
     if (agents.length === 0) this.#byWorker.delete(worker);
     else this.#byWorker.set(worker, { agents, wallMs });
-    const isDownAndOffRoster = absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted);
-    if (agents.length === 0 || isDownAndOffRoster) this.#scope.skipUntilChanged(worker);
+    const isDownAndEvicted = absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted);
+    if (agents.length === 0 || isDownAndEvicted) this.#scope.skipUntilChanged(worker);
 
     const absentHostsKey = agents
       .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))

@@ -97,6 +97,7 @@ function mergeWithoutDuplicates(direct: readonly AgentFacts[], indirect: readonl
     const isDuplicate = it.state === "unready" && it.reasons?.some((reason) => reportedTexts.has(reason)) === true;
     return {
       ...it,
+      // The indirect report already lists this agent as unready, and it must not be counted twice.
       state: isDuplicate ? "running" : it.state,
       reported: it.reported?.filter(({ text }) => !reportedTexts.has(text)) ?? [],
     };

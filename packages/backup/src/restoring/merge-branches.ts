@@ -33,8 +33,9 @@ export async function mergeBranches(
 }
 
 /**
- * Merges the acceptable parts of rejected branches. Such a branch may have the only copy of other members' writes, and
- * of its own host's revocation. Throws like `restoreAside`.
+ * Merges the writes that a rejected host has merely relayed. For example, if iad-1 is revoked, its branch may still
+ * have the only copy of iad-2's last writes, and of iad-1's revocation. Both are merged, but iad-1's own writes are
+ * not. Throws like `restoreAside`.
  */
 export async function mergeRelayed(
   database: string,
@@ -46,7 +47,8 @@ export async function mergeRelayed(
   for (const chain of guard.refused) {
     const editor = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
     await restoreAside({ ...restore, chain }, (other) => {
-      mergeOrigins(database, other, guard.admitsFrom(tipOf(chain)));
+      const isTrustedWriter = guard.admitsFrom(tipOf(chain));
+      mergeOrigins(database, other, isTrustedWriter);
       // Host revocations are rows of the token table.
       copyTokens(database, other, guard.revocations, editor);
     });

@@ -29,12 +29,13 @@ export class LogFlusher {
 
   /**
    * Runs `step` once the log is on disk. Other steps keep running during a first sync. If they have written anything, a
-   * second sync follows, during which they wait.
+   * second sync follows, during which they wait. If the waiting steps fill the queue, `step` runs without delay.
    */
   async flushBefore(step: () => void, queue: InputQueue): Promise<void> {
     await this.#flush();
-    await queue.runExclusively(async (full) => {
-      if (this.#isUsable && this.#flushedPosition !== this.#database.writeMark) await untilFull(this.#flush(), full);
+    await queue.runExclusively(async (queueFull) => {
+      const needsSecondSync = this.#isUsable && this.#flushedPosition !== this.#database.writeMark;
+      if (needsSecondSync) await untilFull(this.#flush(), queueFull);
       step();
     });
   }

@@ -10,6 +10,7 @@ import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
 import type { Origins } from "./origins.js";
 import { writeEntry } from "./log-entries.js";
 
+/** `origin` is this database's number for the writer. A version may have several entries, which `part` numbers. */
 type LogPosition = readonly [origin: number, version: number, part: number];
 type Entry = [...LogPosition, count: number, keys: Buffer];
 
@@ -81,7 +82,8 @@ export class LogSweep {
   }
 
   #keysToKeep([origin, version, , , bytes]: Entry): LoggedKey[] {
-    // A merge can bring rows ahead of their version. `ChangeLog.unheld` needs all those keys, even the dead ones.
+    // While this replica is copying a peer's snapshot, rows are logged under versions that it does not yet hold in
+    // full. `ChangeLog.unheld` must list every row that arrived in this way, so even their dead keys are kept.
     const latestHeldVersion = this.#origins.holding(this.#origins.originOf(origin)).head;
     if (version > latestHeldVersion) return decodeKeys(bytes);
     return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));

@@ -21,6 +21,7 @@ export interface EraserParts {
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownData: UnknownData;
   readonly digest: Digest;
+  /** A clock names the row's writer by a local number. This converts it to the writer's id, which the hash covers. */
   readonly origins: Origins;
 }
 
@@ -106,6 +107,7 @@ export class BatchEraser {
     if (hash === row.clock.hash) return;
     const changed = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
     rows.update(key, changed, values, { ...row.clock, hash });
+    // Columns that this member's schema lacks are kept in a side table. This replaces them with those that remain.
     rows.clearUnknown(keyBytes, unknownColumns);
     this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);
   }

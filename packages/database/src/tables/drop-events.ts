@@ -38,9 +38,12 @@ export function eventInRecord({ sql, hlc }: SchemaRow): DropEvent {
 /**
  * Derives drops and additions from the lists of dropped names in the schema versions.
  *
- * A drop without a record comes from an earlier release. It takes effect with the first version that lists the name,
- * and the data is erased again with the first version that no longer lists it. If the drop has a record, the first
- * later version that uses the name counts as adding it again.
+ * Suppose that versions 7 and 8 list `machines.note`:
+ *
+ * - If the drop has a record, that record supplies the `dropped` event. The result has only an `added` event, at the
+ *   first later version that uses the name again.
+ * - Without a record, the result has a `dropped` event at version 7. Once a version 9 stops listing the name, that
+ *   event moves to version 9, so that the data is erased again. Only the latest drop of a name counts.
  */
 export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
   const events: DropEvent[] = [];
@@ -49,11 +52,13 @@ export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
   for (const { listed, sql, hlc } of versions) {
     for (const [name, { hasRecord }] of dropped) {
       if (listed.has(name)) continue;
-      // A text search for the table's or the column's own name stands in for parsing the schema.
-      const unqualifiedName = name.slice(name.indexOf(".") + 1);
-      if (hasRecord && !sql.includes(unqualifiedName)) continue;
-      events.push({ kind: hasRecord ? "added" : "dropped", name, hlc });
-      dropped.delete(name);
+      if (!hasRecord) {
+        events.push({ kind: "dropped", name, hlc });
+        dropped.delete(name);
+      } else if (usesName(sql, name)) {
+        events.push({ kind: "added", name, hlc });
+        dropped.delete(name);
+      }
     }
     for (const [name, isListedWithRecord] of listed) {
       const earlierEntry = dropped.get(name);
@@ -67,4 +72,9 @@ export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
     if (!hasRecord) events.push({ kind: "dropped", name, hlc: since });
   }
   return events;
+}
+
+/** Searches the text instead of parsing the schema. For `machines.note`, it looks for `note`. */
+function usesName(schemaSql: string, name: string): boolean {
+  return schemaSql.includes(name.slice(name.indexOf(".") + 1));
 }

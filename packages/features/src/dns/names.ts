@@ -19,8 +19,8 @@ import { findAppIgnoringCase } from "./app-spelling.js";
 import { machinesByRegion, regionFilter, type RegionPlace, type Scope } from "./name-scopes.js";
 
 /**
- * The labels in front of the agent's own domain and of `consul`, as spelt in the query. Undefined if not in that
- * domain.
+ * The labels in front of the agent's domain (`own`) and of `consul`, as spelt in the query. In the domain `internal`,
+ * `web.iad.internal` gives `{ own: ["web", "iad"], consul: undefined }`.
  */
 export interface Labels {
   readonly own: readonly string[] | undefined;
@@ -47,10 +47,9 @@ export interface NameOptions {
 
 /** The label that takes the place of a region's name to select all regions. */
 const EVERYWHERE = "all";
-/**
- * A name that exists only as the parent of other names. It is compared by identity, to tell it from an app that has no
- * endpoints.
- */
+/** The scope of a name without a region. */
+const REGIONS_WITH_TRAFFIC: Scope = "shared";
+/** A name that exists only as the parent of other names. */
 const PARENT_ONLY: Meaning = { kind: "exists", places: [] };
 const ABSENT: Meaning = { kind: "absent" };
 const UNKNOWN: Meaning = { kind: "unknown" };
@@ -72,17 +71,17 @@ export class NameResolution {
 
   #read({ own, consul }: Labels): Meaning {
     if (own === undefined) return consul === undefined ? UNSUPPORTED : this.#readConsul(consul);
-    const ownMeaning = this.#readOwnDomain(own);
-    if (consul === undefined) return ownMeaning;
+    const agentMeaning = this.#readAgentDomain(own);
+    if (consul === undefined) return agentMeaning;
 
     // The name is in both domains, because the agent's domain is under `consul`. The agent's scheme takes priority.
     // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
     // interpretation of the same name, as the app `db` with the tag `primary`.
     const isUndecided =
-      ownMeaning === UNKNOWN && this.dependencies.every(({ placement }) => placement.regions.length === 0);
-    if (ownMeaning !== ABSENT && !isUndecided) return ownMeaning;
+      agentMeaning === UNKNOWN && this.dependencies.every(({ placement }) => placement.regions.length === 0);
+    if (agentMeaning !== ABSENT && !isUndecided) return agentMeaning;
     const consulMeaning = this.#readConsul(consul);
-    return consulMeaning === ABSENT || consulMeaning === UNSUPPORTED ? ownMeaning : consulMeaning;
+    return consulMeaning === ABSENT || consulMeaning === UNSUPPORTED ? agentMeaning : consulMeaning;
   }
 
   /** Resolves a name under `consul`. As in Consul, a service without machines does not exist. */
@@ -109,15 +108,17 @@ export class NameResolution {
   /**
    * Resolves a name in the agent's domain: first as `<app>.<region>`, and then as an app whose name has all the labels.
    */
-  #readOwnDomain(labels: readonly string[]): Meaning {
+  #readAgentDomain(labels: readonly string[]): Meaning {
     if (labels.includes("")) return ABSENT; // An empty label cannot be part of an app's name.
     const scope = this.#scopeOf(labels.at(-1)?.toLowerCase() ?? "");
     const hasAppAndRegion = scope !== undefined && labels.length > 1;
     const asAppInRegion = hasAppAndRegion ? this.#resolveApp(labels.slice(0, -1), scope) : undefined;
     if (asAppInRegion?.kind === "pending") return asAppInRegion;
-    if (asAppInRegion?.kind === "exists" && asAppInRegion !== PARENT_ONLY) return asAppInRegion;
-    const asWholeApp = this.#resolveApp(labels, "shared");
+    if (asAppInRegion !== undefined && isExistingApp(asAppInRegion)) return asAppInRegion;
+    const asWholeApp = this.#resolveApp(labels, REGIONS_WITH_TRAFFIC);
     if (asWholeApp.kind === "pending" || asWholeApp.kind === "exists") return asWholeApp;
+
+    // Neither reading has found an app.
     // A resolver may query a region's name before an app's, so that name must not fail while the routers are down.
     if (scope !== undefined && labels.length === 1) return PARENT_ONLY;
     // A worker in `iad` knows that `web` is absent there, but without the full index it cannot rule out an app called
@@ -147,9 +148,9 @@ export class NameResolution {
 
     const viewpoint = { rules, ownRegion, places: view.regions };
     const endpointList = callerList(snapshot, { tags, regions: regionFilter(scope) }, viewpoint);
-    const places = machinesByRegion(endpointList, scope);
-    if (snapshot.isPending && !this.#isDecidedLocally(places, scope, tags)) return { kind: "pending", app, need };
-    if (places.length > 0) return { kind: "exists", places };
+    const byRegion = machinesByRegion(endpointList, scope);
+    if (snapshot.isPending && !this.#isDecidedLocally(byRegion, scope, tags)) return { kind: "pending", app, need };
+    if (byRegion.length > 0) return { kind: "exists", places: byRegion };
     const meaning = withoutEndpoints(endpointList);
     const isParentOfAnotherApp = lowerCaseSnapshot.names?.isAbove === true;
     return meaning === ABSENT && isParentOfAnotherApp ? PARENT_ONLY : meaning;
@@ -172,6 +173,11 @@ export class NameResolution {
     // With tags, an unhealthy local machine is not enough, because another region may have a healthy one.
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }
+}
+
+/** An app without endpoints has the same fields as `PARENT_ONLY`, so only their identity tells them apart. */
+function isExistingApp(meaning: Meaning): boolean {
+  return meaning.kind === "exists" && meaning !== PARENT_ONLY;
 }
 
 /**

@@ -17,14 +17,15 @@ import type { Recorder } from "./recorder.js";
 const READ_AHEAD_EVERY_SECONDS = 2;
 const nowMs = (): number => Math.floor(safeWallMsOf(systemNow()));
 
-/** `recorder` is undefined if the history is turned off. */
+/** `recorder` writes the history to a journal. It is undefined if the history is turned off. */
 export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
   const { daemon, routes, endpointRules, view } = context;
   const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
+  // The setting `endpoints.only` lists the column values that a machine needs in order to count as an endpoint.
   const unrecordedColumn = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
   const limitation =
     unrecordedColumn && `endpoints.only uses the column ${unrecordedColumn}, which the history does not record`;
-  // A damaged journal is replaced by a new one, which is read from its beginning.
+  // A finder remembers how far it has read. If the recorder replaces a damaged journal, a new finder starts over.
   const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
   const finderOf = (journal: HistoryJournal): EmptiedAppFinder => {
     const finder = finders.get(journal) ?? new EmptiedAppFinder(journal, options);
@@ -36,7 +37,7 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
     if (recorder === undefined) throw notConfigured("history", "history.enabled");
     const find = async (journal: HistoryJournal) => finderOf(journal).find(nowMs());
     const { backlog } = recorder;
-    // Without a backlog, the journal counts as current, although `ask` can miss the changes of the last 50 ms or so.
+    // `ask` saves the journal before reading it. That counts as current, although the last 50 ms or so may be missing.
     // With a backlog, `askAtOnce` reads the journal as it is, and the response says that it is incomplete.
     if (backlog === 0) return { ...(await recorder.ask(find)), limitation };
     const behind = `its history is still recording ${backlog.toLocaleString("en-US")} changes`;
@@ -44,6 +45,7 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
   });
 
   if (recorder === undefined) return;
+  // Keep up with the journal between requests, or the first request after a mass outage would time out.
   const readAhead = async (): Promise<void> =>
     recorder
       .askAtOnce(async (journal) => finderOf(journal).readAhead(nowMs()))

@@ -29,6 +29,8 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
         ...ownFacts(daemon, cluster),
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
       };
+      // Findings form a tree. A finding's `effects` are those that it causes, and the same finding at other agents.
+      // `withEffects` flattens the tree.
       const findings = withEffects(judgeFleet({ clusters: [ownCluster, ...regions] }));
       for (const { name, severity, cluster: about, count, effects } of findings) {
         // Skip a finding that summarises several agents. Each agent is also among its effects, and would count twice.
@@ -39,6 +41,7 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
   });
 }
 
+/** Describes this agent's cluster. Only this agent's readiness is known, so other running members count as healthy. */
 function ownFacts(daemon: Daemon, cluster: string): ClusterFacts {
   const readiness = daemon.agent.readiness();
   const roster = new Roster(daemon, (node) => (node === daemon.nodeId && !readiness.ready ? "behind" : "alive"));

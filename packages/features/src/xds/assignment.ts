@@ -121,8 +121,8 @@ export class Assignment {
     const client = { near: clientRegion, ownRegion, places: view.regions, rules, addressesOf };
     const localities = localitiesOf(snapshot, client, reading);
     this.hostNames = hostNames;
-    this.#waitForNewHostNames();
-    if (this.#hostNameWait === "waiting" || localities === undefined) return;
+    const isWaiting = this.#waitForNewHostNames();
+    if (isWaiting || localities === undefined) return;
 
     const encoded = encodeAssignment(name, this.#returnedRegions.named(localities, clock.now().wallMs));
     // Keep the old array if the contents are equal, because each client's stream detects changes by its identity.
@@ -134,21 +134,23 @@ export class Assignment {
 
   /**
    * Starts a wait if some host names are being looked up for the first time. Sending a list without their machines
-   * could move their region's traffic elsewhere. An update never waits twice in a row.
+   * could move their region's traffic elsewhere. An update never waits twice in a row. Returns whether a wait is in
+   * progress, in which case its end causes another update.
    */
-  #waitForNewHostNames(): void {
-    if (this.#hostNameWait === "waiting") return;
+  #waitForNewHostNames(): boolean {
+    if (this.#hostNameWait === "waiting") return true;
     if (this.#hostNameWait === "just-ended") {
       this.#hostNameWait = "none";
-      return;
+      return false;
     }
     const pendingLookups = this.#hosts.firstLookups([...this.hostNames]);
-    if (pendingLookups === undefined) return;
+    if (pendingLookups === undefined) return false;
     this.#hostNameWait = "waiting";
     void pendingLookups.then(() => {
       this.#hostNameWait = "just-ended";
       this.invalidate();
     });
+    return true;
   }
 }
 

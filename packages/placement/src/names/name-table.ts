@@ -15,6 +15,7 @@ const PAGE_BYTES_MAX = 4096;
 // Scratch space that all tables share, so that a search allocates nothing.
 const key = emptyBytes();
 const lastKey = emptyBytes();
+/** Points at one entry of a page. The entry spans the offsets from `at` to `end`, and its value starts at `valueAt`. */
 const cursor = new PageReader();
 
 export class NameTable {
@@ -47,13 +48,13 @@ export class NameTable {
     const appendAfter = this.#greatestName !== undefined && name > this.#greatestName ? this.#greatestName : undefined;
     const index = appendAfter === undefined ? this.#findPageIndex(name) : this.#pages.length - 1;
     const page = this.#page(index);
-    encodeName(name, key);
-    if (appendAfter !== undefined) encodeName(appendAfter, lastKey);
-    const isFound = appendAfter === undefined ? cursor.seek(page, key) : cursor.toEnd(page, lastKey, key);
+    const isFound = moveCursorTo(page, name, appendAfter);
+
     // The name is the table's greatest if it is the last page's last entry, or is being inserted after that entry.
     const endsPage = cursor.end === page.length && (isFound || cursor.at === page.length);
     const isLast = endsPage && index === this.#pages.length - 1;
     this.#greatestName = isLast && value !== undefined ? name : undefined;
+
     const before = isFound ? page.bytes.slice(cursor.valueAt, cursor.end) : undefined;
     if (isSame(before, value)) return before;
     // A value of the same length is overwritten in place, and needs no spare room.
@@ -72,8 +73,9 @@ export class NameTable {
     const name = emptyBytes();
     encodeName(from, name);
     const first = this.#findPageIndex(from);
-    // The entry found omits a prefix that it shares with its predecessor. `from` sorts between the two, so `name`
-    // already holds that prefix.
+    // An entry omits the prefix that it shares with its predecessor: after `shop`, `shot` is stored as `t`.
+    // `completeName` takes that prefix from `name`. This also works for the first entry, because a `from` that sorts
+    // between the two, such as `shore`, has the same prefix.
     cursor.seek(this.#page(first), name);
     let { at } = cursor;
     for (let index = first; index < this.#pages.length && names.length < count; index++) {
@@ -127,6 +129,18 @@ export class NameTable {
     this.#firstNames.splice(index + 1, 0, decodeName(key));
     this.#pages.splice(index + 1, 0, second);
   }
+}
+
+/**
+ * Encodes the name into `key`, and moves `cursor` to its entry, or to where it would be inserted. Returns whether the
+ * page has the name.
+ */
+function moveCursorTo(page: Bytes, name: string, appendAfter: string | undefined): boolean {
+  encodeName(name, key);
+  if (appendAfter === undefined) return cursor.seek(page, key);
+  encodeName(appendAfter, lastKey);
+  cursor.toEnd(page, lastKey, key);
+  return false;
 }
 
 function isSame(before: Uint8Array | undefined, value: Bytes | undefined): boolean {

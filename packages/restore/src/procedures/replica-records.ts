@@ -84,7 +84,7 @@ function parseRecords(origins: Rows, rows: Rows): ReplicaRecords {
 
 /**
  * Returns the last checkpoint of each branch in the store, unless one of the replicas already has all its writes.
- * Throws if they cannot be read.
+ * Backups branch if both sides of a network partition take checkpoints, for example. Throws if they cannot be read.
  */
 export async function tipsBeyond(
   objects: ObjectStore,
@@ -98,6 +98,7 @@ export async function tipsBeyond(
 
 /** The hosts of `cluster` that any of these agents knows to be revoked. */
 export async function revokedHostsOf(running: readonly RunningAgent[], cluster: string): Promise<RevokedHost[]> {
+  // Agents with the same digest have the same records, so only one of them is asked.
   const agentUrlByDigest = new Map(running.map(({ preservedRecordsDigest, api }) => [preservedRecordsDigest, api]));
   return (await mapLimited([...agentUrlByDigest.values()], async (api) => revokedHostsAt(api, cluster))).flat();
 }

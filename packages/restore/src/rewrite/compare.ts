@@ -75,6 +75,7 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
         if (decision.kind === "leave") {
           plan.add(table, { ...row, outcome: decision.why });
         } else if (target?.refusal !== undefined) {
+          // The current schema rejects the old values, for example because of a new constraint.
           plan.add(table, { ...row, outcome: "refused", detail: target.refusal });
         } else {
           const { action, owner, unlessAfter } = decision;
@@ -89,7 +90,7 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
 
 /**
  * The id prefixes of the rows that running registrars maintain. Only a worker's own agent notices when its registrar
- * stops, so a lease counts only if that agent is responding.
+ * stops, so the registrar counts only if that agent is responding. A Kubernetes registrar (`NO_WORKER`) always counts.
  */
 async function registeredPrefixes({ reader, agents }: LiveCluster): Promise<string[]> {
   const running = (await runningRegistrars(reader)).filter(([worker]) => worker === NO_WORKER || agents.has(worker));

@@ -6,8 +6,8 @@
  *   live ──no contact for lostAfterMs──► lost ──contact──► returning ──contact for returnAfterMs──► live
  *                                         ▲──no contact for lostAfterMs──┘
  *
- * A region skips `returning` if this router may itself have been isolated, unless the link then fails again within
- * `returnAfterMs`.
+ * If nothing else shows that the region was in trouble, this router may itself have been isolated. The outage is then
+ * excused, and the region skips `returning`. A second outage within `returnAfterMs` is not excused.
  */
 import type { Contact } from "@patina/endpoints";
 import type { LinkConfig } from "../config.js";
@@ -18,10 +18,10 @@ export class ContactWatch {
   #unheardSinceMs: number | undefined;
   #heardSinceMs: number | undefined;
   #wasEverHeard = false;
-  /** The current outage is attributed to the region, rather than to this router. */
-  #isBlamed = false;
-  /** The end of the last outage that was not attributed to the region. */
-  #excusedMs = -Infinity;
+  /** The region must pass through `returning`. An outage that is not excused sets this until the region is live. */
+  #needsProbation = false;
+  /** When the last excused outage ended. */
+  #excusedOutageEndMs = -Infinity;
   #isMinority = false;
 
   constructor(config: Pick<LinkConfig, "lostAfterMs" | "returnAfterMs">) {
@@ -47,11 +47,13 @@ export class ContactWatch {
     this.#isMinority = isMinority;
     this.#unheardSinceMs = undefined;
     this.#heardSinceMs ??= nowMs;
-    // A region that answers for the first time has not flapped, so it need not prove itself.
-    const isProven = !this.#wasEverHeard || nowMs - this.#heardSinceMs >= this.#config.returnAfterMs;
-    if (this.#verdict === "lost" && !this.#isBlamed) this.#excusedMs = nowMs;
-    if (isProven) this.#isBlamed = false;
-    this.#verdict = this.#isBlamed ? "returning" : undefined;
+    const endsExcusedOutage = this.#verdict === "lost" && !this.#needsProbation;
+    if (endsExcusedOutage) this.#excusedOutageEndMs = nowMs;
+
+    const isContactStable = this.heardForMs(nowMs) >= this.#config.returnAfterMs;
+    // A region that answers for the first time has not flapped, so it is live at once.
+    if (isContactStable || !this.#wasEverHeard) this.#needsProbation = false;
+    this.#verdict = this.#needsProbation ? "returning" : undefined;
     this.#wasEverHeard = true;
   }
 
@@ -66,7 +68,7 @@ export class ContactWatch {
     if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs) return;
     this.#verdict = "lost";
     // An outage that soon follows an excused one is attributed to the region, even without other evidence.
-    const followsExcusedOutage = this.#unheardSinceMs - this.#excusedMs < this.#config.returnAfterMs;
-    this.#isBlamed ||= followsExcusedOutage || isRegionAtFault();
+    const followsExcusedOutage = this.#unheardSinceMs - this.#excusedOutageEndMs < this.#config.returnAfterMs;
+    this.#needsProbation ||= followsExcusedOutage || isRegionAtFault();
   }
 }

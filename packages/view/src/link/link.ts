@@ -64,7 +64,7 @@ export class Link<Part> {
       onActivity: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
       onClosed: (peer, reason) => this.#failPeer(peer, reason),
     });
-    this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onExhausted(round));
+    this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onRoundExhausted(round));
     this.#pinger = new Pinger({
       clock: options.clock,
       config: options.config,
@@ -112,7 +112,7 @@ export class Link<Part> {
     return this.#primary?.isBehind === true;
   }
 
-  /** The region's entries in the index may be outdated, even if its heartbeats are fresh. */
+  /** The routers' index of this region's apps may be outdated, even if the region's heartbeats are fresh. */
   get isIndexUnreliable(): boolean {
     const hasLaggingMember = this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
     return this.isSilent || hasLaggingMember;
@@ -207,7 +207,7 @@ export class Link<Part> {
   #doUpkeep(nowMs: number): void {
     this.#peers.disconnectSilent(nowMs);
     // Once the new primary has sent every app, the former one is no longer needed.
-    if (this.mirror.hasResumed) this.#setFormer(undefined);
+    if (this.mirror.hasResumed) this.#replaceFormerPrimary(undefined);
     this.mirror.retry(nowMs);
   }
 
@@ -255,11 +255,14 @@ export class Link<Part> {
   /** Makes or keeps the peer as the primary. Its response updates the ages of the cached apps, and ends any outage. */
   #acceptAsPrimary(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
     if (peer !== this.#primary) this.#switchTo(peer);
+    // After a switch, the apps that have changed in the last seconds are requested first.
     this.mirror.prioritize(answer.recent ?? []);
     this.mirror.confirm(sentMs, answer);
-    const hasChanged = this.staleness.take(sentMs, answer) || this.#outage !== undefined;
+    const hasStalenessChanged = this.staleness.take(sentMs, answer);
+    const endsOutage = this.#outage !== undefined;
     this.#outage = undefined;
-    if (this.#updateContact() || hasChanged) this.#notify();
+    const hasContactChanged = this.#updateContact();
+    if (hasStalenessChanged || endsOutage || hasContactChanged) this.#notify();
   }
 
   #switchTo(peer: Peer<Part>): void {
@@ -274,14 +277,16 @@ export class Link<Part> {
   /** Disconnects the previous primary, unless its only fault was that it stopped responding. */
   #retire(previous: Peer<Part>): void {
     if (previous.isBehind) return this.#failPeer(previous, "it has not caught up");
+    // A flaw is a problem such as a stale replica, or a region that the agent cannot reach.
+    if (previous.flaws !== 0) return this.#failPeer(previous, REPLACED);
     // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
     // be mistaken for the end of the next one.
-    if (previous.flaws !== 0 || previous.isLoading) return this.#failPeer(previous, REPLACED);
-    this.#setFormer(previous);
+    if (previous.isLoading) return this.#failPeer(previous, REPLACED);
+    this.#replaceFormerPrimary(previous);
   }
 
   /** Replaces the former primary. The old one is disconnected, which ends its subscriptions. */
-  #setFormer(peer: Peer<Part> | undefined): void {
+  #replaceFormerPrimary(peer: Peer<Part> | undefined): void {
     if (this.#formerPrimary !== undefined) this.#failPeer(this.#formerPrimary, REPLACED);
     this.#formerPrimary = peer;
     if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
@@ -291,11 +296,17 @@ export class Link<Part> {
   #updateContact(): boolean {
     const { contact, isMinority } = this;
     const { clock, config } = this.#options;
-    // If an agent responds but cannot represent its region, the trouble is there and not at this router.
-    const isRegionAtFault = (): boolean => this.#outage === undefined || this.#options.isRegionSilent?.() === true;
-    if (this.#outage === undefined && this.#primary?.speaksForRegion === true)
-      this.#contact?.noteContact(clock.monotonicMs(), this.#primary.hasRollCall);
-    else this.#contact?.noteNoContact(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0, isRegionAtFault);
+    // An agent speaks for its region if it has the region's rows, and knows which members are running.
+    if (this.#outage === undefined && this.#primary?.speaksForRegion === true) {
+      // Only an agent that reaches less than half of its region needs the routers' roll call to know that.
+      const isPrimaryInMinority = this.#primary.hasRollCall;
+      this.#contact?.noteContact(clock.monotonicMs(), isPrimaryInMinority);
+    } else {
+      const noticedAfterMs = this.isSilent ? config.failAfterMs : 0;
+      // If an agent responds but cannot speak for its region, the trouble is there and not at this router.
+      const isRegionAtFault = (): boolean => this.#outage === undefined || this.#options.isRegionSilent?.() === true;
+      this.#contact?.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
+    }
     return this.contact !== contact || this.isMinority !== isMinority;
   }
 
@@ -316,7 +327,7 @@ export class Link<Part> {
   }
 
   /** Ends a round that got no good response. The link itself fails only if its primary is unresponsive too. */
-  #onExhausted(round: Round<Part>): void {
+  #onRoundExhausted(round: Round<Part>): void {
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
     const kind = this.#hasTimedOut(round) ? "timed-out" : "refused";

@@ -88,16 +88,18 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * How to rank the worker's own region while the worker can reach less than half of it. If no router is reachable
-   * either, it is more likely that the worker is isolated than that the region is lost. If a router reaches a current
-   * agent, the region is intact, and usually only this host's gossip port is blocked.
+   * Returns the fields that mark the worker's own region as lost or as a minority, while the worker is cut off from
+   * most of it. An empty result leaves the region unmarked.
    */
   ownContact(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
+    // If a router reaches a current agent, the region is intact, and usually only this host's gossip port is blocked.
     if (this.borrowed.isCurrent && own.reachesNoPeer?.() !== true) return {};
     // The routers' roll call tells the worker which hosts are running, so the region keeps its rank.
     if (!this.borrowed.isCurrent && own.hasRollCall?.() === true) return AS_MINORITY;
-    return hearsRouter && clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
+    // If no router is reachable either, it is more likely that the worker is isolated than that the region is lost.
+    if (!hearsRouter) return {};
+    return clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
   }
 
   /** Explains why a worker that knows no router cannot answer for other regions. */
@@ -166,33 +168,36 @@ export class WorkerSource implements ViewSource {
     const entry = need === "own" ? undefined : this.link.mirror.get(app);
     const nowMs = clock.monotonicMs();
     const others = need === "own" ? NO_OTHERS : this.#otherRegions(entry, need, nowMs);
-    const { here, failure, isPending = false, liveAge } = this.own(app, need);
+    // A `liveAge` computes how far a connection to a router lags. It is set only for data that is arriving that way.
+    const { here, failure, isPending: isOwnPending = false, liveAge: ownLiveAge } = this.own(app, need);
     const hearsRouter = others.liveAge !== undefined;
     const lostAtMs = hearsRouter ? this.#lostAtMs : Infinity;
     const contactFields = this.ownContact(hearsRouter);
     const unsorted = here === undefined ? [...others.regions] : [{ ...here, ...contactFields }, ...others.regions];
     const reported = nearestFirst(unsorted, own.name, (region) => this.regions.get(region));
-    // Without a router, a missing region does not prove that a moved machine is gone, so its copied row stays listed.
+    // A machine that moves between regions has a row in both for a while. Without a router, the absence of one of these
+    // regions does not prove that the machine is gone, so the copy in the other stays listed.
     const regions = hearsRouter ? reported : reported.map(withTrustedCopies);
+
     const missing = [...others.missing];
     if (failure !== undefined) missing.unshift({ region: own.name, reason: failure });
-    const hasAllRegions = others.isWhole === true && missing.length === 0;
-    const complete = hasAllRegions && regions.every(isWhole);
+    const knowsWhereAppMayRun = others.isWhole === true;
+    const complete = knowsWhereAppMayRun && missing.length === 0 && regions.every(isWhole);
     const resultIfEmpty = complete ? "absent" : "unknown";
     const result = regions.length > 0 ? "found" : resultIfEmpty;
 
     // An app that runs only in this region does not age with the link to the router.
     const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
-    const liveAges = [dependsOnRouter ? others.liveAge : undefined, liveAge].filter((it) => it !== undefined);
+    const liveAges = [dependsOnRouter ? others.liveAge : undefined, ownLiveAge].filter((it) => it !== undefined);
     // The snapshot expires at the next check of an awaited app, or when the worker's own region starts to count as
     // lost.
     let { expiresAtMs } = others;
-    if (isPending) expiresAtMs = Math.min(expiresAtMs, nowMs + CHECK_EVERY_MS);
+    if (isOwnPending) expiresAtMs = Math.min(expiresAtMs, nowMs + CHECK_EVERY_MS);
     if (nowMs < lostAtMs) expiresAtMs = Math.min(expiresAtMs, lostAtMs);
     return {
       placement: { app, result, complete, regions, missing },
-      isPending: isPending || others.isPending === true,
-      hasPartialMap: others.isWhole !== true,
+      isPending: isOwnPending || others.isPending === true,
+      hasPartialMap: !knowsWhereAppMayRun,
       expectsNoOtherRegion: others.expectsNoOtherRegion,
       names: joinSpellings(own.spellingsOf(app), entry?.part?.names),
       expiresAtMs,

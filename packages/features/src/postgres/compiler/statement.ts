@@ -23,6 +23,7 @@ export function compileStatement(
   given: readonly SqlType[],
   environment: Pick<Context, "tableOf" | "now">,
 ): Compiled {
+  // Compiling changes these objects: it replaces `unknown` with the type that the parameter's first use needs.
   const parameters = given.map((type) => ({ type }));
   const table = compileWhole(parseQuery(sql), { ...environment, parameters, isView: false });
   for (const column of table.columns) assertReturnable(column);
@@ -39,9 +40,11 @@ export function columnsOfView(definition: string, tableOf: Context["tableOf"]): 
   }
 }
 
-function compileWhole(query: Query, given: Omit<Context, "expression" | "query" | "used">): Table {
+/** Compiles a top-level query, starting from an empty scope. */
+function compileWhole(query: Query, inputs: Omit<Context, "expression" | "query" | "used">): Table {
   const context = {
-    ...given,
+    ...inputs,
+    // The compiler's parts call each other through the context, to avoid circular imports.
     expression: compileExpression,
     query: compileQuery,
     used: { names: 0, steps: 0, depth: 0 },

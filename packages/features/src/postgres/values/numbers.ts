@@ -37,6 +37,7 @@ export function floatText(value: number): string {
 export function decimalText(value: number | bigint, scale: number | undefined): string {
   const text = String(value);
   if (scale === undefined || scale === 0 || /Inf|e\+/.test(text)) return text;
+  // A tiny value such as `1e-7` has no decimal places to pad, so it does need `toFixed`.
   if (text.includes("e")) return Number(value).toFixed(scale);
   const [whole, fraction = ""] = text.split(".");
   return `${whole}.${fraction.padEnd(scale, "0")}`;

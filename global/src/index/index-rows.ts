@@ -58,19 +58,21 @@ export class IndexRows implements RibRows {
   }
 
   /**
-   * Reads the rows of the apps that follow `after`, without splitting an app. `next` is undefined once no rows remain.
+   * Reads the next `rowsWanted` rows that follow `after`, and the remaining rows of the last app, so that no app is
+   * split. `next` is undefined once no rows remain.
    */
-  placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage {
+  placementsPage(after: PageEnd | undefined, rowsWanted: number): PlacementsPage {
     const from = after === undefined ? { sql: "TRUE", params: [] } : bound(">", after);
-    const next = this.#findPageEnd(from, appsMax);
+    const next = this.#findPageEnd(from, rowsWanted);
     if (next === undefined) return { rows: [], next };
     const to = bound("<=", next);
     const range = `${from.sql} AND ${to.sql}`;
     const params = [...from.params, ...to.params];
     const pageSql = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
-    // A damaged row may have a blob as its app's name, which the fast query cannot return.
-    const rowsFromText = next.isText ? readPlacementsFast(this.#database, range, params, this.#regionNames) : undefined;
-    return { rows: rowsFromText ?? this.#database.read(pageSql, params).map(this.#toPlacement), next };
+    // A damaged row may have a blob as its app's name, which the fast query cannot return. Blobs sort after all text,
+    // so a page that ends in text has none.
+    const fastRows = next.isText ? readPlacementsFast(this.#database, range, params, this.#regionNames) : undefined;
+    return { rows: fastRows ?? this.#database.read(pageSql, params).map(this.#toPlacement), next };
   }
 
   /**

@@ -13,8 +13,8 @@ const DEPENDS_ON_COLUMN = undefined;
 
 /**
  * Returns a function that produces the typed values. That function fetches the schema only if a value's type depends on
- * its column, and throws `bad-request` if it has no client for the region then. Invalid quotes throw `bad-request`
- * immediately.
+ * its column. Its `client` is undefined if the query goes through a router, and such a value then throws `bad-request`.
+ * Invalid quotes throw `bad-request` immediately.
  */
 export function parametersOf(
   sql: string,
@@ -44,7 +44,7 @@ export function parametersOf(
  */
 function evidentValue(text: string): unknown {
   if (text === "null") return null;
-  if (/^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)) return plainNumber(text);
+  if (/^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)) return plainNumber(text) ?? DEPENDS_ON_COLUMN;
   if (!/^".*"$/.test(text)) return text;
   try {
     return JSON.parse(text) as unknown;

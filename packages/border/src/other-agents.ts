@@ -13,7 +13,7 @@ export interface RegionAtRouter {
   /** The URL of the publisher, followed by those of the agents that it could reach. */
   readonly apis: readonly string[];
   readonly ageMs: number;
-  /** For how long the router has heard only that publisher. Earlier releases do not say. */
+  /** For how long the router has heard only that publisher. Earlier releases omit it, which counts as forever. */
   readonly solePublisherMs?: number | undefined;
   /** An agent whose heartbeats alternate with that publisher's. */
   readonly rival?: string | undefined;
@@ -22,7 +22,7 @@ export interface RegionAtRouter {
 export interface KnownHere {
   /** The URLs of this agent, and of the live members that its database lists. */
   readonly apis: ReadonlySet<string>;
-  /** The database lists members that are not present, so its data predates the present members. */
+  /** The database also lists absent or evicted members, so this agent cannot be founding a new region. */
   readonly hasPast: boolean;
 }
 
@@ -30,15 +30,13 @@ export interface KnownHere {
 const LOST_AFTER_MS = 300_000;
 /** Longer than the other side of a partition needs to restart or replace its publisher. */
 const SOLE_PUBLISHER_MS_MIN = 60_000;
-/**
- * How long a router's confirmation of a sole publisher is valid. An agent that is about to delete rows keeps asking.
- */
+/** How long `isUndivided` stays true after an `update`. A caller that relies on it must keep asking a router. */
 const CONFIRMATION_VALID_MS = 10_000;
 
 export class OtherAgents {
   /** The agents in the last heartbeat that are not live members here. */
   unknownAgents: readonly string[] = [];
-  /** This agent started empty, and the region seems to exist without it. */
+  /** The same as `isUnproven` once a router has responded, but false until then. */
   mustJoin = false;
   /** This agent started empty, and has not yet ruled out that the region exists without it. */
   #isUnproven: boolean;
@@ -53,12 +51,12 @@ export class OtherAgents {
     return this.#isUnproven;
   }
 
-  /** Call it when a member comes, or a live one goes. */
+  /** Records that this agent was in contact with a member just now. Call it when one joins, or a live one leaves. */
   noteMet(api: string, nowMs: number): void {
     this.#rivalPublisher.noteMet(api, nowMs);
   }
 
-  /** `region` is undefined if the router knows no heartbeat of this generation. */
+  /** `region` is undefined if the router knows no heartbeat from after the region's creation or last restore. */
   update(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
     this.unknownAgents = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;

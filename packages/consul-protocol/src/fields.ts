@@ -18,8 +18,8 @@ type Handling =
   /** The field is honoured in one kind of check, and ignored with a warning in the others. */
   | { readonly kind: "of-kind"; readonly check: "http" | "tcp" | "grpc" }
   /**
-   * The field is ignored with a warning. There is no warning if its value matches `usual`, or outside the dialects in
-   * `only`.
+   * The field is ignored with a warning, or silently if its value as JSON matches `usual`. If `only` is set, the field
+   * is ignored only in those dialects, and honoured in the others.
    */
   | { readonly kind: "reported"; readonly why: string; readonly usual?: RegExp; readonly only?: readonly Dialect[] }
   /** The definition is rejected, because ignoring the field would make a dead service look healthy. */
@@ -97,6 +97,7 @@ export const CHECK_FIELDS: Fields = {
   scriptargs: NO_PROGRAMS,
   script: NO_PROGRAMS,
   dockercontainerid: NO_PROGRAMS,
+  // `shell` and `h2pingusetls` only adjust a check that another field defines, so a warning is enough for them.
   shell: { kind: "reported", why: "Patina runs no programs as checks" },
   udp: NO_SUCH_CHECK,
   h2ping: NO_SUCH_CHECK,

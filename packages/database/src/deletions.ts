@@ -48,17 +48,20 @@ export class Deletions {
   }
 
   /**
-   * Starts a purge. Every member holds the versions up to `heads`, and all older writes that could lose to them. The
-   * tombstones of these versions may be purged if they are older than `before`, or older than `beforeIfMany` when there
-   * are too many. `settled` are the versions that this replica held when it was last complete.
+   * Starts a purge of the deletions up to `heads`. The caller guarantees that every member has them, and also has every
+   * older write that could bring one of their rows back. A tombstone is purged if it is older than `before`, or older
+   * than `beforeIfMany` when there are too many.
+   *
+   * `settled` are the versions that this replica holds in full. They are recorded with the purge, for `settled()`.
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
-    // A quarantined change could not be applied yet, but may be retried. Newer tombstones must stay to defeat it.
+    // A quarantined change could not be applied yet, and a retry must not bring back a row that was deleted since.
+    // Neither cutoff may therefore be later than the oldest such change.
     const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : before);
     const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
-    // A merge of a peer's rows can deliver a row before the rest of its transaction. These `unheld` rows keep their
-    // tombstones too.
+    // A merge of a peer's rows can deliver a row whose transaction this replica does not hold yet. The tombstones of
+    // these `unheld` rows are kept too.
     const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
     this.collector.begin(origins.byIndex(heads), cutoff, cutoffIfMany, { heads: settled, unheld });
   }

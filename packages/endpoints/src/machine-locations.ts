@@ -50,7 +50,10 @@ function groupNotesById(regions: readonly RegionMachines[]): ReadonlyMap<string,
   return notes;
 }
 
-/** Whether this region's row is the one to list, given all notes about the machine's id. */
+/**
+ * Whether this region's row is the one to list, given all notes about the machine's id, latest first. `homeOf` says
+ * where a note places the machine: at the destination if the note is `gone`, and otherwise in the note's own region.
+ */
 function isCurrentRow(
   region: string,
   id: string,
@@ -59,16 +62,16 @@ function isCurrentRow(
 ): boolean {
   const rowNote = notes.find((it) => it.region === region);
   if (rowNote === undefined) {
-    // A row without a note can only belong to a life that began in the row's own region.
+    // A row that moves in always gets a note, so this one was created here. Look for a life that began in this region.
     const latest = notes.find((it) => originOf(it) === region);
     return latest === undefined || homeOf(latest) === region;
   }
   const latest = notes.find((it) => isSameLife(rowNote.note, it.note));
   if (latest === undefined || homeOf(latest) === region) return true;
 
-  // A later note places the machine elsewhere, which hides this row, with one exception. A region that has not learnt
-  // of a cancellation lets the app create the row again. An open move whose own row has been deleted must therefore not
-  // hide the machine's open arrival in this region.
+  // A later note places the machine elsewhere, which normally hides this row. But two regions can both have an open
+  // `here` note, if one has not learnt that a move was cancelled, and that region lets the app create the row again.
+  // If the region with the later note has deleted its row, hiding this one would list the machine nowhere.
   if (!isOpenHere(rowNote)) return false;
   const latestNotDeleted = notes.find((it) => isSameLife(rowNote.note, it.note) && !isDeletedArrival(it, id, regions));
   return latestNotDeleted === rowNote;

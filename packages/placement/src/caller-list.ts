@@ -47,8 +47,9 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   const { app, result, complete, missing } = known.placement;
   const { tags = [], nearest } = question;
   const requestedRegions = requestedRegionNames(question);
-  // With a tag, all regions are evaluated together. Otherwise, a region could fail open to its unreachable former
-  // primary although the new primary is healthy elsewhere.
+  // A tag can mark a role that moves, such as a database's `primary`. Suppose that it has moved from an unreachable
+  // worker in `iad` to `fra`. Evaluated alone, `iad` would fail open to the former primary. With tags, health is
+  // therefore evaluated `among` all regions (undefined), and not only the requested ones.
   const candidates = candidatesOf(known.placement.regions, {
     rules: viewpoint.rules,
     among: tags.length === 0 ? requestedRegions : undefined,
@@ -61,9 +62,12 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(hasEqualWeights);
   const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, question) : pickNearest(regions, nearest);
 
+  // Is there a region that has the app, but has not reported its machines? It is `possible` if the agent cannot tell,
+  // as while no router is reachable. Even then, proxies must stop using an app's last machine when it stops or is
+  // drained, so an empty list is trusted if the agent knows of no other region to wait for.
   const unreported = findUnreportedRegion(known, requestedRegions, viewpoint);
-  // Even while no router is reachable, proxies must stop using an app's last machine when it stops or is drained.
   const canTrustEmptyList = unreported === "none" || (unreported === "possible" && known.expectsNoOtherRegion === true);
+  // Omissions are regions whose machines are hidden by a misspelt name, a strict `max_age` or a truncated response.
   const omissions = findOmissions(known.placement, candidates, endpoints, question, viewpoint);
   // If the app is serving but no machine has the tag, the list is empty rather than unknown. Callers must stop using a
   // former primary, whatever an unreachable region may have.

@@ -28,10 +28,13 @@ const STAMP_BYTES = 8;
 const stamp = new BigUint64Array(1);
 const stampBytes = new Uint8Array(stamp.buffer);
 /**
- * A kind's number is written as digits in this base, the lowest first. Adding `MORE` to a digit says that another
- * follows. For example, 5 is the single digit 5, and 0x8005 is `MORE + 5` followed by 2.
+ * `appendLength` writes a value below 128 as one byte, and a value of up to 15 bits as two bytes with the top bit set.
+ * A kind's number may be larger, so it is split into 14-bit digits, and each is written that way, the lowest first.
  */
-const MORE = 0x4000;
+const DIGIT_BASE = 0x4000;
+/** The 15th bit says that another digit follows. For example, 0x8005 is written as `HAS_MORE + 5`, and then 2. */
+const HAS_MORE = 0x4000;
+const TWO_BYTES_FLAG = 0x80;
 
 export class RouteCodec {
   readonly #kinds: Kind[] = [];
@@ -46,7 +49,10 @@ export class RouteCodec {
       const kind = this.#findKind(route) ?? this.#add(route);
       kind.uses++;
       let { number } = kind;
-      for (; number >= MORE; number = Math.floor(number / MORE)) appendLength(to, MORE + (number % MORE));
+      while (number >= DIGIT_BASE) {
+        appendLength(to, HAS_MORE + (number % DIGIT_BASE));
+        number = Math.floor(number / DIGIT_BASE);
+      }
       appendLength(to, number);
       stamp[0] = route.highWater;
       append(to, stampBytes, 0, STAMP_BYTES);
@@ -57,11 +63,11 @@ export class RouteCodec {
     const routes: Route[] = [];
     for (let at = 0; at < bytes.length;) {
       let number = 0;
-      for (let digit = MORE, weight = 1; digit >= MORE; weight *= MORE) {
-        digit = bytes[at++] ?? 0;
-        // `appendLength` writes a digit below 128 as one byte, and any other as two bytes with the top bit set.
-        if (digit >= 0x80) digit = ((digit & 0x7f) << 8) | (bytes[at++] ?? 0);
-        number += (digit % MORE) * weight;
+      for (let weight = 1; ; weight *= DIGIT_BASE) {
+        let digit = bytes[at++] ?? 0;
+        if (digit >= TWO_BYTES_FLAG) digit = ((digit - TWO_BYTES_FLAG) << 8) | (bytes[at++] ?? 0);
+        number += (digit % DIGIT_BASE) * weight;
+        if (digit < HAS_MORE) break;
       }
       for (let i = 0; i < STAMP_BYTES; i++) stampBytes[i] = bytes[at++] ?? 0;
       const { region, class: cls, generation } = must(this.#kinds[number], "a kind of route");

@@ -30,7 +30,9 @@ export class Joining {
   }
 
   get isWaiting(): boolean {
-    return this.clusterMayExist || (this.#isNew && (this.#seeds.length > 0 || this.#hasLostDisk));
+    if (this.clusterMayExist) return true;
+    const isFoundingCluster = this.#seeds.length === 0 && !this.#hasLostDisk;
+    return this.#isNew && !isFoundingCluster;
   }
 
   /** Removes a seed that has turned out to be this agent's own address. */
@@ -49,6 +51,7 @@ export class Joining {
    */
   onHoldings(peerHoldings: Holdings): void {
     if (!this.#isNew) return;
+    // The vector has an entry for each database (origin) that has written. A node with a new disk has a new origin.
     const node = originNode(this.#database.origin);
     const localHoldings = this.#database.held;
     this.#hasLostDisk ||= [...peerHoldings.keys()].some(
@@ -59,14 +62,16 @@ export class Joining {
 
   /**
    * Called when the agent has caught up with a peer. That alone is not enough, because two empty agents are equal from
-   * the start. The replicated member table must also list every live member. After `noteWaited`, a majority is enough,
-   * because one member may be unable to send.
+   * the start. The replicated member table (`roster`) must also list every live member, which shows that the cluster's
+   * data has arrived. After `noteWaited`, a majority is enough, because one member may be unable to send.
    */
   onSynced(liveMembers: () => readonly NodeId[]): void {
     if (!this.#isNew) return;
     const enlisted = new Set(this.#database.members.roster());
     const live = liveMembers();
     const enlistedCount = live.filter((node) => enlisted.has(node)).length;
-    if (enlistedCount === live.length || (this.#hasWaited && enlistedCount > live.length / 2)) this.#isNew = false;
+    const listsAll = enlistedCount === live.length;
+    const listsMajority = enlistedCount > live.length / 2;
+    if (listsAll || (this.#hasWaited && listsMajority)) this.#isNew = false;
   }
 }

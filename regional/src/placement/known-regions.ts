@@ -16,6 +16,7 @@ export interface KnownRegionsOptions {
   /** How long this agent's replica has been stale, or 0 if it is current. */
   readonly staleMs: () => number;
   readonly view: View;
+  /** Reads an app in this worker's region. */
   readonly source: Pick<WorkerSource, "own">;
 }
 
@@ -42,13 +43,13 @@ export class KnownRegions {
   }
 
   /**
-   * The app in this worker's region. If a stale worker has read it through a router, it is flagged as cached (`kept`),
-   * and its age includes that detour.
+   * The app in this worker's region. A worker whose replica is stale may read even its own region through a router.
+   * Only then is there a `routerLagAt`, and the data is flagged as cached, and is at least as old as that lag.
    */
   inOwnRegion(app: string): PlacedRegion | undefined {
-    const { here, liveAge } = this.#options.source.own(app, "rows");
-    if (here === undefined || liveAge === undefined) return here;
-    const ageMs = Math.max(here.ageMs, liveAge(this.#nowMs()));
+    const { here, liveAge: routerLagAt } = this.#options.source.own(app, "rows");
+    if (here === undefined || routerLagAt === undefined) return here;
+    const ageMs = Math.max(here.ageMs, routerLagAt(this.#nowMs()));
     return { ...here, ageMs, source: "kept", grade: here.grade === "live" ? "fresh" : here.grade };
   }
 
@@ -81,8 +82,9 @@ export class KnownRegions {
       remote = snapshot.placement.regions
         .filter(({ region }) => region !== ownRegion && isRequested(region))
         .map((it): PlacedRegion => {
-          // A region with an age only grows older. One that was live is now last known, with the view's age.
-          if (it.ageMs > 0) return aged(it, nowMs - snapshot.madeMs);
+          const wasAlreadyOld = it.ageMs > 0;
+          if (wasAlreadyOld) return aged(it, nowMs - snapshot.madeMs);
+          // The region was live when the snapshot was made, so its data is as old as the snapshot's.
           return { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
         })
         .filter(({ ageMs }) => ageMs <= maxAgeMs);

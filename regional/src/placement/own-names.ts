@@ -17,6 +17,7 @@ export class OwnNames {
   readonly #onChanged: (name: string) => void;
   readonly #names = new AppNames();
   readonly #apps = new Set<string>();
+  /** A queue that passes each app to `#check` in the background, and pauses (`rests`) between rounds. */
   readonly #unchecked = new Backlog({ clock: systemClock, rests: true, work: (app) => this.#check(app) });
   #isStarted = false;
 
@@ -27,9 +28,9 @@ export class OwnNames {
     this.#onChanged = onChanged;
     parts.onChanged((app) => {
       if (!this.#isStarted) return;
-      if (app === undefined) this.#load();
-      // An app's related names are its lower-case form and its parent names. A plain name has none, and is not tracked.
-      else if (relatedNames(app).length > 0) this.#unchecked.add(app);
+      // `undefined` means that any app may have changed.
+      if (app === undefined) this.#queueAllApps();
+      else this.#queueApp(app);
     });
     daemon.onStop(() => {
       this.#isStarted = false;
@@ -39,19 +40,25 @@ export class OwnNames {
 
   /** Looks up a lower-case name. The first call starts loading the names in the background. */
   spellingsOf(lower: string): Spellings | undefined {
-    if (!this.#isStarted) this.#load();
+    if (!this.#isStarted) this.#queueAllApps();
     return this.#names.spellingsOf(lower);
   }
 
-  #load(): void {
+  #queueAllApps(): void {
     this.#isStarted = true;
     appNames(this.#daemon, this.#appReader).then(
       (apps) => {
         if (!this.#isStarted) return; // The agent has stopped meanwhile.
-        for (const app of [...this.#apps, ...apps]) if (relatedNames(app).length > 0) this.#unchecked.add(app);
+        // The apps that are already tracked are checked too, because they may have disappeared.
+        for (const app of [...this.#apps, ...apps]) this.#queueApp(app);
       },
       (err: unknown) => this.#daemon.log.warn({ err }, "cannot list the apps whose names have capitals or dots"),
     );
+  }
+
+  #queueApp(app: string): void {
+    // An app's related names are its lower-case form and its parent names. A plain name has none, and is not tracked.
+    if (relatedNames(app).length > 0) this.#unchecked.add(app);
   }
 
   /** Updates the spellings if the app has appeared or disappeared since its last check. */

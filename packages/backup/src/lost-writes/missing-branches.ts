@@ -7,7 +7,8 @@
  * - `lost`: only a restore can bring the writes back.
  *
  * A branch is "idle" if its writes changed no row, for example because they only announced checkpoints. Idle branches
- * are dropped. The other tips are saved in a local file, so that a restarted agent finds them again.
+ * are dropped. The other tips, whatever their status, are saved in a local file (`awaited-file.ts`), so that a
+ * restarted agent finds them again.
  */
 import { tryReadManifest, type Manifest, tipsOf } from "@patina/checkpoint";
 import { readAwaited, writeAwaited } from "./awaited-file.js";
@@ -51,7 +52,8 @@ export class MissingBranches {
       const isIdle = await isIdleBranch(objects, tip, heldBy(database), idleIds);
       this.#activity.set(tip.id, isIdle ? "idle" : "changed-rows");
     }
-    this.#activity = new Map([...this.#activity].slice(-BRANCHES_MAX));
+    const latestResults = [...this.#activity].slice(-BRANCHES_MAX);
+    this.#activity = new Map(latestResults);
   }
 
   /**
@@ -80,10 +82,10 @@ export class MissingBranches {
 
   #statusOf({ by, takenAtMs }: Manifest): MissingWritesStatus {
     const { database, self } = this.#options;
-    const { firstMs, lastMs: lookedAtMs } = this.#scan.times;
-    // Since when the checkpoint's taker counts as gone. This host's previous process was gone by the first check, and
-    // another node is gone once it is evicted.
-    const takerEndedAtMs = by.node === self ? firstMs : database.members.evictedAtMs(by.node);
-    return classifyMissingWrites({ takenAtMs, lookedAtMs, takerEndedAtMs });
+    const { firstMs: firstScanMs, lastMs: latestScanMs } = this.#scan.times;
+    // Find out since when the process that took the tip counts as gone. If it ran on this host, it was a previous
+    // process, which had exited by the time that this one first scanned the backup. Another node is gone once evicted.
+    const takerEndedAtMs = by.node === self ? firstScanMs : database.members.evictedAtMs(by.node);
+    return classifyMissingWrites({ takenAtMs, lookedAtMs: latestScanMs, takerEndedAtMs });
   }
 }

@@ -15,8 +15,9 @@ import { salvageReadable } from "../salvage/salvage-readable.js";
 export type Say = (message: string, details: Readonly<Record<string, string | number>>) => void;
 
 /**
- * If an automatic removal has dropped this worker's rows from the restored image, saves them from the old database, so
- * that the agent can write them again.
+ * A region can automatically remove an unreachable worker and delete its rows, although the worker is still running.
+ * If the restored database at the path `image` records such a removal of this worker, this saves copies of the rows
+ * from the old database, so that the agent can write them again.
  */
 export function keepOwnRows(nodeDir: string, image: string, say: Say): void {
   const database = join(nodeDir, DATABASE_FILE);
@@ -31,14 +32,14 @@ export function keepOwnRows(nodeDir: string, image: string, say: Say): void {
  * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
  * may have left incomplete.
  */
-export function salvageInto(nodeDir: string, since: Manifest, say: Say, restored?: string): void {
+export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
   const path = join(nodeDir, "salvage.ndjson");
   if (!existsSync(database)) return;
   try {
-    // The regions publish the index again, so only the users' own global rows can be lost.
-    const except = since.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
-    const rows = salvageReadable(database, manifestHoldings(since), path, { restored, except, say });
+    // A router need not save its index of which regions run each app, because the regions publish that again.
+    const except = checkpoint.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
+    const rows = salvageReadable(database, manifestHoldings(checkpoint), path, { restored, except, say });
     say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
   } catch (thrown) {
     // The database itself is kept, so an unreadable one must not block the recovery.

@@ -35,13 +35,15 @@ export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: Rewrite
   }));
   if (writes.length === 0) return { left: [] };
   const batchOutcome = await agent.write({ kind: "rows", rows: writes });
-  if (batchOutcome.ok && batchOutcome.rows.length === writes.length) return { left: [] };
+  const hasChangedEveryRow = batchOutcome.ok && batchOutcome.rows.length === writes.length;
+  if (hasChangedEveryRow) return { left: [] };
   if (!batchOutcome.ok && !ROW_ERRORS.includes(batchOutcome.error.code)) throw batchOutcome.error;
   // Some rows were not written. If the batch succeeded, it skipped them, so each row only has to be compared with its
   // wanted state. If the batch failed, each row is first retried on its own.
   const skippedPerRow = writes.map(async (write, row): Promise<RewriteAnswer["left"]> => {
     const outcome = batchOutcome.ok ? batchOutcome : await agent.write({ kind: "rows", rows: [write] });
-    if (outcome.ok) return hasState(agent, table, write) ? [] : [{ row, why: "newer" }];
+    // A write also succeeds if it skips a row that has changed since `unlessAfter`, so only the row itself can tell.
+    if (outcome.ok) return hasWantedState(agent, table, write) ? [] : [{ row, why: "newer" }];
     if (!ROW_ERRORS.includes(outcome.error.code)) throw outcome.error;
     return [{ row, why: "refused", detail: outcome.error.message }];
   });
@@ -76,7 +78,7 @@ function valuesOf(columns: readonly string[], base64: string): Record<string, Sq
 }
 
 /** Whether the row already has the wanted values, for example because an earlier attempt wrote them. */
-function hasState(agent: Agent, table: TableSchema, { values, deleted }: RowWrite): boolean {
+function hasWantedState(agent: Agent, table: TableSchema, { values, deleted }: RowWrite): boolean {
   const found = agent.object(table.name, Object.fromEntries(table.key.map((name) => [name, values[name] ?? null])));
   const currentValues = found && Object.keys(values).map((name) => found.values[name] ?? null);
   return isSameRow(deleted === true ? undefined : Object.values(values), currentValues);

@@ -1,15 +1,15 @@
 /**
- * Decides when an agent takes over publishing its region's apps although the first agent in the publishing order seems
- * alive. That agent's certificate may have expired, it may be unable to reach the routers, or it may never have caught
- * up. An agent that can reach less than half of its region also publishes only by these rules, because it may be
- * isolated or a copy.
+ * Lets an agent stand in for a publisher that seems alive, but does not publish. A region's agents have an order, and
+ * normally the first publishes the region's apps and heartbeats to the routers. That fails if its certificate has
+ * expired, it cannot reach the routers, or it has never caught up.
  *
- * The other agents regularly check the region's heartbeat at a router, and the next in order checks most often. An
- * agent that finds the heartbeat too old twice in a row publishes until it sees another agent's heartbeat. Its own
- * heartbeats would overwrite that one, so it skips every second heartbeat and checks instead. Any other publisher will
- * have sent a heartbeat in between.
+ * 1. The other agents regularly check the region's last heartbeat at a router. The next in order checks most often.
+ * 2. An agent that finds the heartbeat too old twice in a row stands in, and publishes.
+ * 3. It stops when it sees another agent's heartbeat. Its own heartbeats would overwrite that one, so it replaces every
+ *    second heartbeat with a check. Any other publisher will have sent a heartbeat in between.
  *
- *   watching ──old, and still old at the next check──► publishing ──another agent's heartbeat, or its own turn──► watching
+ * An agent that reaches less than half of its region may be isolated, or a clone of another host. It therefore
+ * publishes only as a stand-in, even if it is first in the order.
  */
 import { type Now, usableApi } from "@patina/base";
 import type { BorderConfig } from "./config.js";
@@ -64,8 +64,8 @@ export class PublisherFailover {
   }
 
   /**
-   * Call it when another agent has moved ahead of this publisher in the order. This agent continues until that agent's
-   * heartbeat appears.
+   * Call it when another agent has moved ahead of this publisher in the order. This agent becomes a stand-in, and so
+   * keeps publishing until that agent's heartbeat appears.
    */
   handOver(): void {
     this.#isStandingIn = true;
@@ -93,11 +93,11 @@ export class PublisherFailover {
 
   /** Handles the result of a check. `heartbeat` is undefined if the router does not know the region. */
   onLastHeartbeat(heartbeat: PublishedHeartbeat | undefined): void {
-    if (this.#nextCheckMs === NOT_WATCHING) return; // The answer belongs to an earlier check.
+    if (this.#nextCheckMs === NOT_WATCHING) return; // `reset` was called while this check was under way.
     const isOld = heartbeat === undefined || heartbeat.ageMs > this.#config.standInAfterMs;
     // Take over after two old heartbeats in a row, and stop at a recent heartbeat from another agent.
-    if (!this.#isStandingIn) this.#isStandingIn = isOld && this.#wasHeartbeatOld;
-    else if (!isOld && heartbeat.by !== this.#api) this.#isStandingIn = false;
+    if (isOld && this.#wasHeartbeatOld) this.#isStandingIn = true;
+    if (!isOld && heartbeat.by !== this.#api) this.#isStandingIn = false;
     this.#wasHeartbeatOld = isOld;
   }
 }

@@ -9,8 +9,8 @@ import { manifestKey, partsOfId } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 
 /**
- * A longer chain must be damaged, because a new base or a delta of a longer level starts a shorter chain long before
- * this.
+ * A longer chain must be damaged. Real chains stay much shorter, because agents regularly take a new base, or one large
+ * delta that covers the period of many small ones.
  */
 const CHAIN_MAX = 1000;
 

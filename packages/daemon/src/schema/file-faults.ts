@@ -45,7 +45,8 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
       differs: `${filesLabel} cannot be read, so this agent uses the schema of its database: ${error ?? ""}. Correct the files, since a new host cannot start with them`,
     };
   }
-  if (sql === inUse.sql || normalise(sql) === normalise(inUse.sql)) return undefinedDataFault(inUse);
+  const areFilesInUse = sql === inUse.sql || normalise(sql) === normalise(inUse.sql);
+  if (areFilesInUse) return dataOutsideSchemaFault(inUse);
 
   const difference = compareFiles(parseSchema(inUse.sql), parseSchema(sql));
   const inUseLabel = hasAppliedSchema ? `version ${version} of the cluster's schema` : "this agent's database";
@@ -89,7 +90,7 @@ function applyCommand(cluster: string, args: string): string {
  * Reports replicated data that this agent's schema lacks. A host that has copied its data from a peer has never seen
  * the peer's schema files, so only the data can reveal that its own files are incomplete.
  */
-function undefinedDataFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
+function dataOutsideSchemaFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
   if (version !== undefined || unplaced.length === 0) return {};
   const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
   const command = applyCommand(cluster, "FILE");

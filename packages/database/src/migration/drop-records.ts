@@ -1,18 +1,17 @@
 /**
- * Adds a separate record to the schema table for each dropped table or column, and for each added column.
+ * Makes sure that every member learns of a dropped table or column, even if two schema changes race.
  *
- * Members erase data as soon as they learn of a drop. But the schema version with the drop can lose to another version
- * that is applied at the same time, and members that received only the winner would keep data that the others have
- * erased. A record is a row of its own, which no version can replace. Added columns are recorded because the same name
- * may have been dropped earlier, perhaps at a member whose changes have not arrived yet.
+ * Each schema version is a row in a replicated table, and lists the names that have been dropped. Suppose that two
+ * members write version 5 at the same time, and only the losing write drops `machines.zone`. Members that saw the loser
+ * have erased that data, while the others would keep it. Each drop therefore also gets a _record_, a row of its own in
+ * the same table, which no version can replace. So does each added column, because its name may have been dropped
+ * earlier, perhaps at a member whose changes have not arrived yet. A record uses the columns like this:
  *
- *   version     a negative hash of the dropped name, or of one addition
+ *   version     the row's key, a negative hash
  *   sql         "dropped VERSION NAME" or "added VERSION NAME"
  *   timestamp   when the drop or the addition happened
  *
- * Two drops of one name write the same row, so the later drop wins. Of several additions, the first after the drop
- * counts. A release that does not know these records treats them as very old versions, and relies on the dropped names
- * that each version lists.
+ * A release that does not know records takes them for very old versions, and relies on each version's list instead.
  */
 import { AppError, type RowWrite, type Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -22,6 +21,9 @@ import { parseSchema, type Schema } from "../tables/schema.js";
 import { listedNames, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
 import { type DropEventKind, recordText } from "../tables/drop-events.js";
 import { namesIn } from "../tables/next-schema-version.js";
+
+/** Maps each name that the previous version lists as dropped to whether its drop has a record. */
+type EarlierDrops = ReadonlyMap<string, boolean>;
 
 /** Adds the records of dropped and added names to each schema version in a local write. */
 export function withRecords(db: Database, current: Schema, write: Write): Write {
@@ -41,36 +43,40 @@ function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWr
     const values = { version: recordKey(key), sql: recordText(kind, version, name), author };
     return { table: SCHEMAS_TABLE_NAME, values };
   };
-  const { newDrops, storedList } = compareDroppedLists(listedNames(db), text("dropped"));
+  const earlierDrops = listedNames(db);
+  const givenNames = text("dropped")
+    .split(",")
+    .filter((name) => name !== "");
+  const newDrops = findNewDrops(givenNames, earlierDrops);
+  const storedList = listToStore(givenNames, earlierDrops, newDrops);
   // Before the first version nothing can have been dropped.
   const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));
   return [
     { ...row, values: { ...row.values, dropped: storedList } },
+    // All drops of a name share one key, so the latest drop wins.
     ...newDrops.map((name) => record("dropped", name, name)),
+    // Each addition has its own key, because the one that counts is the first after the drop.
     ...additions.map((name) => record("added", name, `${name} ${version} ${author}`)),
   ];
 }
 
 /**
- * Finds the names that a new version drops, and builds the comma-separated list that the version stores.
- * `previouslyListed` maps each dropped name in the previous version to whether its drop has a record. If that version
- * listed `a` without a record, the given list "a,b" drops `b`, and is stored as "a,b,b".
+ * The caller builds its list by appending the names that it drops to the earlier ones. A name is therefore being
+ * dropped now if it is new, or if it appears twice, which means that it is dropped again.
  */
-function compareDroppedLists(
-  previouslyListed: ReadonlyMap<string, boolean>,
-  givenList: string,
-): { newDrops: string[]; storedList: string } {
-  const givenNames = givenList.split(",").filter((name) => name !== "");
+function findNewDrops(givenNames: readonly string[], earlierDrops: EarlierDrops): string[] {
+  const isDroppedAgain = (name: string): boolean => givenNames.indexOf(name) < givenNames.lastIndexOf(name);
+  return [...new Set(givenNames)].filter((name) => !earlierDrops.has(name) || isDroppedAgain(name));
+}
+
+/**
+ * Unlike the caller's list, the stored list repeats a name to say that its drop has a record. For example, "a,b,b" says
+ * that both are dropped, and that only `b` has a record. Releases without records ignore the repetition.
+ */
+function listToStore(givenNames: readonly string[], earlierDrops: EarlierDrops, newDrops: readonly string[]): string {
   const distinctNames = [...new Set(givenNames)];
-  // A name is being dropped now if the previous version did not list it, or if the caller lists it a second time.
-  const newDrops = distinctNames.filter(
-    (name) => !previouslyListed.has(name) || givenNames.indexOf(name) < givenNames.lastIndexOf(name),
-  );
-  // The stored version lists a name twice if its drop has a record. Releases without records read that as one drop.
-  const namesWithRecord = distinctNames.filter(
-    (name) => previouslyListed.get(name) === true || newDrops.includes(name),
-  );
-  return { newDrops, storedList: [...distinctNames, ...namesWithRecord].join(",") };
+  const hasRecord = (name: string): boolean => earlierDrops.get(name) === true || newDrops.includes(name);
+  return [...distinctNames, ...distinctNames.filter(hasRecord)].join(",");
 }
 
 /** Each `table.column` that a schema adds to the existing tables. */

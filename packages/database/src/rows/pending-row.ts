@@ -21,15 +21,16 @@ export interface PendingRow {
   /** The row's new values in encoded form. Like `values`, it is undefined for a deletion. */
   readonly state: Uint8Array | undefined;
   readonly values: readonly SqlValue[] | undefined;
-  /** Values of columns that the schema does not have. */
+  /** Values from members with another schema, kept aside because their column is missing here or does not fit them. */
   readonly unknownColumns: readonly UnknownColumn[];
   readonly appBefore: string | undefined;
   /** The row's owner before the write, if the row existed. */
   readonly ownerBefore: string | undefined;
   /** Counts the row's changes of owner. It is the most significant part of the row's timestamp. */
   readonly epoch: number;
-  /** Set by the ownership rules, like `epoch` and `beginsEpoch`. */
+  /** Records the last state that the owner had seen when it took the row, and the last owner of a deleted row. */
   readonly mark?: OwnershipMark;
+  /** Set if this write has raised `epoch`. */
   readonly beginsEpoch?: true;
   /** The worker takes the row over from its owner. */
   readonly isClaim?: true;
@@ -60,7 +61,8 @@ export function unknownColumnsLeft(
   if (unknownColumns.length === 0) return unknownColumns;
   return unknownColumns.filter(([name]) => {
     const index = table.values.findIndex((column) => column.name === name);
-    return index === -1 || isSameValue(values[index] ?? null, table.values[index]?.defaultValue ?? null);
+    const isColumnMissing = index === -1;
+    return isColumnMissing || isSameValue(values[index] ?? null, table.values[index]?.defaultValue ?? null);
   });
 }
 

@@ -8,7 +8,10 @@ import { type PurgeRecord, gaplessHead, type Heads, type Hlc, type HoldingLookup
 import type { Frame } from "@patina/gossip";
 import type { DatabasePort } from "../ports.js";
 
-/** Some fields are optional, because earlier releases send no `settled` versions, and the first sends no `horizon`. */
+/**
+ * Each writer (origin) numbers its transactions as versions, and `heads` has its latest version with a purged
+ * tombstone. The other fields, which `onFrame` describes, are optional, because earlier releases do not send them.
+ */
 export type PurgeAnnouncement = Pick<PurgeRecord, "heads"> & Partial<PurgeRecord>;
 
 /**
@@ -17,13 +20,16 @@ export type PurgeAnnouncement = Pick<PurgeRecord, "heads"> & Partial<PurgeRecord
  */
 export function isOutdated(holdings: HoldingLookup, purgedByReplica: Heads, purgedByOther: Heads): boolean {
   for (const [origin, version] of purgedByOther) {
-    if (Math.max(gaplessHead(holdings.get(origin)), purgedByReplica.get(origin) ?? 0) < version) return true;
+    const heldUpTo = gaplessHead(holdings.get(origin));
+    const purgedUpTo = purgedByReplica.get(origin) ?? 0;
+    if (version > Math.max(heldUpTo, purgedUpTo)) return true;
   }
   return false;
 }
 
 /** The frames that announce each writer's latest purged version, and the latest timestamp of a purged tombstone. */
 export function purgeFrames(purged: Heads, horizon: Hlc): Frame[] {
+  // `applied` and `copy` are unused, but remain part of the encoding.
   return [
     { kind: "horizon", stamp: horizon, applied: new Map() },
     { kind: "forgotten", heads: purged, copy: undefined },

@@ -27,11 +27,16 @@ interface SharedParts {
   readonly database: DatabasePort;
   readonly config: AgentConfig;
   readonly inbox: Inbox;
+  /** Passes applied changes on to other members. */
   readonly spread: Spread;
+  /** Compares this replica with peers, and requests (`want`) the transactions, or versions, that it lacks. */
   readonly reconciliation: Reconciliation;
+  /** Delays changes whose timestamps are in the future. */
   readonly early: EarlyChanges;
   readonly merge: Merge;
+  /** Decides when to merge a peer's snapshot. */
   readonly planner: MergePlanner;
+  /** Detects that this database was restored from an old copy of its disk, and so lacks some of its own writes. */
   readonly diskCheck: StaleDiskCheck;
 }
 
@@ -85,7 +90,7 @@ export class RemoteChanges {
    */
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
     const { database, config, inbox, reconciliation } = this.#shared;
-    // Ignore this database's own changes. If it has lost some, the `links` frame of the greeting reveals that.
+    // Ignore this database's own changes. If it has lost some, that is detected when a peer connects.
     const newChanges = changes.filter(
       (it) => it.origin !== database.origin && !holds(database.held.get(it.origin), it.version),
     );
@@ -113,7 +118,10 @@ export class RemoteChanges {
     return [{ kind: "wake", afterMs: this.#shared.config.gossip.gatherMs, timer: { kind: "gathered" } }];
   }
 
-  /** Throws `store-failed`. */
+  /**
+   * Merges one piece of a peer's snapshot. Its `dependencies` are the versions that this replica must also hold to be
+   * complete, and `announced` says which deletions the peer has purged. Throws `store-failed`.
+   */
   onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
     const { database, diskCheck, merge } = this.#shared;
     // The piece may name a version of this database that is missing here, which reveals an old copy of the disk.
@@ -174,6 +182,7 @@ export class RemoteChanges {
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
     const { database, spread, reconciliation, planner } = this.#shared;
     try {
+      // Dependencies that peers have reported are saved in the same transaction as the changes.
       const { dependencies } = reconciliation;
       const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
       dependencies.clearPending();

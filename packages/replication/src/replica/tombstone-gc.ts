@@ -7,7 +7,8 @@
  *    members have. If three members have a writer's versions up to 9, 7 and 8, none after 7 is stable.
  * 3. The database is told to purge up to the stable versions, as soon as no merge is under way in either direction.
  *
- * A replica that has missed a purged deletion, such as an evicted one, repairs itself by merging a peer's snapshot.
+ * A merge reads a snapshot of all of a peer's rows. It is how a replica that has missed a purged deletion, such as an
+ * evicted one, repairs itself. Each replica has an origin id, and `members.copies()` lists those of enlisted members.
  */
 import {
   headsOf,
@@ -29,7 +30,7 @@ import type { DatabasePort } from "../ports.js";
 /** After this many disk syncs, every member has reported the versions that any member held before them. */
 const SYNCS_PER_ROUND_MAX = 4;
 
-/** The versions that were on disk at one moment, and the value of `held.revision` at that moment. */
+/** The versions that were on disk at one moment. `revision` is a counter that grows whenever the holdings change. */
 export interface DurableHoldings {
   readonly revision: number;
   readonly holdings: Holdings;
@@ -68,8 +69,8 @@ export class TombstoneGc {
 
   /** A member reports what it holds on disk. Reports of members that are not enlisted are ignored. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const copy = this.#enlistedOrigin(member);
-    if (copy !== undefined) this.#stability.noteHeld(copy, holdings);
+    const replica = this.#enlistedOrigin(member);
+    if (replica !== undefined) this.#stability.noteHeld(replica, holdings);
   }
 
   /** Like `noteHeld`, for a member that holds the same versions as this one, except for the `listed` origins. */
@@ -77,8 +78,8 @@ export class TombstoneGc {
     const { held } = this.#database;
     // With few origins, it is cheap enough to record a full copy of the holdings.
     if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
-    const copy = this.#enlistedOrigin(member);
-    if (copy !== undefined) this.#stability.noteHeldExcept(copy, listed, held);
+    const replica = this.#enlistedOrigin(member);
+    if (replica !== undefined) this.#stability.noteHeldExcept(replica, listed, held);
   }
 
   /** The origin id of a member's replica (its copy of the data). Undefined if the member is not enlisted. */
@@ -89,7 +90,7 @@ export class TombstoneGc {
     return this.#copyOf.byNode.get(member);
   }
 
-  /** Records that everything held now is on disk, and that no dependency is missing. */
+  /** Call it when all versions that this replica holds are on disk, and it lacks none that they depend on. */
   noteDurable(now: Now): void {
     const { held } = this.#database;
     if (this.#durable?.revision === held.revision || this.#isThrottled(this.#holdingsCopiedMs, now)) return;
@@ -152,7 +153,7 @@ export class TombstoneGc {
     this.#roundEndedMs = now.monotonicMs;
     const stableHeads = this.#stability.advance(replicas, now);
     if (stableHeads === undefined) return;
-    this.#database.deletions.noteCaughtUp();
+    this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
     this.rounds++;
     this.#stable = { heads: stableHeads, copies: replicas };
     this.#isPurgePending = true;

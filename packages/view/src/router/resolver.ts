@@ -24,6 +24,7 @@ import type { RouterSource } from "./router-source.js";
 
 export interface Resolved {
   readonly placement: Placement;
+  /** The index entries that the regions' answers have contradicted. */
   readonly corrections: readonly Correction[];
 }
 
@@ -55,12 +56,13 @@ export class Resolver {
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
     const plan = source.plan(app, options);
-    const stopWaiting = view.admitWaiting();
+    const stopWaiting = view.admitWaiting(); // Counts this request towards the limit on waiting requests.
     const finish = (answers: readonly RegionAnswer[]): void => {
       stopWaiting();
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
-    this.#follow(plan);
+    this.#subscribe(plan);
+    // The third argument of `askAll` says whether an earlier round of this lookup has found the app.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
       if (plan.fallback.length === 0 || !needsFallback(plan, answers)) return finish(answers);
       const progress = answers.some(({ outcome }) => outcome === "here") ? "found" : "not-found";
@@ -74,14 +76,16 @@ export class Resolver {
     const plan = source.plan(app, options);
     // `keptMaxMs` is the greatest age that a cached state may have, and is 0 if the cache must not be used.
     const mayUseCache = plan.keptMaxMs > 0 && plan.unasked.length === 0;
-    const snapshot = mayUseCache ? this.#follow(plan) : undefined;
+    const snapshot = mayUseCache ? this.#subscribe(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#asker.cachedAnswer(plan, ask) ?? []);
     if (snapshot === undefined || answers.length < plan.asks.length) return undefined;
-    if (answers.some((answer) => answer.outcome !== "here" || answer.isBehind === true)) return undefined;
+    const allHaveAppAndAreCurrent = answers.every((answer) => answer.outcome === "here" && answer.isBehind !== true);
+    if (!allHaveAppAndAreCurrent) return undefined;
     if (plan.fallback.length > 0 && needsFallback(plan, answers)) return undefined;
     const placement = mergeAnswers(plan, answers, clock.now());
 
-    // The placement stays valid while the app and its plan are unchanged, and no link's cache (mirror) gets too old.
+    // The router has a link to each region, whose `mirror` caches that region's state of the app. The placement stays
+    // valid while the app and its plan are unchanged, and none of these states gets too old.
     const { planVersion } = links;
     const cached = placement.regions.map(({ region }) => {
       const { mirror } = links.to(region);
@@ -97,10 +101,10 @@ export class Resolver {
   }
 
   /**
-   * Subscribes to the app, so that its last known machines remain if a region becomes unreachable. If the view is full,
-   * the lookup works without that.
+   * Reads the app from the `view`, the router's cache of apps. That also subscribes to it, so that its last known
+   * machines remain if a region becomes unreachable. If the view is full, the lookup works without a subscription.
    */
-  #follow({ app, asks }: Plan): AppSnapshot | undefined {
+  #subscribe({ app, asks }: Plan): AppSnapshot | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
     try {
       return this.#options.view.peek(app);

@@ -33,8 +33,8 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
     if (columns.push(...compileItem(item, scope)) > COLUMNS_MAX)
       throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
   }
-  // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
   const scopeWithAliases = { ...scope, items: select.items };
+  // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
   const rest = scope.context.isView ? "" : compileClausesAfterFrom(select, order, columns, scopeWithAliases);
   return {
     columns,
@@ -49,6 +49,7 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
 function compileItem(item: Item, scope: Scope): Output[] {
   if (item.kind === "star") {
     const { table } = item;
+    // `JOIN … USING (id)` merges two `id` columns into one, so a bare `*` leaves out the two originals (`isMerged`).
     const fields = scope.fields.filter((it) =>
       table === undefined ? it.isMerged !== true : isSameName(it.table, table),
     );
@@ -64,7 +65,9 @@ function compileItem(item: Item, scope: Scope): Output[] {
     // A plain column keeps the spelling that its table declares, even if the query uses another case.
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
     const typed = compile(value, scope);
-    return [{ ...(scope.context.isView ? inView(typed) : typed), name: alias ?? declared ?? columnNameOf(value) }];
+    // `inView` removes the type of a column that PostgreSQL has none for, such as text that is used as a number.
+    const result = scope.context.isView ? inView(typed) : typed;
+    return [{ ...result, name: alias ?? declared ?? columnNameOf(value) }];
   } catch (thrown) {
     // A view may use SQL that only SQLite understands. Such a column is left untyped, and the view stays usable.
     if (!scope.context.isView || !(thrown instanceof AppError)) throw thrown;
@@ -78,15 +81,6 @@ function compileClausesAfterFrom(
   columns: readonly Output[],
   scope: Scope,
 ): string {
-  const sortKey = (node: Expression): string => String(resultPositionOf(node, columns) ?? keySql(compile(node, scope)));
-  // In GROUP BY, a name prefers an input column. In ORDER BY, it prefers a result column.
-  const groupKey = (node: Expression): string => {
-    const isField = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
-    const place = isField ? undefined : resultPositionOf(node, columns.map(jsonAsText));
-    if (place === undefined) return requireStable(keySql(jsonAsText(compile(node, scope))), "in GROUP BY");
-    requireStable(columns[place - 1]?.sql ?? "", "in GROUP BY");
-    return String(place);
-  };
   // SQLite may turn DISTINCT with ORDER BY into GROUP BY, which would evaluate a random column twice.
   if (select.isDistinct && order.length > 0)
     for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
@@ -94,14 +88,35 @@ function compileClausesAfterFrom(
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
   const clauses = {
     WHERE: conditionSql(select.where, { isFilter: true }),
-    "GROUP BY": select.groups.map(groupKey),
+    "GROUP BY": select.groups.map((node) => groupKeySql(node, columns, scope)),
     HAVING: conditionSql(select.having, { isFilter: false }),
     WINDOW: select.windows.map(({ name, window }) => `${quoteName(name)} AS ${windowSql(window, scope)}`),
-    "ORDER BY": order.map(({ by, direction }) => sortKey(by) + direction),
+    "ORDER BY": order.map(({ by, direction }) => sortKeySql(by, columns, scope) + direction),
   };
   return Object.entries(clauses)
     .map(([keyword, parts]) => (parts.length === 0 ? "" : ` ${keyword} ${parts.join()}`))
     .join("");
+}
+
+/** In ORDER BY, a name prefers a result column to an input column. */
+function sortKeySql(node: Expression, columns: readonly Output[], scope: Scope): string {
+  const position = resultPositionOf(node, columns);
+  return position === undefined ? keySql(compile(node, scope)) : String(position);
+}
+
+/**
+ * In GROUP BY, a name prefers an input column to a result column. JSON values are grouped by their text, and
+ * `requireStable` rejects a key that calls `random()`.
+ */
+function groupKeySql(node: Expression, columns: readonly Output[], scope: Scope): string {
+  const isInputColumn = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
+  const position = isInputColumn ? undefined : resultPositionOf(node, columns.map(jsonAsText));
+  if (position === undefined) {
+    const key = jsonAsText(compile(node, scope));
+    return requireStable(keySql(key), "in GROUP BY");
+  }
+  requireStable(columns[position - 1]?.sql ?? "", "in GROUP BY");
+  return String(position);
 }
 
 /** Returns the position, counted from 1, of the result column that a name or a number refers to. */

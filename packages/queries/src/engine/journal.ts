@@ -74,9 +74,11 @@ export class Journal {
       for (const number of unfinished) this.#delete(Number(number));
       this.#totalBytes = Number(this.#sql("SELECT max(endsAt) FROM changes").pluck().get());
       const stored = this.#sql("SELECT * FROM queries JOIN counters USING (number)").all() as { definition: Buffer }[];
-      for (const { definition, ...numberAndCounters } of stored) {
-        this.found.push({ ...(deserialize(definition) as StoredQuery), ...numberAndCounters });
-      }
+      // Decode all definitions before keeping any, because a damaged one discards the whole database.
+      const queries = stored.map(({ definition, ...numberAndCounters }) => {
+        return { ...(deserialize(definition) as StoredQuery), ...numberAndCounters };
+      });
+      this.found.push(...queries);
     });
   }
 

@@ -61,8 +61,8 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: the only checkpoint is refused",
     file: "packages/backup/src/restoring/guarded-search.ts",
-    from: "if (isWaived) return allBranches;",
-    to: "",
+    from: "      return proposed;",
+    to: "      this.#refused = rejected;\n      return alternatives;",
     test: RULES,
   },
   {
@@ -74,7 +74,7 @@ export const PLANTED_ADMISSION = [
   },
   {
     name: "admission: a revocation is refused with its host's branch",
-    file: "packages/backup/src/restoring/restore-aside.ts",
+    file: "packages/backup/src/restoring/merge-branches.ts",
     from: "guard.revocations",
     to: "new Set()",
     test: RULES,
@@ -95,14 +95,14 @@ export const PLANTED_ADMISSION = [
   },
   {
     name: "admission: a lowered row beats a later deletion",
-    file: "packages/database/src/files/lower-stamps.ts",
+    file: "packages/database/src/files/future-rows.ts",
     from: "tombstone.hlc <= correctUntil",
     to: "true",
     test: RULES,
   },
   {
     name: "admission: an earlier deletion beats a lowered row",
-    file: "packages/database/src/files/lower-stamps.ts",
+    file: "packages/database/src/files/future-rows.ts",
     from: "tombstone.hlc <= correctUntil",
     to: "false",
     test: RULES,
@@ -110,15 +110,15 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: a certificate admits another fleet's database",
     file: "packages/backup/src/own-database.ts",
-    from: "isKnown ?? recorded.node",
-    to: "recorded.node",
+    from: "if (storeVerdict !== undefined) isOwnFleet = storeVerdict;",
+    to: "",
     test: RULES,
   },
   {
     name: "admission: without a store any database passes",
     file: "packages/backup/src/own-database.ts",
-    from: "isKnown ?? recorded.node === ownIdentity.node",
-    to: "isKnown ?? true",
+    from: "let isOwnFleet = recorded.node === ownIdentity.node;",
+    to: "let isOwnFleet = true;",
     test: RULES,
   },
   {

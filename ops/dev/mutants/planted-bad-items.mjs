@@ -28,8 +28,8 @@ export const PLANTED_BAD_ITEMS = [
   {
     name: "a change that cannot be applied holds up its writer's next ones",
     file: "packages/database/src/apply/remote-applier.ts",
-    from: "if (refusal?.isDeferred === true) {",
-    to: "if (refusal !== undefined) {",
+    from: "refusal?.isDeferred === true",
+    to: "refusal !== undefined",
     test: "packages/database/src/proof/bad-changes.test.ts",
   },
   {
@@ -41,7 +41,7 @@ export const PLANTED_BAD_ITEMS = [
   },
   {
     name: "an invalid entry drops all saved quarantined rows of a router",
-    file: "global/src/index/rib-files.ts",
+    file: "global/src/index/saved-quarantine.ts",
     from: "    if (lost > 0)",
     to: "    if (lost > 0) return nothing;\n    if (lost > 0)",
     test: "global/src/index/rib.test.ts",

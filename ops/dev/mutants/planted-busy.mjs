@@ -19,8 +19,8 @@ export const PLANTED_BUSY = [
   {
     name: "busy: the main thread makes the first commit of a new log",
     file: "packages/daemon/src/maintenance/maintenance.worker.ts",
-    from: "connection.transaction(rewriteHeader).immediate();",
-    to: "void rewriteHeader;",
+    from: "connection.transaction(dummyWrite).immediate();",
+    to: "void dummyWrite;",
     test: SYNCS,
   },
   {

@@ -93,9 +93,9 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "the rows of a node that missed a rollback are not saved",
-    file: "packages/backup/src/restoring/prepare-data-dir.ts",
-    from: "if (await beginFromIntact(start, objects, current, fence)) return;",
-    to: "if (await beginFromIntact(start, objects, current, undefined)) return;",
+    file: "packages/backup/src/restoring/join-generation.ts",
+    from: "restoreGeneration(start, objects, current, fence)",
+    to: "restoreGeneration(start, objects, current, undefined)",
     test: STARTING,
   },
   {
@@ -107,15 +107,15 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "a checkpoint that builds on a damaged one is tried",
-    file: `${CHECKPOINT}/manifest/chain-search.ts`,
+    file: `${CHECKPOINT}/manifest/known-damage.ts`,
     from: " && !(await this.#buildsOnDamage(id))",
     to: "",
     test: `${CHECKPOINT}/manifest/chain-search.test.ts`,
   },
   {
     name: "an agent starts from the intact part of a damaged checkpoint",
-    file: "packages/backup/src/restoring/prepare-data-dir.ts",
-    from: "await assertNoLoss(start, objects, search, branches).catch(copyOrThrow);",
+    file: "packages/backup/src/restoring/restore-generation.ts",
+    from: "await assertNoLoss(restore, branches).catch(async (thrown: unknown) => tolerateDamageIfSeedRuns(restore, thrown));",
     to: "",
     test: "packages/restore/src/with-backup/no-loss.test.ts",
   },
@@ -177,14 +177,14 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "a restore takes only one branch",
-    file: "packages/backup/src/restoring/restore-aside.ts",
+    file: "packages/backup/src/restoring/merge-branches.ts",
     from: "branches.slice(1)",
     to: "branches.slice(1, 1)",
     test: HISTORIES,
   },
   {
     name: "a merge of branches brings forgotten deletions back",
-    file: "packages/database/src/edit-image.ts",
+    file: "packages/database/src/merge-images.ts",
     from: "if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);",
     to: "",
     test: HISTORIES,

@@ -26,9 +26,9 @@ export const PLANTED_CLOCKS = [
   },
   {
     name: "clocks: a start that was accepted from the future shuts the next one out",
-    file: "packages/membership/src/roster.ts",
-    from: "order < 0 && !isOvertaken",
-    to: "order < 0",
+    file: "packages/membership/src/record-rules.ts",
+    from: 'source === "first-hand" && correctsFutureBoot',
+    to: "false",
     test: "ops/sim/src/run/few-seeds.test.ts",
   },
   {
@@ -41,15 +41,15 @@ export const PLANTED_CLOCKS = [
   {
     name: "clocks: one peer moves a confirmed time",
     file: CLOCK,
-    from: "if (this.#isConfirmed) this.#disputedOffsetMs",
-    to: "if (false) this.#disputedOffsetMs",
+    from: "if (this.#isConfirmed) {",
+    to: "if (false) {",
     test: RULES,
   },
   {
     name: "clocks: a start without witnesses believes its clock",
     file: CLOCK,
-    from: "this.#knownOffsetMs ?? Infinity",
-    to: "Infinity",
+    from: "this.#knownOffsetMs ?? NO_CAP",
+    to: "NO_CAP",
     test: RULES,
   },
 ];

@@ -2,7 +2,7 @@
 export const PLANTED_GUARANTEES = [
   {
     name: "backup: the regular check overlooks the chunks of a base",
-    file: "packages/backup/src/schedule/upkeep.ts",
+    file: "packages/backup/src/schedule/quick-check.ts",
     from: "return firstFinding && ",
     to: 'return firstFinding?.object.includes("/img/") !== false ? undefined : ',
     test: "packages/restore/src/proof/damaged-objects.test.ts",

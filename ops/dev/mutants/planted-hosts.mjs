@@ -10,25 +10,25 @@ export const PLANTED_DEMOTIONS = [
   {
     name: "demotion: any number of workers is demoted",
     file: CONFIRMATION,
-    from: "shareMax: 1 / 3,",
-    to: "shareMax: 1,",
+    from: "UNCONFIRMED_SHARE_MAX = 1 / 3;",
+    to: "UNCONFIRMED_SHARE_MAX = 1;",
   },
   {
     name: "demotion: a short delay is enough",
-    file: CONFIRMATION,
-    from: "isLagging === true && observer.isCurrent",
-    to: "isLate && observer.isCurrent",
+    file: "packages/endpoints/src/peer-trouble.ts",
+    from: "this.#isLagging && observer.isCurrent",
+    to: "peer.isLate && observer.isCurrent",
   },
   {
     name: "demotion: a new process inherits the flaps of the last one",
-    file: CONFIRMATION,
-    from: "before?.boot === boot ? before",
-    to: "before !== undefined ? before",
+    file: "packages/endpoints/src/peer-trouble.ts",
+    from: "boot === this.#boot ? this : new PeerTrouble(boot, this.#deadAtMs)",
+    to: "this",
   },
   {
     name: "demotion: a minority revives hosts that it has declared dead",
     file: HEALTH,
-    from: " && !this.#staysSilent(node, roll, nowMs)",
+    from: " && !this.#staysSilentInMinority(node, roll, nowMs)",
     to: "",
   },
 ].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.test.ts" }));
@@ -58,8 +58,8 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: a handed-over row is dropped with the host that had the name",
     file: "packages/endpoints/src/worker-hosts.ts",
-    from: "host === rowHost || (",
-    to: "host === rowHost || (writtenMs < 0 && ",
+    from: "host === rowHost || host.namedMs <= writtenMs",
+    to: "host === rowHost",
     complaint: /kept: /,
   },
   {
@@ -79,7 +79,7 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: a new agent is ready before it holds its name",
     file: OWN_NAME,
-    from: "this.#isNew ? this.nameConflict?.message : undefined",
+    from: "this.#wasUnknownAtStart ? this.nameConflict?.message : undefined",
     to: "undefined",
     complaint: /ready: /,
   },

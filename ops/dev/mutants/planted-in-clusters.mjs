@@ -20,7 +20,7 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: a report of a node's previous database counts for its new one",
-    file: `${GOSSIP}/stability.ts`,
+    file: `${GOSSIP}/report-round.ts`,
     from: "replicas.every((replica) => this.#reported.has(replica))",
     to: "replicas.every((replica) => [...this.#reported].some((it) => it.slice(0, 32) === replica.slice(0, 32)))",
     test: `${AGENT}/replica/tombstone-gc.test.ts`,
@@ -34,7 +34,7 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "gossip: a full inbox drops the next version to apply",
-    file: `${GOSSIP}/inbox.ts`,
+    file: `${GOSSIP}/buffer-pool.ts`,
     from: "if (!isNext && !this.#makeRoom(",
     to: "if (!this.#makeRoom(",
     test: `${GOSSIP}/inbox.test.ts`,
@@ -55,7 +55,7 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "gossip: one answer settles every open request to a peer",
-    file: `${GOSSIP}/anti-entropy.ts`,
+    file: `${GOSSIP}/open-requests.ts`,
     from: "this.#closeRequests(peer, oldest);",
     to: "this.#closeRequests(peer, Infinity);",
     test: `${GOSSIP}/decide.test.ts`,
@@ -63,14 +63,14 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: the dependencies of a peer's answer are not recorded",
     file: `${AGENT}/replica/reconciliation.ts`,
-    from: "    if (!isReminder) this.#addDependencies(dependencies);\n",
+    from: "this.dependencies.onReceived(dependencies);",
     to: "",
     test: SEEDS,
   },
   {
     name: "agent: changes of other origins wait behind one origin's backlog",
     file: `${AGENT}/replica/remote-changes.ts`,
-    from: 'this.#isApplyScheduled ? "fresh" : "all"',
+    from: 'this.#isApplyingBacklog ? "fresh" : "all"',
     to: '"all"',
     test: `${AGENT}/replica/replica.test.ts`,
   },
@@ -83,8 +83,8 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: a member waits for a lost clone whose enlistment only it has",
-    file: `${AGENT}/replica/lost-writer-repair.ts`,
-    from: " && head !== this.#unsupplied.get(origin)",
+    file: `${AGENT}/replica/lost-versions.ts`,
+    from: " || version === this.#unsupplied.get(origin)",
     to: "",
     test: SEEDS,
   },
@@ -104,9 +104,9 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: another generation's greeting is accepted",
-    file: `${AGENT}/streams/peer-streams.ts`,
-    from: "if (!sameCluster(hello.cluster, this.#cluster)) {",
-    to: "if (hello.cluster.name !== this.#cluster.name) {",
+    file: `${AGENT}/streams/greeting-check.ts`,
+    from: "if (!sameCluster(hello.cluster, ownCluster)) {",
+    to: "if (hello.cluster.name !== ownCluster.name) {",
     test: SEEDS,
   },
   {
@@ -132,16 +132,16 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: a want has more spans than a peer's decoder accepts",
-    file: `${AGENT}/replica/reconciliation.ts`,
-    from: "        .takeSpans(spansMax);",
-    to: "        .takeSpans(Infinity);",
+    file: `${AGENT}/replica/version-requests.ts`,
+    from: ".takeSpans(spansMax);",
+    to: ".takeSpans(Infinity);",
     test: `${AGENT}/replica/reconciliation.test.ts`,
   },
   {
     name: "agent: a member without streams reports itself as synced",
     file: `${AGENT}/agent.ts`,
-    from: "&& !this.#peers.isAnyUp && !this.#supersededState",
-    to: "&& !this.#supersededState",
+    from: "this.#seesNoPeer && !mayBeIgnored",
+    to: "this.#streams.reachable().length === 0 && !mayBeIgnored",
     test: `${AGENT}/agent.test.ts`,
   },
 ];

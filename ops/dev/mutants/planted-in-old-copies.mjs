@@ -14,7 +14,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "agent: a newcomer that has never reached its seeds forgets deletions",
     file: `${AGENT}/replica/tombstone-gc.ts`,
-    from: "this.#joining.isWaiting || ",
+    from: " || this.#joining.isWaiting",
     to: "",
     test: "packages/daemon/src/proof/lone-newcomer.test.ts",
   },
@@ -28,7 +28,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "agent: a fork under the same version numbers is not detected",
     file: `${AGENT}/replica/stale-disk-check.ts`,
-    from: "return chain === undefined || chain === link.chain ? [] : this.#onFork(link.version, now);",
+    from: "return historiesDiffer ? this.#onFork(link.version, now) : [];",
     to: "return [];",
     test: `${AGENT}/replica/stale-disk-check.test.ts`,
   },
@@ -49,20 +49,20 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a merge removes no deleted row",
     file: "packages/replication/src/replica/merge.ts",
-    from: "progress.forgetting = this.#missedPurgeRecord(progress);",
+    from: "progress.missedPurge = findMissedPurge(this.#database, progress);",
     to: "",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: a merge removes rows of versions that are not settled",
-    file: "packages/replication/src/replica/merge.ts",
+    file: "packages/replication/src/replica/sweep-scope.ts",
     from: "settled.get(origin) ?? 0, forks",
     to: "1000, forks",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: a merge removes rows of a forked id",
-    file: "packages/replication/src/replica/merge.ts",
+    file: "packages/replication/src/replica/sweep-scope.ts",
     from: "forks.get(origin) ?? Infinity",
     to: "Infinity",
     test: "packages/replication/src/replica/merge.test.ts",
@@ -90,21 +90,21 @@ export const PLANTED_IN_OLD_COPIES = [
   },
   {
     name: "merging: a merge goes on although the peer has forgotten more",
-    file: "packages/replication/src/replica/merge.ts",
-    from: "if (current === undefined) return false;",
+    file: "packages/replication/src/replica/merge-progress.ts",
+    from: "if (purge === undefined) return false;",
     to: "return false;",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: a copy that is not outdated removes rows",
-    file: "packages/replication/src/replica/merge.ts",
-    from: "if (!isOutdated(database.held, database.deletions.forgotten(), heads)) return undefined;",
+    file: "packages/replication/src/replica/sweep-scope.ts",
+    from: "if (!lacksPurgedVersion) return undefined;",
     to: "",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: an outdated peer brings deleted rows back",
-    file: "packages/replication/src/replica/merge.ts",
+    file: "packages/replication/src/replica/piece-writer.ts",
     from: "isPeerOutdated ? database.deletions.settled() : new Map()",
     to: "new Map()",
     test: "packages/replication/src/replica/merge.test.ts",
@@ -112,8 +112,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: copies with equal versions stay different",
     file: "packages/replication/src/replica/merge-planner.ts",
-    from: "return void this.#differingPeers.add(peer);",
-    to: "return;",
+    from: "else this.#differingPeers.add(peer);",
+    to: "",
     test: "ops/sim/src/explore/explore.test.ts",
   },
   {
@@ -126,8 +126,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: one incomplete member is enough to repair a lost writer",
     file: "packages/replication/src/replica/lost-writer-repair.ts",
-    from: "if (isComplete && !hasVersionsBeyond",
-    to: "if (!hasVersionsBeyond",
+    from: "if (!this.#wasComplete(peerStateAtStart)) return;",
+    to: "",
     test: "packages/replication/src/replica/lost-writer-repair.test.ts",
   },
   {
@@ -147,8 +147,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a departure waits until the death is declared",
     file: "packages/replication/src/replica/eviction.ts",
-    from: '(state === "dead" || isMissed(node))',
-    to: 'state === "dead"',
+    from: " || seen.isMissed(node)",
+    to: "",
     test: "packages/replication/src/replica/eviction.test.ts",
   },
   {
@@ -161,7 +161,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a departure is written again and again",
     file: "packages/replication/src/replica/eviction.ts",
-    from: " || this.#recorded.has(node)",
+    from: "if (this.#absences.recorded.has(node)) return undefined;",
     to: "",
     test: "packages/replication/src/replica/eviction.test.ts",
   },

@@ -6,14 +6,14 @@ const SCENARIOS = "ops/scenarios/src/scenarios.test.ts";
 export const PLANTED_MEMBERSHIP = [
   {
     name: "membership: a replayed datagram is a sign of life",
-    file: `${MEMBERSHIP}/membership.ts`,
+    file: `${MEMBERSHIP}/receiver.ts`,
     from: "if (messages.some((each) => this.#isMeantForUs(each, sender)))",
     to: "",
     test: `${MEMBERSHIP}/network.test.ts`,
   },
   {
     name: "membership: an old copy of a disk answers for the later start",
-    file: `${MEMBERSHIP}/membership.ts`,
+    file: `${MEMBERSHIP}/receiver.ts`,
     from: "if (!this.#isLatestBoot(sender)) return;",
     to: "",
     test: "packages/replication/src/streams/superseded-state.test.ts",
@@ -27,9 +27,9 @@ export const PLANTED_MEMBERSHIP = [
   },
   {
     name: "membership: a third party revives a dead member",
-    file: `${MEMBERSHIP}/roster.ts`,
-    from: 'if (!firstHand && sameBoot && isGone(known.member) && !isGone(member)) return { kind: "unverified" };',
-    to: "",
+    file: `${MEMBERSHIP}/record-rules.ts`,
+    from: 'source === "third-party" && revivesSameProcess',
+    to: "false",
     test: SCENARIOS,
   },
   {
@@ -41,16 +41,16 @@ export const PLANTED_MEMBERSHIP = [
   },
   {
     name: "membership: silence during a stall counts",
-    file: `${MEMBERSHIP}/membership.ts`,
-    from: "    this.#probe.cancel();\n",
+    file: `${MEMBERSHIP}/stall-detector.ts`,
+    from: "    probe.cancel();\n",
     to: "",
     test: SCENARIOS,
   },
   {
     name: "membership: dead members are never called",
-    file: `${MEMBERSHIP}/membership.ts`,
-    from: '    this.#outbox.arm("reconnect", this.#config.reconnectIntervalMs, now);\n    this.#outbox.arm("reap"',
-    to: '    this.#outbox.arm("reap"',
+    file: `${MEMBERSHIP}/periodic-tasks.ts`,
+    from: '    outbox.arm("reconnect", config.reconnectIntervalMs, now);\n    outbox.arm("reap"',
+    to: '    outbox.arm("reap"',
     test: `${MEMBERSHIP}/network.test.ts`,
   },
   {

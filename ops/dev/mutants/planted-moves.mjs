@@ -1,5 +1,4 @@
 /** Planted bugs in moves between regions. */
-const NOTES = "packages/endpoints/src/move-notes.ts";
 const MOVES = "packages/moves/src";
 const HISTORIES = "ops/sim/src/explore/moves/moves.test.ts";
 const RULES = `${MOVES}/moves.test.ts`;
@@ -7,14 +6,14 @@ const RULES = `${MOVES}/moves.test.ts`;
 export const PLANTED_MOVES = [
   {
     name: "moves: a note hides every row of its id",
-    file: NOTES,
-    from: "originOf(it) === region :",
-    to: "true :",
+    file: "packages/endpoints/src/machine-locations.ts",
+    from: "originOf(it) === region",
+    to: "true",
     test: HISTORIES,
   },
   {
     name: "moves: a copy outlives its machine",
-    file: NOTES,
+    file: "packages/endpoints/src/machine-locations.ts",
     from: "return note.late !== true;",
     to: "return true;",
     test: HISTORIES,
@@ -42,21 +41,21 @@ export const PLANTED_MOVES = [
   },
   {
     name: "moves: a move is closed while a region is silent",
-    file: `${MOVES}/settle.ts`,
-    from: "return survey.isWhole",
-    to: "return true",
+    file: `${MOVES}/finish-move.ts`,
+    from: 'if (!survey.isWhole) return { kind: "unread" };',
+    to: "",
     test: HISTORIES,
   },
   {
     name: "moves: a row is deleted without its successor",
-    file: `${MOVES}/settle.ts`,
+    file: `${MOVES}/finish-move.ts`,
     from: "!hasNotedRow(head) && !isFinished",
     to: "false",
     test: RULES,
   },
   {
     name: "moves: a newer row is taken for the old one",
-    file: `${MOVES}/survey.ts`,
+    file: `${MOVES}/lives.ts`,
     from: "isAtOrigin && predatesFirstMove",
     to: "isAtOrigin",
     test: RULES,

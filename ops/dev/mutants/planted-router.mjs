@@ -9,7 +9,7 @@ export const PLANTED_ROUTER = [
     name: "the old worker creates a machine again that has moved away",
     file: "packages/database/src/write/local-writer.ts",
     from: "if (needsMoveCheck)",
-    to: "if (needsMoveCheck && wanted.length === 0)",
+    to: "if (false)",
     test: "packages/database/src/tables/moves.test.ts",
   },
   {
@@ -29,8 +29,8 @@ export const PLANTED_ROUTER = [
   {
     name: "the machines of a dead worker stay in the list",
     file: "packages/endpoints/src/judge.ts",
-    from: "return passing.length > 0 ? passing :",
-    to: "return passing.length > 0 ? started :",
+    from: "if (healthy.length > 0) return healthy;",
+    to: "if (healthy.length > 0) return machines.filter(({ isStarted }) => isStarted);",
     test: "packages/endpoints/src/judge.test.ts",
   },
   {
@@ -43,8 +43,8 @@ export const PLANTED_ROUTER = [
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
     file: "packages/endpoints/src/worker-health.ts",
-    from: "if (isUnsure && isMinority &&",
-    to: "if (isUnsure && isMinority && nowMs < 0 &&",
+    from: "if (isMinority && !this.",
+    to: "if (isMinority && nowMs < 0 && !this.",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {
@@ -56,7 +56,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a restart takes the machines of its worker away",
-    file: "packages/endpoints/src/host-states.ts",
+    file: "packages/endpoints/src/host-contact.ts",
     from: "left: 60_000,",
     to: "left: 0,",
     test: "packages/endpoints/src/worker-health.test.ts",
@@ -64,15 +64,15 @@ export const PLANTED_ROUTER = [
   {
     name: "a region whose machines are unknown seems to have none",
     file: `${ROUTER}/caller-list.ts`,
-    from: "(!mayBeEmpty && !isServing)",
+    from: "!isServing && !canTrustEmptyList",
     to: "false",
     test: RESOLVE,
   },
   {
     name: "a machine that moves is listed in both regions",
-    file: "packages/endpoints/src/move-notes.ts",
-    from: "if (latest === undefined || homeOf(latest) === region) return true;",
-    to: "return true;",
+    file: "packages/endpoints/src/machine-locations.ts",
+    from: "const rowNote = notes.find((it) => it.region === region);",
+    to: "return true;\n  const rowNote = notes.find((it) => it.region === region);",
     test: "packages/moves/src/moves.test.ts",
   },
   {
@@ -141,7 +141,7 @@ export const PLANTED_ROUTER = [
   {
     name: "an app is absent while the write that is waited for has not arrived",
     file: `${ROUTER}/merge.ts`,
-    from: "&& waited.hasWaited !== false",
+    from: " && !lacksAwaitedWrite",
     to: "",
     test: `${VIEW}/link/link.test.ts`,
   },
@@ -168,14 +168,14 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a token of another history is taken for one of this",
-    file: `${VIEW}/watch/app-watch.ts`,
+    file: `${VIEW}/watch/event-history.ts`,
     from: "if (epoch !== this.#epoch || ",
     to: "if (",
     test: WATCH,
   },
   {
     name: "a watch's history is not bounded by its size",
-    file: `${VIEW}/watch/app-watch.ts`,
+    file: `${VIEW}/watch/event-history.ts`,
     from: " || this.#historyChars > charsMax",
     to: "",
     test: WATCH,

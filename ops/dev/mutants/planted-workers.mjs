@@ -1,6 +1,5 @@
 /** Planted bugs in removals of workers, and in the names of hosts. */
 const STORE = "packages/database/src";
-const DROPPED = `${STORE}/workers/dropped-rows.ts`;
 const RULES = `${STORE}/workers/dropped-rows.test.ts`;
 const HISTORIES = "ops/sim/src/explore/removals/removals.test.ts";
 const ABSENCES = "packages/endpoints/src/absences.test.ts";
@@ -15,7 +14,7 @@ export const PLANTED_WORKERS = [
   },
   {
     name: "workers: the owner obeys a drop",
-    file: `${STORE}/apply/row-merger.ts`,
+    file: `${STORE}/apply/winner-writer.ts`,
     from: "this.#parts.owners.self.worker",
     to: '""',
     test: HISTORIES,
@@ -29,14 +28,14 @@ export const PLANTED_WORKERS = [
   },
   {
     name: "workers: a rescue brings back rows that no guess has dropped",
-    file: DROPPED,
-    from: "record.hashes.has(hash)",
+    file: "packages/database/src/workers/rewrite-policy.ts",
+    from: "drop.hashes.has(keyHash)",
     to: "true",
     test: HISTORIES,
   },
   {
     name: "workers: an old drop explains a user's later deletion",
-    file: DROPPED,
+    file: "packages/database/src/workers/rewrite-policy.ts",
     from: "hlc === tombstone.hlc",
     to: "true",
     test: RULES,
@@ -44,15 +43,15 @@ export const PLANTED_WORKERS = [
   {
     name: "workers: tombstones that stay for ever take the others' room",
     file: `${STORE}/log/tombstone-collector.ts`,
-    from: "this.#kept.forEver++",
-    to: "this.#kept.count++",
+    from: "this.#quota.countPermanent()",
+    to: "this.#quota.countNeeded()",
     test: RULES,
   },
   {
     name: "workers: time without a witness counts",
     file: "packages/endpoints/src/absences.ts",
-    from: "previousCount?.beganMs ?? sinceMs",
-    to: "previousCount?.beganMs ?? 0",
+    from: "previous.beganMs : sinceMs",
+    to: "previous.beganMs : 0",
     test: ABSENCES,
   },
   {

@@ -62,9 +62,9 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: the proxy is sent to the farthest region",
-    file: "packages/placement/src/plan.ts",
-    from: "    rttRank(view.rttMs?.(ask.region)),",
-    to: "    -rttRank(view.rttMs?.(ask.region)),",
+    file: "packages/placement/src/region-order.ts",
+    from: "roundTripRank: rttRank(view.rttMs?.(ask.region)),",
+    to: "roundTripRank: -rttRank(view.rttMs?.(ask.region)),",
     test: YEAR,
     env: ONE_EPISODE,
     complaint: /traffic: a request went to fra-\d, although iad is nearer/,

@@ -4,8 +4,7 @@ import { findInTree, type Rule } from "./source.js";
 
 const PRODUCT = /^(packages|regional|global|ops\/cli)\//;
 /** These files follow the transitions between states, or only display a state. */
-const MAY_COMPARE =
-  /^packages\/membership\/|\/(browser|testing|proof)\/|endpoints\/src\/confirmation\.ts$|commands\/members\.ts$/;
+const MAY_COMPARE = /^packages\/membership\/|\/(browser|testing|proof)\/|commands\/members\.ts$/;
 
 export const livenessHasOneRule: Rule = (source) => {
   if (source.isTest || !PRODUCT.test(source.path) || MAY_COMPARE.test(source.path)) return [];

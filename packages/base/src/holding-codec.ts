@@ -4,8 +4,8 @@
  * `Heads` are the same without gaps. Every list is written as a count followed by its items. The readers throw
  * `MalformedError` for invalid input.
  */
-import { ByteWriter } from "./byte-writer.js";
-import { ByteReader, MalformedError } from "./bytes.js";
+import { type ByteWriter } from "./byte-writer.js";
+import { type ByteReader, MalformedError } from "./bytes.js";
 import { VERSION_MAX } from "./change.js";
 import { type Heads, type Holding, type Holdings, NO_HOLDING, withVersions } from "./holding.js";
 import { ORIGIN_ID_LENGTH, type OriginId } from "./ids.js";

@@ -5,7 +5,7 @@
  * read the database or send anything: `regional/src/border/` does both.
  */
 export { defaultSummaryConfig } from "./config.js";
-export { type PlacementClass } from "./summary.js";
+export type { PlacementClass } from "./rows.js";
 export { Border } from "./border/border.js";
 export type { BorderCounts, BorderEffect, BorderInput, Heartbeat, IndexedRow, IndexSums } from "./border/messages.js";
 export { type BorderConfig, defaultBorderConfig, testBorderConfig } from "./border/config.js";

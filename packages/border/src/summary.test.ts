@@ -3,14 +3,9 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Brake } from "./brake.js";
 import { defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "./config.js";
-import {
-  type IndexRow,
-  type PlacementClass,
-  Summary,
-  type SummaryEffect,
-  type SummaryInput,
-  type SummaryTimer,
-} from "./summary.js";
+import type { PlacementClass } from "./rows.js";
+import type { IndexRow, SummaryEffect, SummaryInput, SummaryTimer } from "./summary-messages.js";
+import { Summary } from "./summary.js";
 
 /** A summary with its timers, and the index that results from its effects. */
 class Border {

@@ -22,9 +22,6 @@ import { WithdrawnStamps } from "./withdrawn-stamps.js";
 import { PendingRemovals } from "./pending-removals.js";
 import type { IndexRow, SummaryCounts, SummaryEffect, SummaryInput } from "./summary-messages.js";
 
-export type { PlacementClass } from "./rows.js";
-export type { IndexRow, SummaryCounts, SummaryEffect, SummaryInput, SummaryTimer } from "./summary-messages.js";
-
 const NO_TIMER = Infinity;
 
 export class Summary {

@@ -10,7 +10,9 @@
 import { AppError, type Hlc, originId, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { PLACEHOLDER_DB_ID } from "./adopt-image.js";
-import { encodeBody, encodeKey, encodeState, type RowChange } from "./rows/row-codec.js";
+import { encodeBody, type RowChange } from "./rows/body-codec.js";
+import { encodeKey } from "./rows/row-codec.js";
+import { encodeState } from "./rows/state-codec.js";
 import { UnknownColumns } from "./rows/unknown-columns.js";
 import { isReserved } from "./sql/reserved.js";
 import { quoteName } from "./sql/tokens.js";

@@ -3,7 +3,7 @@
  * file is, which cluster and node it belongs to, and which schema it starts with.
  */
 import type { ClusterId, DbId, NodeId } from "@patina/base";
-import type { RowWatch } from "./apply/remote-applier.js";
+import type { RowWatch } from "./apply/change-applier.js";
 import type { DatabaseLimits } from "./sqlite/limits.js";
 
 export interface DatabaseOptions {

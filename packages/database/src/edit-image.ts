@@ -4,8 +4,9 @@
  */
 import { hlcFromMs, type RowWrite, type SqlValue } from "@patina/base";
 import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.js";
-import { type ImageFacts, readFacts } from "./files/image.js";
-import { beatenDeletions, lowerStamps } from "./files/lower-stamps.js";
+import { type ImageFacts, readFacts } from "./files/image-facts.js";
+import { beatenDeletions } from "./files/future-rows.js";
+import { lowerStamps } from "./files/lower-stamps.js";
 import { commitRows, type Editor, withConnection, withDatabase } from "./image-access.js";
 import { refusalOfTrial } from "./migration/trial.js";
 import { ORDER_RECORDS } from "./records/cluster-records.js";

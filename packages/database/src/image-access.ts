@@ -6,7 +6,7 @@
 import type { RowWrite } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.js";
-import { readFacts } from "./files/image.js";
+import { readFacts } from "./files/image-facts.js";
 import { ReplicatedDatabase } from "./replicated-database.js";
 import { rowsTable } from "./tables/layout.js";
 

@@ -6,7 +6,7 @@
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { scrub } from "./check/scrub.js";
-import { type ImageFacts, readFacts } from "./files/image.js";
+import { type ImageFacts, readFacts } from "./files/image-facts.js";
 
 /** The parts of a checkpoint are numbered from the image. The files of later changes follow as 1, 2 and so on. */
 const IMAGE_PART = 0;

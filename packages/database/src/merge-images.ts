@@ -9,7 +9,7 @@
 import { heldVersions, type Hlc, holdsUpTo, NO_HOLDING, type PurgeRecord, Ranges } from "@patina/base";
 import { PLACEHOLDER_NODE_ID } from "./adopt-image.js";
 import { queryImage } from "./edit-image.js";
-import { readFacts } from "./files/image.js";
+import { readFacts } from "./files/image-facts.js";
 import { openImage, ROWS_AT_ONCE, withConnection, withDatabase } from "./image-access.js";
 import type { ReplicatedDatabase } from "./replicated-database.js";
 

@@ -14,7 +14,8 @@ import type { BucketRow } from "./check/bucket.js";
 import type { ChangeLog } from "./log/change-log.js";
 import type { Digest } from "./log/digest.js";
 import type { Origins } from "./log/origins.js";
-import { decodeKey, decodeState, encodeState, rowHash } from "./rows/row-codec.js";
+import { decodeKey, rowHash } from "./rows/row-codec.js";
+import { decodeState, encodeState } from "./rows/state-codec.js";
 import type { StoredRow, TableRows } from "./rows/rows.js";
 
 export interface RepairContext {

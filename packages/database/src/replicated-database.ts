@@ -46,7 +46,7 @@ import { type DatabaseContext, Engine } from "./engine.js";
 import type { Extract } from "./log/extract.js";
 import { UnknownColumns } from "./rows/unknown-columns.js";
 import { adoptDbId, checkCluster, nameDatabase } from "./files/identity.js";
-import { OWN_TABLES } from "./files/image.js";
+import { OWN_TABLES } from "./files/image-facts.js";
 import { countSync, createEngineTables, readMeta } from "./tables/layout.js";
 import { defaultDatabaseLimits } from "./sqlite/limits.js";
 import { Members, MEMBERS_TABLE } from "./tables/members.js";

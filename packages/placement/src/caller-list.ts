@@ -12,8 +12,9 @@
 import type { Now } from "@patina/base";
 import { type Endpoint, hasUnconfirmed, WEIGHTS } from "@patina/endpoints";
 import { candidatesOf, isListable } from "./candidates.js";
-import { isUnchanged, mergeRegions, type Placement, type RegionAnswer } from "./merge.js";
-import type { Plan } from "./plan.js";
+import { isUnchanged, mergeRegions } from "./merge.js";
+import type { Placement, RegionAnswer } from "./placement.js";
+import type { Plan } from "./lookup-plan.js";
 import {
   type KnownApp,
   type ListedRegion,
@@ -24,8 +25,6 @@ import {
 import { listRegions } from "./caller-regions.js";
 import { findOmissions, findUnreportedRegion } from "./list-gaps.js";
 import { pickNearest } from "./nearest-machines.js";
-
-export type { KnownApp, Question, TooOld, Viewpoint } from "./caller-question.js";
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
   /** Undefined if the result is `unknown`, since an empty list means that no machine runs. */

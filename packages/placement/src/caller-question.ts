@@ -4,7 +4,7 @@
  * machines with the tag `primary`, nearest to `fra` first. `ListedRegion` is one region's part of the result.
  */
 import type { Endpoint, EndpointRules, RegionShare } from "@patina/endpoints";
-import type { Placement } from "./merge.js";
+import type { Placement } from "./placement.js";
 import type { Location, Near } from "./near.js";
 
 /** What a caller selects. */

@@ -10,7 +10,7 @@
  */
 import { type EndpointRules, canFailOpen, sharesOf, type SteeredRegion } from "@patina/endpoints";
 import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
-import type { PlacedRegion } from "./merge.js";
+import type { PlacedRegion } from "./placement.js";
 import { contactIn, distanceTo, type Location, nearestFirst } from "./near.js";
 import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-question.js";
 

@@ -11,7 +11,7 @@ import {
   type ListedMachine,
   listMachines,
 } from "@patina/endpoints";
-import type { PlacedRegion } from "./merge.js";
+import type { PlacedRegion } from "./placement.js";
 
 export interface Candidate extends ListedMachine {
   readonly endpoint: Endpoint;

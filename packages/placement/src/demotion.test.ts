@@ -2,8 +2,9 @@
 import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type CallerList, callerList, type Question } from "./caller-list.js";
-import type { PlacedRegion } from "./merge.js";
+import { type CallerList, callerList } from "./caller-list.js";
+import type { Question } from "./caller-question.js";
+import type { PlacedRegion } from "./placement.js";
 
 const NAMES = ["iad", "fra", "syd"];
 const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));

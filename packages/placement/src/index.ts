@@ -15,52 +15,26 @@ export {
 } from "./admission/index-writes.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
 export { gradeOf, gradesOf, type RegionState } from "./grade.js";
-export {
-  type Correction,
-  correctionsOf,
-  type InstanceRow,
-  isWhole,
-  mergeRegions,
-  needsFallback,
-  type PlacedRegion,
-  type Placement,
-  type RegionAnswer,
-  withAtMost,
-} from "./merge.js";
-export {
-  type PageEnd,
-  type PlacementsPage,
-  Rib,
-  type RibRows,
-  type StoredPlacement,
-  type StoredRegion,
-  type ApplyJournal,
-} from "./rib/rib.js";
+export { correctionsOf, isWhole, mergeRegions, needsFallback } from "./merge.js";
+export type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
+export { withAtMost } from "./region-contribution.js";
+export type {
+  PageEnd,
+  PlacementsPage,
+  RibRows,
+  StoredPlacement,
+  StoredRegion,
+  ApplyJournal,
+} from "./rib/rib-options.js";
+export { Rib } from "./rib/rib.js";
 export { suspectsIn } from "./rib/row-state.js";
 export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
 export { REGION_NAME } from "./rib/rows.js";
 export { type Feature, FEATURES, NOTHING_OFF, type Switches, SWITCHES_MAX } from "./rib/switches.js";
 export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./near.js";
-export {
-  type Ask,
-  isPartial,
-  type Missing,
-  type Plan,
-  planResolve,
-  type ResolveOptions,
-  type RouterView,
-  type Token,
-} from "./plan.js";
+export type { Ask, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
+export { isPartial, planResolve } from "./plan.js";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";
-export {
-  type CallerList,
-  callerList,
-  type KnownApp,
-  machineShares,
-  mergeAnswers,
-  type Question,
-  type TooOld,
-  type Viewpoint,
-  withEndpoints,
-} from "./caller-list.js";
+export { type CallerList, callerList, machineShares, mergeAnswers, withEndpoints } from "./caller-list.js";
+export type { KnownApp, Question, TooOld, Viewpoint } from "./caller-question.js";
 export { Publishers } from "./publishers.js";

@@ -10,8 +10,8 @@
  */
 import type { Endpoint } from "@patina/endpoints";
 import { type Candidates, isListable } from "./candidates.js";
-import type { PlacedRegion } from "./merge.js";
-import type { Missing } from "./plan.js";
+import type { PlacedRegion } from "./placement.js";
+import type { Missing } from "./lookup-plan.js";
 import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
 
 /**

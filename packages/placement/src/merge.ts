@@ -11,12 +11,9 @@
  */
 import type { Now } from "@patina/base";
 import { placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
-import type { Ask, Plan } from "./plan.js";
+import type { Ask, Plan } from "./lookup-plan.js";
 import type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
-
-export type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
-export { withAtMost } from "./region-contribution.js";
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {

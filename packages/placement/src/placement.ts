@@ -8,7 +8,7 @@
 import type { Contact, Endpoint, RegionMachines } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
 import type { Grade } from "./grade.js";
-import type { Missing } from "./plan.js";
+import type { Missing } from "./lookup-plan.js";
 
 /** One machine as the region stores it. The router does not read it. */
 export type InstanceRow = Readonly<Record<string, unknown>>;

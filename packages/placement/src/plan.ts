@@ -21,8 +21,6 @@ import { gradeOf } from "./grade.js";
 import type { Ask, Missing, Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { sortByPreference } from "./region-order.js";
 
-export type { Ask, Missing, Plan, ResolveOptions, RouterView, Token } from "./lookup-plan.js";
-
 /** Plans one resolution. Reads its arguments only. */
 export function planResolve(
   view: RouterView,

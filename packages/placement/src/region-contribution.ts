@@ -11,7 +11,7 @@
  */
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
 import { AS_MINORITY } from "./near.js";
-import type { Ask, Missing, Plan } from "./plan.js";
+import type { Ask, Missing, Plan } from "./lookup-plan.js";
 import type { PlacedRegion, RegionAnswer, RegionDetails } from "./placement.js";
 
 const SHORTENED = "its rows are too large to be sent in full";

@@ -5,8 +5,10 @@ import { defaultRouterConfig, testRouterConfig } from "./config.js";
 import { Fib, type PlacementClass } from "./fib.js";
 import type { RegionState } from "./grade.js";
 import { mergeAnswers } from "./caller-list.js";
-import { correctionsOf, type Placement, type RegionAnswer } from "./merge.js";
-import { type Plan, planResolve, type ResolveOptions, type RouterView } from "./plan.js";
+import { correctionsOf } from "./merge.js";
+import type { Placement, RegionAnswer } from "./placement.js";
+import type { Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
+import { planResolve } from "./plan.js";
 
 const NOW = { monotonicMs: 1_000, wallMs: 1_700_000_000_000 };
 const AGES = { fresh: 1_000, stale: 60_000, expired: 3_600_000 } as const;

@@ -2,8 +2,9 @@
 import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { PlacedRegion } from "./merge.js";
-import { type CallerList, callerList, machineShares, type Question, type Viewpoint } from "./caller-list.js";
+import type { PlacedRegion } from "./placement.js";
+import { type CallerList, callerList, machineShares } from "./caller-list.js";
+import type { Question, Viewpoint } from "./caller-question.js";
 import { AS_MINORITY } from "./near.js";
 
 type Caller = Question & Viewpoint;

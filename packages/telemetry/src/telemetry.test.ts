@@ -85,16 +85,16 @@ describe("metrics", () => {
   }
 
   test("the duration of a test restore has no sample until one was measured", async () => {
-    let drillSeconds: number | undefined;
+    const measuredSeconds: number[] = [];
     metrics.watchCheckpoints(() => ({
       ageSeconds: 1,
       behindSeconds: 0,
       verifiedAgeSeconds: 1,
-      drillSeconds,
+      drillSeconds: measuredSeconds.at(-1),
       failures: {},
     }));
     expect(await metrics.text()).not.toMatch(/^patina_checkpoint_drill_seconds /m);
-    drillSeconds = 2.5;
+    measuredSeconds.push(2.5);
     expect(await metrics.text()).toMatch(/^patina_checkpoint_drill_seconds 2\.5$/m);
   });
 

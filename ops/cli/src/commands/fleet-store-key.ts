@@ -104,7 +104,7 @@ export async function prepareKeyForMove(
  * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
  * requested mode.
  */
-export async function chosenKey(
+async function chosenKey(
   { encrypt, sign, checkpointKey }: KeyFlags,
   existing: KeyRing | undefined,
 ): Promise<KeyRing | undefined> {

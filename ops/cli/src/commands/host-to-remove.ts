@@ -13,7 +13,7 @@ import { agentsOfCluster, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable 
 import type { FleetDir, FleetHost } from "@patina/provisioning";
 import { findWorker } from "./find-worker.js";
 import { refuseIfOutOfReach } from "./host-out-of-reach.js";
-import { findHost } from "./revoking.js";
+import { findHost } from "./resolve-host.js";
 
 interface Flags {
   readonly region?: string;

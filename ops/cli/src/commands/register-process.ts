@@ -2,7 +2,7 @@
  * Holds what `patina register` needs as a long-running process, whether it watches a worker or a Kubernetes cluster:
  * the shared flags, the log, the shutdown signal, and the error for an unsuitable agent.
  */
-import { PatinaClient } from "@patina/api/client";
+import { type PatinaClient } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
 import type { Worker } from "@patina/registrar";
 import { onCtrlC } from "../operations/interruption.js";

@@ -16,7 +16,8 @@ import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js
 import { tokenPlan } from "./issued-tokens.js";
 import { fleetOf } from "./options.js";
 import { certificate } from "./revoke-certificate.js";
-import { findHost, revokeCredential, revokedText, revokeHost } from "./revoking.js";
+import { findHost } from "./resolve-host.js";
+import { revokeCredential, revokedText, revokeHost } from "./revoking.js";
 import { revokeToken } from "./token.js";
 import { WorkerHostIndex } from "./worker-host-index.js";
 

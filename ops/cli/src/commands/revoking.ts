@@ -19,8 +19,6 @@ import { hostId } from "@patina/security";
 import { note } from "../output.js";
 import type { Kept } from "./issued-tokens.js";
 
-export { findHost } from "./resolve-host.js";
-
 const NOTIFY_TIMEOUT_MS = 3000;
 
 export type Revoked = Answer<typeof API.revoke>;

@@ -3,7 +3,7 @@
  * replicates, and then waits until the cluster's other agents have adopted the new schema version. `apply` never
  * deletes data: it only hides the tables and columns that `--ignore` names. `drop` erases what has been hidden.
  */
-import { PatinaClient } from "@patina/api/client";
+import { type PatinaClient } from "@patina/api/client";
 import { AppError, durationMs, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { clusterFlag } from "@patina/health";

@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import { type ClusterFacts, factsOfRegion, factsOfReport } from "@patina/health";
-import { entryAgentOf, GLOBAL_CLUSTER } from "@patina/operator";
+import { type entryAgentOf, GLOBAL_CLUSTER } from "@patina/operator";
 
 type EntryAgent = NonNullable<ReturnType<typeof entryAgentOf>>;
 type Report = Answer<typeof API.getClusterReport>;

@@ -50,8 +50,8 @@ function agentText(worker: ListedWorker): string {
   return hosts === "" ? worker.agent : `${worker.agent} (${hosts})`;
 }
 
-function trafficText({ out = null, avoided }: ListedWorker): string {
-  if (out !== null) return pc.yellow(`no: ${out}`);
+function trafficText({ out, avoided }: ListedWorker): string {
+  if (typeof out === "string") return pc.yellow(`no: ${out}`);
   return avoided === undefined ? pc.green("yes") : pc.yellow(`avoided: ${avoided}`);
 }
 

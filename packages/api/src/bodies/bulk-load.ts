@@ -10,7 +10,7 @@
  *   throws the error of line 70.
  * - With `onError: "continue"`, each row is written individually. Line 70 is reported, and all others are written.
  */
-import { AppError, asAppError, type ErrorCode, type RowWrite, type Write, type WriteOutcome } from "@patina/base";
+import { type AppError, asAppError, type ErrorCode, type RowWrite, type Write, type WriteOutcome } from "@patina/base";
 import type { LimitFunction } from "p-limit";
 import { linesOf } from "./ndjson-lines.js";
 import { readObjectLine } from "./object-line.js";

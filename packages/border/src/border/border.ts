@@ -14,7 +14,7 @@
  * `#keeper.state` is undefined.
  */
 import { isUpFor, type Now, unreachable, usableApi } from "@patina/base";
-import type { PlacementClass } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
 import { AuditRounds } from "./audit-rounds.js";
 import { type BorderConfig, checkBorderConfig } from "./config.js";
 import type { BorderCounts, BorderEffect, BorderInput, BorderTimer } from "./messages.js";

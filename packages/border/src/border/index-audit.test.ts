@@ -1,7 +1,8 @@
 /** Which differences between the index and this agent's data are corrected, and when. */
 import { hlcFromMs } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { type PlacementClass, Summary } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
+import { Summary } from "../summary.js";
 import { testBorderConfig as config } from "./config.js";
 import { IndexAudit } from "./index-audit.js";
 import type { IndexedRow } from "./messages.js";

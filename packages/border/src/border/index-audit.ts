@@ -11,7 +11,9 @@
  * hides an app. The smaller side of a network partition must not remove apps that only the larger side has.
  */
 import { amongParts, type Hlc, hlcToMs, type IndexParts, isUpFor, type Now, partOf } from "@patina/base";
-import type { IndexRow, PlacementClass, Summary } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
+import type { IndexRow } from "../summary-messages.js";
+import type { Summary } from "../summary.js";
 import type { BorderConfig } from "./config.js";
 import type { IndexedRow } from "./messages.js";
 import { seesMost } from "./quorum.js";

@@ -7,7 +7,8 @@
  * audits the index: it divides the rows into parts, and reads those parts whose checksum differs at the router.
  */
 import type { Hlc, IndexParts } from "@patina/base";
-import type { PlacementClass, SummaryCounts, SummaryEffect, SummaryTimer } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
+import type { SummaryCounts, SummaryEffect, SummaryTimer } from "../summary-messages.js";
 import type { OutboxEffect } from "./outbox.js";
 import type { PublishedHeartbeat } from "./publisher-failover.js";
 

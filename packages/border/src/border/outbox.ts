@@ -7,7 +7,7 @@
  *                     └──failed──► waiting for the retry ──► sending
  */
 import type { Hlc } from "@patina/base";
-import type { PlacementClass } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
 import type { BorderConfig } from "./config.js";
 
 export interface SummaryRow {

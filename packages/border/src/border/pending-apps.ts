@@ -4,7 +4,7 @@
  * names the routers would reject are left out.
  */
 import { appNameProblem } from "@patina/base";
-import type { PlacementClass } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
 import type { RegionView } from "./region-view.js";
 
 export interface ExaminedApp {

@@ -8,7 +8,8 @@
  * 3. The rows that the summary then publishes or withdraws go into the outbox, which sends them to a router.
  */
 import { appNameProblem, type Now } from "@patina/base";
-import type { PlacementClass, SummaryInput } from "../summary.js";
+import type { PlacementClass } from "../rows.js";
+import type { SummaryInput } from "../summary-messages.js";
 import type { AuditRounds } from "./audit-rounds.js";
 import type { BorderConfig } from "./config.js";
 import { type PublisherState, newPublisherState } from "./publisher-state.js";

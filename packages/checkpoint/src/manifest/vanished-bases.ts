@@ -5,7 +5,7 @@
  * The evidence is a proof: the record that a successful test restore leaves in a folder named after the base. If there
  * is a proof for Tuesday's base, but the newest listed checkpoint is from Monday, then Tuesday's base has vanished.
  */
-import { AppError } from "@patina/base";
+import { type AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import type { CatalogEntry } from "./branches.js";
 import { damageError, missing } from "./damage.js";

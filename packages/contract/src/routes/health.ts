@@ -58,7 +58,9 @@ export const healthRoutes = declare({
       app: text("Only this app."),
       order: oneOf("`health` puts the least healthy apps first, and `name` sorts by name.", "health", "name"),
       limit: whole("The most apps per page.", 1, HEALTH_PAGE_MAX),
-      after: text("The last app of the previous page."),
+      after: text(
+        "The last app of the previous page. If health changes between pages, only `order=name` lists every app exactly once.",
+      ),
     },
     answer: named("AppHealth", () => {
       const cause = z.string().optional().describe("Why the app has no healthy machine in this region.");

@@ -7,7 +7,7 @@
  * warnings begin 10 days before the expiry, a use is late in the last 20 days, so that rare jobs are noticed in time.
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
-import { ACCESS_RECORDS, type DetailsOf } from "@patina/database";
+import { type ACCESS_RECORDS, type DetailsOf } from "@patina/database";
 import type { Tokens } from "./tokens.js";
 
 export type UseRecord = DetailsOf<typeof ACCESS_RECORDS.use>;

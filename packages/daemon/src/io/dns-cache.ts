@@ -120,5 +120,5 @@ export class DnsCache {
 }
 
 const lookUp: Lookup = (host, family, done) => {
-  void lookUpAddresses(host, family).then((addresses) => done(...addresses));
+  void (async () => done(...(await lookUpAddresses(host, family))))();
 };

@@ -12,7 +12,7 @@ import type { ChangeLog } from "../log/change-log.js";
 import type { Digest } from "../log/digest.js";
 import type { GenerationFence } from "../log/generation-fence.js";
 import type { Quarantine } from "../log/quarantine.js";
-import { decodeBody } from "../rows/row-codec.js";
+import { decodeBody } from "../rows/body-codec.js";
 import type { Transactions } from "../sqlite/transactions.js";
 import type { RowMergerParts } from "./competing-rows.js";
 import { RowMerger } from "./row-merger.js";

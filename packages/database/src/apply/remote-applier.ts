@@ -21,8 +21,6 @@ import {
 import { nextLink } from "../log/hash-chain.js";
 import { ChangeApplier, type ChangeApplierParts, type Effects } from "./change-applier.js";
 
-export type { RowWatch } from "./change-applier.js";
-
 export class RemoteApplier {
   readonly #parts: ChangeApplierParts;
   readonly #applier: ChangeApplier;

@@ -8,7 +8,7 @@
  */
 import type { Change, OwnershipConflict } from "@patina/base";
 import { resolve, type RowState } from "../owners/resolve.js";
-import type { RowChange } from "../rows/row-codec.js";
+import type { RowChange } from "../rows/body-codec.js";
 import {
   decodeIncoming,
   type IncomingRow,

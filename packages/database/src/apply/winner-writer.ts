@@ -8,8 +8,10 @@
  */
 import type { ChangedRow, Hlc } from "@patina/base";
 import { keepIfOwn } from "../rows/kept-rows.js";
-import { rowHash, type RowChange } from "../rows/row-codec.js";
-import type { Clock, HashedClock, TableRows } from "../rows/rows.js";
+import type { RowChange } from "../rows/body-codec.js";
+import { rowHash } from "../rows/row-codec.js";
+import type { Clock, HashedClock } from "../rows/row-clock.js";
+import type { TableRows } from "../rows/rows.js";
 import { dropTombstone, putTombstone, type Tombstone } from "../rows/tombstones.js";
 import { type IncomingRow, localClock, type LocalRow, type RowMergerParts } from "./competing-rows.js";
 

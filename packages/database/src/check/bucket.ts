@@ -9,8 +9,10 @@ import { addHash, bucketOf, BUCKETS, Digest, sumText } from "../log/digest.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { tablesOf } from "../tables/hidden.js";
 import { readMeta } from "../tables/layout.js";
-import { encodeState, rowHash } from "../rows/row-codec.js";
-import { eachRow, type HashedClock } from "../rows/rows.js";
+import { rowHash } from "../rows/row-codec.js";
+import { encodeState } from "../rows/state-codec.js";
+import type { HashedClock } from "../rows/row-clock.js";
+import { eachRow } from "../rows/rows.js";
 import { parseSchema } from "../tables/schema.js";
 
 export interface BucketRow {

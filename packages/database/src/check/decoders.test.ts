@@ -21,7 +21,9 @@ import {
 import { mutateBytes, randomBytes, weightMax, weightOf, sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
-import { decodeBody, decodeKey, decodeState, encodeKey, encodeState } from "../rows/row-codec.js";
+import { decodeBody } from "../rows/body-codec.js";
+import { decodeKey, encodeKey } from "../rows/row-codec.js";
+import { decodeState, encodeState } from "../rows/state-codec.js";
 import { parseSchema } from "../tables/schema.js";
 import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle } from "../testing/oracle.js";

@@ -6,7 +6,8 @@
 import { Database } from "@patina/sqlite";
 import { readMeta, rowsTable } from "../tables/layout.js";
 import { erasedSince } from "../migration/eraser.js";
-import { parseSchema, type TableSchema } from "../tables/schema.js";
+import { parseSchema } from "../tables/schema.js";
+import type { TableSchema } from "../tables/table-schema.js";
 import { quoteName } from "../sql/tokens.js";
 
 export interface Sample {

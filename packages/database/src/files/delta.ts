@@ -28,7 +28,7 @@ import { horizonOf } from "../log/purge-history.js";
 import { decodePart, type DeltaPart, encodePart, MAGIC, PART_BYTES_MAX } from "./delta-format.js";
 import { extractorOf, NO_CACHED_CHANGES } from "./read-only-extractor.js";
 import { isErasing } from "../migration/eraser.js";
-import { type ImageFacts, readFacts } from "./image.js";
+import { type ImageFacts, readFacts } from "./image-facts.js";
 
 export interface DeltaLimits {
   /** The most changes in one delta. Beyond this number, a full image is faster to restore. */

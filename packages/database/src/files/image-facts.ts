@@ -3,7 +3,7 @@
  * each origin (writer), and its digest, which is a fingerprint of all rows.
  */
 import { heldVersions } from "@patina/base";
-import { Database } from "@patina/sqlite";
+import { type Database } from "@patina/sqlite";
 import { Digest, sumText } from "../log/digest.js";
 import { tablesOf } from "../tables/hidden.js";
 import { readMeta } from "../tables/layout.js";

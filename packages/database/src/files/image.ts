@@ -10,8 +10,6 @@ import { scrub } from "../check/scrub.js";
 import { KEPT_ROWS } from "../rows/kept-rows.js";
 import { type ImageFacts, readFacts } from "./image-facts.js";
 
-export { type ImageFacts, OWN_TABLES, readFacts } from "./image-facts.js";
-
 const SLICE_BYTES = 1 << 20;
 /** If more than this share of the pages is free, the copy is compacted with `VACUUM INTO`. */
 const FREE_SHARE_MAX = 0.25;

@@ -7,7 +7,7 @@
  * (transaction) that wrote it but now has neither the row nor a tombstone, then the row was deleted.
  */
 import { hlcToMs, holds, type SqlValue, valueToJson } from "@patina/base";
-import { Database } from "@patina/sqlite";
+import { type Database } from "@patina/sqlite";
 import { Origins } from "../log/origins.js";
 import { encodeKey } from "../rows/row-codec.js";
 import { readTombstone } from "../rows/tombstones.js";

@@ -2,13 +2,13 @@
  * Assembles an `Extractor`, which rebuilds past transactions from the current rows, for a database file that is open
  * read-only. Incremental checkpoints and the saving of rows before a restore both use it.
  */
-import { Database } from "@patina/sqlite";
+import { type Database } from "@patina/sqlite";
 import { Quarantine } from "../log/quarantine.js";
 import { SupersededRows } from "../log/superseded-rows.js";
 import { GenerationFence } from "../log/generation-fence.js";
 import { Extractor } from "../log/extract.js";
 import { LogReader } from "../log/log-reader.js";
-import { Origins } from "../log/origins.js";
+import { type Origins } from "../log/origins.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { OwnershipMarks } from "../rows/ownership-marks.js";

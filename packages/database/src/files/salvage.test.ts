@@ -9,7 +9,8 @@ import { hlcFromMs, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { ReplicatedDatabase } from "../replicated-database.js";
-import { encodeBody, encodeKey } from "../rows/row-codec.js";
+import { encodeBody } from "../rows/body-codec.js";
+import { encodeKey } from "../rows/row-codec.js";
 import { countBeyond, salvage, type SalvagedRow } from "./salvage.js";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-salvage-"));

@@ -4,7 +4,9 @@
  * reported and skipped, and does not keep the others from being saved.
  */
 import { type Change, hlcToMs, MalformedError, must, type SqlValue, valueToJson } from "@patina/base";
-import { decodeBody, decodeKey, decodeState, type RowChange } from "../rows/row-codec.js";
+import { decodeBody, type RowChange } from "../rows/body-codec.js";
+import { decodeKey } from "../rows/row-codec.js";
+import { decodeState } from "../rows/state-codec.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import type { Table } from "../tables/layout.js";
 import { defaultDatabaseLimits } from "../sqlite/limits.js";

@@ -16,7 +16,7 @@ import type { LogReader } from "./log-reader.js";
 import type { Origins } from "./origins.js";
 import type { Quarantine } from "./quarantine.js";
 import type { SupersededRows } from "./superseded-rows.js";
-import { bodyRowCount, encodeBody, type RowChange } from "../rows/row-codec.js";
+import { bodyRowCount, encodeBody, type RowChange } from "../rows/body-codec.js";
 
 const ROW_BYTES_USUAL = 400;
 

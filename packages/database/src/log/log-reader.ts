@@ -9,8 +9,11 @@ import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { UnknownRows } from "../rows/unknown-rows.js";
 import type { OwnershipMarks } from "../rows/ownership-marks.js";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
-import { decodeKey, encodeState, type RowChange } from "../rows/row-codec.js";
-import type { Clock, TableRows } from "../rows/rows.js";
+import type { RowChange } from "../rows/body-codec.js";
+import { decodeKey } from "../rows/row-codec.js";
+import { encodeState } from "../rows/state-codec.js";
+import type { Clock } from "../rows/row-clock.js";
+import type { TableRows } from "../rows/rows.js";
 import { readTombstone } from "../rows/tombstones.js";
 
 export interface LoggedKey {

@@ -23,7 +23,7 @@ import {
   must,
   NO_HOLDING,
   type OriginId,
-  Ranges,
+  type Ranges,
 } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { FIRST_LINK, type Link } from "./hash-chain.js";

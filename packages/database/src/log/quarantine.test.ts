@@ -6,7 +6,7 @@ import { type Change, hlcFromMs, must, Ranges, type RowWrite } from "@patina/bas
 import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
 import type { QuarantineCursor } from "./quarantine.js";
-import { decodeBody, encodeBody } from "../rows/row-codec.js";
+import { decodeBody, encodeBody } from "../rows/body-codec.js";
 import { defaultDatabaseLimits } from "../sqlite/limits.js";
 import { ReplicatedDatabase } from "../replicated-database.js";
 

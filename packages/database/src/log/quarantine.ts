@@ -11,7 +11,7 @@ import { type Change, type Hlc, type OriginId, type Range, Ranges } from "@patin
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { Mirror } from "../sqlite/transactions.js";
 import type { Origins } from "./origins.js";
-import { tablesNamed } from "../rows/row-codec.js";
+import { tablesNamed } from "../rows/body-codec.js";
 
 export interface QuarantinedChange {
   readonly origin: OriginId;

@@ -7,8 +7,11 @@
 import type { SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { OwnershipMarks } from "../rows/ownership-marks.js";
-import { decodeKey, encodeKey, encodeState, type RowChange } from "../rows/row-codec.js";
-import { type Clock, clockOf, type TableRows, type UnknownData } from "../rows/rows.js";
+import type { RowChange } from "../rows/body-codec.js";
+import { decodeKey, encodeKey } from "../rows/row-codec.js";
+import { encodeState } from "../rows/state-codec.js";
+import { type Clock, clockOf } from "../rows/row-clock.js";
+import type { TableRows, UnknownData } from "../rows/rows.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
 import { type Cursor, CURSOR_BYTES_MAX, PHASE } from "./snapshot-cursor.js";

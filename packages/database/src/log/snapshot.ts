@@ -9,7 +9,7 @@
 import { type Change, hash32, type OriginId } from "@patina/base";
 import type { GenerationFence } from "./generation-fence.js";
 import type { Origins } from "./origins.js";
-import { encodeBody, type RowChange } from "../rows/row-codec.js";
+import { encodeBody, type RowChange } from "../rows/body-codec.js";
 import { afterTable, type Cursor, decodeCursor, encodeCursor, PHASE, START } from "./snapshot-cursor.js";
 import { SnapshotRows, type SnapshotRowsParts } from "./snapshot-rows.js";
 

@@ -8,8 +8,10 @@ import type { Database } from "@patina/sqlite";
 import type { DroppedNames } from "../rows/dropped-names.js";
 import type { Origins } from "./origins.js";
 import type { UnknownRows } from "../rows/unknown-rows.js";
-import { decodeBody, decodeKey, encodeBody, type RowChange } from "../rows/row-codec.js";
-import type { Clock, TableRows } from "../rows/rows.js";
+import { decodeBody, encodeBody, type RowChange } from "../rows/body-codec.js";
+import { decodeKey } from "../rows/row-codec.js";
+import type { Clock } from "../rows/row-clock.js";
+import type { TableRows } from "../rows/rows.js";
 import { readTombstone } from "../rows/tombstones.js";
 
 export interface SupersededRowsParts {

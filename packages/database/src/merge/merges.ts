@@ -24,7 +24,7 @@ import {
 import { storedHashesAddUp } from "../check/scrub.js";
 import type { DatabaseContext } from "../engine.js";
 import type { TombstoneCollector } from "../log/tombstone-collector.js";
-import { decodeBody } from "../rows/row-codec.js";
+import { decodeBody } from "../rows/body-codec.js";
 import { ReceivedRows } from "./received-rows.js";
 import { RowSweep } from "./row-sweep.js";
 

@@ -8,7 +8,7 @@ import type { Engine, DatabaseContext } from "../engine.js";
 import { keepIfOwn } from "../rows/kept-rows.js";
 import { dropMark } from "../rows/ownership-marks.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { clockOf, type HashedClock } from "../rows/rows.js";
+import { clockOf, type HashedClock } from "../rows/row-clock.js";
 import { quoteName } from "../sql/tokens.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 

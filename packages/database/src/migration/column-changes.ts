@@ -4,7 +4,8 @@
  */
 import { isWord, tokenize } from "../sql/tokens.js";
 import { byName } from "../tables/schema-plan.js";
-import type { Column, TableSchema } from "../tables/schema.js";
+import type { Column } from "../tables/column-schema.js";
+import type { TableSchema } from "../tables/table-schema.js";
 
 interface ColumnChanges {
   readonly unchanged: readonly Column[];

@@ -16,7 +16,9 @@ import { isWord, quoteName, tokenize } from "../sql/tokens.js";
 import { isSameValue } from "../tables/affinity.js";
 import { hiddenColumns, hide as recordAsHidden, unhide as deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
 import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
-import type { Column, Schema, TableSchema } from "../tables/schema.js";
+import type { Column } from "../tables/column-schema.js";
+import type { Schema } from "../tables/schema.js";
+import type { TableSchema } from "../tables/table-schema.js";
 
 interface MigrationContext {
   readonly unknownData: UnknownData;

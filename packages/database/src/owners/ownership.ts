@@ -17,7 +17,8 @@ import type { Self, StateConflict } from "./resolve.js";
 import { type OwnershipMark, OwnershipMarks } from "../rows/ownership-marks.js";
 import type { Origins } from "../log/origins.js";
 import type { PendingRow } from "../rows/pending-row.js";
-import { encodeKey, type RowChange } from "../rows/row-codec.js";
+import type { RowChange } from "../rows/body-codec.js";
+import { encodeKey } from "../rows/row-codec.js";
 import type { TableRows } from "../rows/rows.js";
 import { WriteRules } from "./write-rules.js";
 

@@ -15,7 +15,7 @@
 import { AppError, valueToJson } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Self } from "./resolve.js";
-import { type OwnershipMark, OwnershipMarks } from "../rows/ownership-marks.js";
+import { type OwnershipMark, type OwnershipMarks } from "../rows/ownership-marks.js";
 import type { Origins } from "../log/origins.js";
 import type { PendingRow } from "../rows/pending-row.js";
 

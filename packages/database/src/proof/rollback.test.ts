@@ -7,7 +7,8 @@ import { hlcFromMs, must, Ranges, Rng, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
-import { type ImageFacts, takeImage } from "../files/image.js";
+import type { ImageFacts } from "../files/image-facts.js";
+import { takeImage } from "../files/image.js";
 import type { ReplicatedDatabase } from "../replicated-database.js";
 import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 

@@ -4,7 +4,9 @@
  * changes are decoded one by one.
  */
 import { type Change, MalformedError } from "@patina/base";
-import { decodeBody, decodeKey, decodeState } from "./row-codec.js";
+import { decodeBody } from "./body-codec.js";
+import { decodeKey } from "./row-codec.js";
+import { decodeState } from "./state-codec.js";
 import type { TableRows } from "./rows.js";
 
 export interface QuarantineContext {

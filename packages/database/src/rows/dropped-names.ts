@@ -10,7 +10,8 @@
  *   a value written at 25   belongs to the new column
  */
 import type { Hlc } from "@patina/base";
-import { decodeState, encodeState, type DecodedState, NO_TABLE, type RowChange, type Shape } from "./row-codec.js";
+import type { RowChange } from "./body-codec.js";
+import { decodeState, encodeState, type DecodedState, NO_TABLE, type Shape } from "./state-codec.js";
 import { isSameValue } from "../tables/affinity.js";
 import type { UnknownColumn } from "./unknown-columns.js";
 import type { PendingRow } from "./pending-row.js";

@@ -6,7 +6,7 @@
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { dropMeta, writeMeta } from "../tables/layout.js";
-import { encodeState } from "./row-codec.js";
+import { encodeState } from "./state-codec.js";
 import type { StoredRow, TableRows } from "./rows.js";
 
 export interface KeptRow {

@@ -9,7 +9,8 @@ import type { UnknownColumn } from "./unknown-columns.js";
 import type { Table } from "../tables/layout.js";
 import type { OwnershipMark } from "./ownership-marks.js";
 import { rowHash } from "./row-codec.js";
-import type { HashedClock, StoredRow, TableRows } from "./rows.js";
+import type { HashedClock } from "./row-clock.js";
+import type { StoredRow, TableRows } from "./rows.js";
 
 export interface PendingRow {
   /** Gives access to the row's table. */

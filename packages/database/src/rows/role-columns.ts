@@ -8,7 +8,7 @@ import type { SqlValue } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
 import type { UnknownRow } from "./unknown-rows.js";
 import type { Table } from "../tables/layout.js";
-import { decodeState } from "./row-codec.js";
+import { decodeState } from "./state-codec.js";
 
 /** The index that a `Table` gives for a column that it does not have. Looking it up in an array yields undefined. */
 const NO_COLUMN = -1;

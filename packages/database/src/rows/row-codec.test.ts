@@ -6,16 +6,9 @@ import { describe, expect, test } from "vitest";
 import { addHash, BUCKETS, sumText } from "../log/digest.js";
 import { tableOf } from "../tables/layout.js";
 import { RecentChanges } from "../log/recent-changes.js";
-import {
-  decodeBody,
-  decodeKey,
-  decodeState,
-  encodeBody,
-  encodeKey,
-  encodeState,
-  type RowChange,
-  rowHash,
-} from "./row-codec.js";
+import { decodeBody, encodeBody, type RowChange } from "./body-codec.js";
+import { decodeKey, encodeKey, rowHash } from "./row-codec.js";
+import { decodeState, encodeState } from "./state-codec.js";
 import { parseSchema } from "../tables/schema.js";
 
 const table = (sql: string): ReturnType<typeof tableOf> => tableOf(must(parseSchema(sql).tables[0], "a table"));

@@ -7,9 +7,6 @@ import { ByteReader, ByteWriter, readValue, type SqlValue, type Stamp, writeValu
 import xxhash from "xxhash-wasm";
 import { copied, scratch } from "./scratch-writer.js";
 
-export { bodyRowCount, decodeBody, encodeBody, type RowChange, tablesNamed } from "./body-codec.js";
-export { type DecodedState, decodeState, encodeState, NO_TABLE, type Shape } from "./state-codec.js";
-
 const xxh = await xxhash();
 const hashInput = new ByteWriter(4096);
 

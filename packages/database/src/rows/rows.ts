@@ -15,7 +15,8 @@ import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
 import type { UnknownColumn, UnknownColumns } from "./unknown-columns.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { raiseAppHigh } from "./app-high.js";
-import { type DecodedState, encodeKey } from "./row-codec.js";
+import { encodeKey } from "./row-codec.js";
+import type { DecodedState } from "./state-codec.js";
 import { quoteName } from "../sql/tokens.js";
 import { assertStoredText } from "./unicode.js";
 import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "./tombstones.js";
@@ -23,9 +24,6 @@ import { KeyProbe } from "./key-probe.js";
 import { RoleColumns } from "./role-columns.js";
 import { type Clock, clockOf, type HashedClock } from "./row-clock.js";
 import { TableStatements } from "./table-statements.js";
-
-export { ownerName } from "./role-columns.js";
-export { type Clock, clockOf, type HashedClock, UNSTAMPED } from "./row-clock.js";
 
 export interface StoredRow {
   /** The values in the order of `table.values`. The array may continue with the clock columns. */

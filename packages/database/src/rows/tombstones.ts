@@ -5,7 +5,7 @@
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Clock } from "./rows.js";
+import type { Clock } from "./row-clock.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export interface Tombstone extends Clock {

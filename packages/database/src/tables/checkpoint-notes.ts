@@ -6,7 +6,8 @@
 import type { RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** A system table, which users cannot write to. */
 export const CHECKPOINTS_TABLE: TableSchema = parseSystemTable(

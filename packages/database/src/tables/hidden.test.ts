@@ -2,7 +2,7 @@
 import { AppError, type Change, must, Ranges, type SqlValue } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import type { ReplicatedDatabase } from "../replicated-database.js";
-import { decodeBody } from "../rows/row-codec.js";
+import { decodeBody } from "../rows/body-codec.js";
 import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;

@@ -6,7 +6,9 @@
 import { must } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { type Table, tableOf } from "./layout.js";
-import { type Column, parseSchema, type Schema, type TableSchema } from "./schema.js";
+import type { Column } from "./column-schema.js";
+import { parseSchema, type Schema } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 import { SYSTEM_TABLES } from "./system-tables.js";
 import { quoteName } from "../sql/tokens.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";

@@ -27,7 +27,8 @@ import type { Affinity } from "./affinity.js";
 import { kindOf } from "./column-kind.js";
 import type { TypedColumn } from "./column-value.js";
 import { foldName } from "../sql/tokens.js";
-import type { Column, TableSchema } from "./schema.js";
+import type { Column } from "./column-schema.js";
+import type { TableSchema } from "./table-schema.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 

@@ -10,7 +10,8 @@ import { type DbId, type Hlc, hlcToMs, type NodeId, originId, type OriginId, typ
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** A system table, which users cannot write to. */
 export const MEMBERS_TABLE: TableSchema = parseSystemTable(

@@ -8,7 +8,8 @@ import type { MoveNote } from "@patina/endpoints";
 import { blocksNewRow, type StoredNote } from "@patina/moves";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** A system table, which users cannot write to. */
 export const MOVES_TABLE: TableSchema = parseSystemTable(

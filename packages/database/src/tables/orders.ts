@@ -9,7 +9,8 @@ import type { Database, PreparedStatement } from "@patina/sqlite";
 import { ORDER_RECORDS } from "../records/cluster-records.js";
 import type { Details } from "../records/kind.js";
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /**
  * A system table, which users cannot write to. A lifted order keeps its row with `active = 0`, and `at` makes each

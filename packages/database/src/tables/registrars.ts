@@ -8,7 +8,8 @@ import type { RowWrite } from "@patina/base";
 import type { RegistrarState } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** A system table, which users cannot write to. */
 export const REGISTRARS_TABLE: TableSchema = parseSystemTable(

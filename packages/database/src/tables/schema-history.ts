@@ -10,7 +10,8 @@
 import type { Hlc, NodeId, RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { HLC_COLUMN, readMeta, rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 import { quoteName } from "../sql/tokens.js";
 import { type DropEvent, eventInRecord, eventsInVersions } from "./drop-events.js";
 

@@ -4,7 +4,8 @@
  * above a table, such as `-- @app app_id`, which names the column with each row's app.
  */
 import { typeWarning } from "./column-kind.js";
-import type { NamedStatement, Schema, TableSchema } from "./schema.js";
+import type { NamedStatement, Schema } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** Whether a name in a plan refers to an annotation. For example, `machines.@app` is that table's `-- @app` comment. */
 export const isAnnotation = (name: string): boolean => /\.@(app|owner|machines)$/.test(name);

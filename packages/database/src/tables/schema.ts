@@ -23,9 +23,6 @@ import { statementsOf, tokenize } from "../sql/tokens.js";
 import { classifyStatement, executeSchemaSql, type SchemaAuthor } from "./schema-statement.js";
 import { readTable, type TableSchema } from "./table-schema.js";
 
-export type { Column } from "./column-schema.js";
-export type { TableSchema } from "./table-schema.js";
-
 export interface NamedStatement {
   readonly name: string;
   readonly sql: string;

@@ -7,7 +7,7 @@ import { MEMBERS_TABLE } from "./members.js";
 import { MOVES_TABLE } from "./moves.js";
 import { ORDERS_TABLE } from "./orders.js";
 import { REGISTRARS_TABLE } from "./registrars.js";
-import type { TableSchema } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 import { SCHEMAS_TABLE } from "./schema-history.js";
 import { TOKENS_TABLE } from "./tokens.js";
 import { WORKERS_TABLE } from "./workers.js";

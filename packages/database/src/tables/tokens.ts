@@ -4,7 +4,8 @@
  * `records/access-records.ts` declares.
  */
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** Users cannot write to this table. `hash` is the SHA-256 of the token, and `expires` is in Unix milliseconds. */
 export const TOKENS_TABLE: TableSchema = parseSystemTable(

@@ -7,7 +7,8 @@ import type { NodeId, RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { NAME_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
-import { parseSystemTable, type TableSchema } from "./schema.js";
+import { parseSystemTable } from "./schema.js";
+import type { TableSchema } from "./table-schema.js";
 
 /** A system table, which users cannot write to. */
 export const WORKERS_TABLE: TableSchema = parseSystemTable(

@@ -9,7 +9,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import { decodeBody } from "../rows/row-codec.js";
+import { decodeBody } from "../rows/body-codec.js";
 import type { ReplicatedDatabase } from "../replicated-database.js";
 
 export const clock = { wallMs: 1_790_000_000_000 };

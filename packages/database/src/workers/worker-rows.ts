@@ -10,7 +10,8 @@ import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@pa
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
 import type { DatabaseContext } from "../engine.js";
 import { encodeKey } from "../rows/row-codec.js";
-import type { Clock, StoredRow, TableRows } from "../rows/rows.js";
+import type { Clock } from "../rows/row-clock.js";
+import type { StoredRow, TableRows } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
 import type { WorkerOrders } from "../tables/orders.js";
 import type { Workers } from "../tables/workers.js";

@@ -8,7 +8,8 @@ import type { Database } from "@patina/sqlite";
 import { tableNamed } from "./object.js";
 import type { Owners } from "../owners/ownership.js";
 import { unknownColumnsLeft, type PendingRow } from "../rows/pending-row.js";
-import { encodeKey, encodeState, rowId } from "../rows/row-codec.js";
+import { encodeKey, rowId } from "../rows/row-codec.js";
+import { encodeState } from "../rows/state-codec.js";
 import { changedColumns, type TableRows } from "../rows/rows.js";
 import { assertKeyText, assertUnicode } from "../rows/unicode.js";
 

@@ -12,7 +12,8 @@ import { AppError, must, type OriginId, type RowCondition, type RowWrite, type S
 import type { Table } from "../tables/layout.js";
 import type { Origins } from "../log/origins.js";
 import { encodeKey } from "../rows/row-codec.js";
-import type { Clock, TableRows } from "../rows/rows.js";
+import type { Clock } from "../rows/row-clock.js";
+import type { TableRows } from "../rows/rows.js";
 import { assertKeyText } from "../rows/unicode.js";
 import { isReserved } from "../sql/reserved.js";
 

@@ -11,8 +11,9 @@
 import { must } from "@patina/base";
 import type { Origins } from "../log/origins.js";
 import { unknownColumnsLeft, isUnchanged, type NeedsStamp, type PendingRow } from "../rows/pending-row.js";
-import { encodeState } from "../rows/row-codec.js";
-import { changedColumns, type HashedClock, type StoredRow, type TableRows, UNSTAMPED } from "../rows/rows.js";
+import { encodeState } from "../rows/state-codec.js";
+import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
+import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
 import type { UnknownRow } from "../rows/unknown-rows.js";
 import type { TouchedRow } from "./touched-rows.js";
 

@@ -12,7 +12,8 @@
 import { must, type SqlValue } from "@patina/base";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { encodeKey, rowId } from "../rows/row-codec.js";
-import { clockOf, type HashedClock, ownerName } from "../rows/rows.js";
+import { ownerName } from "../rows/role-columns.js";
+import { clockOf, type HashedClock } from "../rows/row-clock.js";
 import { assertKeyText } from "../rows/unicode.js";
 import { EVENT } from "./capture-triggers.js";
 

@@ -16,7 +16,8 @@ import { noteLink } from "../log/kept-links.js";
 import type { Origins } from "../log/origins.js";
 import type { Owners } from "../owners/ownership.js";
 import type { PendingRow } from "../rows/pending-row.js";
-import { encodeBody, rowHash } from "../rows/row-codec.js";
+import { encodeBody } from "../rows/body-codec.js";
+import { rowHash } from "../rows/row-codec.js";
 
 export interface VersionWriterParts {
   readonly owners: Owners;

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
-import { type Wanted, WholeAgent } from "@patina/daemon/testing";
+import { WholeAgent } from "@patina/daemon/testing";
 import { createMemberKey, hostId, nodeOfKey, signEnrolmentRequest, signJoinToken } from "@patina/security";
 import { HOUR_MS, Issuer } from "@patina/security/testing";
 import { afterAll, expect, test } from "vitest";
@@ -19,7 +19,7 @@ const iad = await issuer.authority("iad");
 const signers = await issuer.signersAuthority("iad");
 const agent = await WholeAgent.start("CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);", {
   isEnforced: true,
-  feature: enrolment as NonNullable<Wanted["feature"]>,
+  feature: enrolment,
   sections: (address, dir) => {
     const signer = { authority: join(dir, "signers.pem"), fleet: join(dir, "fleet.json") };
     const authorities = join(dir, "authorities");

@@ -9,7 +9,7 @@
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/database";
-import { HistoryJournal, type RowName } from "./journal.js";
+import { type HistoryJournal, type RowName } from "./journal.js";
 import { MachineRows } from "./machine-rows.js";
 
 type Row = Pick<ChangedRow, "table" | "key">;

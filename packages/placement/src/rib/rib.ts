@@ -19,8 +19,6 @@ import { type CheckedRow, checkedByApp, checkPlacement, checkRegion } from "./ch
 import type { RibOptions } from "./rib-options.js";
 import { RowFilter } from "./row-filter.js";
 
-export type { ApplyJournal, PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "./rib-options.js";
-
 /** The most apps that one step of a load reads, and so holds in memory in addition to the map. */
 const LOAD_APPS = 500;
 

@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { keyFileNameIn } from "@patina/backup";
-import { AppError, asAppError, type ErrorCode, Rng } from "@patina/base";
+import { type AppError, asAppError, type ErrorCode, Rng } from "@patina/base";
 import { enrolledPaths } from "@patina/daemon";
 import { createMemberKey, readJoinToken, readSecret, readSecurity, validityProblem } from "@patina/security";
 import { newSeed, systemNow, undoGroupWrite } from "@patina/system";

@@ -6,7 +6,7 @@
  *   a member still has the name or address     the round ends, but a later one may succeed
  *   anything else, such as a rejected token    the error is thrown
  */
-import { type ErrorCode, AppError, asAppError } from "@patina/base";
+import { type ErrorCode, type AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { callSigner } from "@patina/daemon";
 import { canonicalHost, signEnrolmentRequest } from "@patina/security";

@@ -4,7 +4,7 @@
  * adds a prefix: the integer 1 travels as `"i1"`, the text '1' as `"t1"`, and the real 1.0 as the number `1`.
  */
 import { errorOf } from "@patina/api";
-import { PatinaClient } from "@patina/api/client";
+import { type PatinaClient } from "@patina/api/client";
 import { valueToJson, type SqlValue, AppError } from "@patina/base";
 
 const QUERY_SECONDS_MAX = 120;

@@ -3,7 +3,7 @@
  * alone. `_patina_moves` has a JSON note for each machine that moved between regions. `_patina_registrars` lists the
  * registrars, the processes that keep a worker's rows up to date.
  */
-import { PatinaClient } from "@patina/api/client";
+import { type PatinaClient } from "@patina/api/client";
 import { rowsTable, type TableSchema } from "@patina/database";
 import { select } from "./exact-query.js";
 

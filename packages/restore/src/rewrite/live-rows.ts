@@ -4,7 +4,7 @@
  * `_patina_epoch` make up the row's timestamp. A deleted row leaves a tombstone with only its key and timestamp.
  * Everything goes through ordinary SQL queries to an agent's API, so it never blocks the agent's writes.
  */
-import { PatinaClient } from "@patina/api/client";
+import { type PatinaClient } from "@patina/api/client";
 import type { Present } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
 import { type TableSchema, quoteName, rowsTable, encodeKey } from "@patina/database";

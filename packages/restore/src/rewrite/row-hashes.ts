@@ -3,7 +3,7 @@
  * downloading whole tables. Each row stores its hash in `_patina_hash`. `hashPages` fetches the hashes for one range of
  * primary keys at a time, and `keysWithHashes` then looks up the keys of the few hashes that the checkpoint lacks.
  */
-import { PatinaClient } from "@patina/api/client";
+import { type PatinaClient } from "@patina/api/client";
 import type { SqlValue } from "@patina/base";
 import { type TableSchema, quoteName } from "@patina/database";
 import { select } from "./exact-query.js";

@@ -5,7 +5,7 @@
  */
 import { originNode } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { RowFilter } from "./filter.js";
+import { type RowFilter } from "./filter.js";
 import { forEachSelectedRow } from "./load-rows.js";
 import type { Source } from "./sources.js";
 

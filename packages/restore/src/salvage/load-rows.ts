@@ -5,10 +5,10 @@
  */
 import { AppError } from "@patina/base";
 import type { SalvagedRow } from "@patina/database";
-import { Database } from "@patina/sqlite";
+import { type Database } from "@patina/sqlite";
 import type { LiveCluster } from "../rewrite/live-cluster.js";
 import { columnsOf } from "../rewrite/live-rows.js";
-import { RowFilter } from "./filter.js";
+import { type RowFilter } from "./filter.js";
 import { type Source, rowsOf } from "./sources.js";
 
 export interface SavedRowSelection {

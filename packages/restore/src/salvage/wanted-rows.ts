@@ -13,7 +13,7 @@ import { toValues } from "@patina/api";
 import { ACTIONS, endOfMs } from "@patina/backup";
 import type { TableSchema, SalvagedRow } from "@patina/database";
 import type { MoveNote } from "@patina/endpoints";
-import { Database } from "@patina/sqlite";
+import { type Database } from "@patina/sqlite";
 import type { WantedTable, WantedRow } from "../rewrite/compare.js";
 import { moveNotes, moveTimes } from "../rewrite/internal-tables.js";
 import type { LiveCluster } from "../rewrite/live-cluster.js";

@@ -9,7 +9,7 @@ import type { Rules, Bounds } from "@patina/backup";
 import { AppError } from "@patina/base";
 import { type TableSchema, rowsTable } from "@patina/database";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
-import { Database } from "@patina/sqlite";
+import { type Database } from "@patina/sqlite";
 import type { WantedTable } from "../rewrite/compare.js";
 import { lastMoveMs } from "../rewrite/internal-tables.js";
 import type { LiveCluster } from "../rewrite/live-cluster.js";

@@ -3,7 +3,7 @@
  * handshake, or accompany a signature. It names its owner's cluster, and must be signed directly by one of that
  * cluster's trusted certificate authorities (CAs).
  */
-import { X509Certificate } from "node:crypto";
+import { type X509Certificate } from "node:crypto";
 import { must, type NodeId } from "@patina/base";
 import { clientNameOf, clientUri, isSignersAuthority, memberNameOf, memberUri } from "../certificates/member-name.js";
 import { certificateId, hostId } from "./credential-ids.js";

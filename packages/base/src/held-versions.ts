@@ -1,7 +1,7 @@
 /**
- * Keeps a replica's version vector in memory. For each origin (a database that has written to the cluster), it records
- * the holding: which of the origin's numbered transactions, or versions, the replica has applied. The database updates
- * this table, and replication reads it for every change and every comparison with a peer.
+ * Keeps a replica's version vector in memory, so that replication can tell quickly whether a peer has other writes.
+ * Each database that writes to the cluster is an "origin", and its transactions are numbered "versions". A "holding"
+ * says which of them this replica has applied. For versions 1-4 and 7, its `head` is 7, and its `gaps` are 5-6.
  *
  * A region remembers every origin that has ever written to it, which can be thousands. The hash and the list of changed
  * origins are therefore maintained incrementally, and only `all` may get slower as origins accumulate:
@@ -42,7 +42,7 @@ interface Entry {
   revision: number;
   older: Entry | undefined;
   newer: Entry | undefined;
-  /** The two halves of this origin's contribution to the hash, as of the last `#rehash`. */
+  /** The two halves of this origin's contribution to the hash, as of the last `#updateHash`. */
   high: number;
   low: number;
 }
@@ -100,7 +100,7 @@ export class HeldTable implements HeldVersions {
   }
 
   hash(without: Iterable<OriginId> = []): string {
-    let { high, low } = this.#rehash();
+    let { high, low } = this.#updateHash();
     for (const origin of without) {
       const entry = this.#entries.get(origin);
       if (entry === undefined) continue;
@@ -115,7 +115,7 @@ export class HeldTable implements HeldVersions {
   }
 
   /** Updates the hash, which is a sum, by replacing the contributions of the origins that have changed. */
-  #rehash(): { high: number; low: number } {
+  #updateHash(): { high: number; low: number } {
     let { high, low } = this.#hashed;
     for (let entry = this.#newest; entry !== undefined && entry.revision > this.#hashed.revision; entry = entry.older) {
       const holding = this.#holdings.get(entry.origin);

@@ -40,19 +40,19 @@ const NO_CAP = Infinity;
 export class TrustedClock {
   readonly #toleranceMs: number;
   /** The time that the agent currently uses. */
-  #offsetMs: number;
+  #agentOffsetMs: number;
   #isConfirmed = false;
 
   // While the time is unconfirmed, each of these three clocks caps timestamps if it is set.
   /** The time before the host's clock jumped, if the agent has followed the jump because it had nobody to ask. */
-  #beforeJumpMs: number | undefined;
+  #beforeJumpOffsetMs: number | undefined;
   /** The latest time that is known to have passed. See `limitTo`. */
   #knownOffsetMs: number | undefined;
   /** Another member's time, if the last round of reports had no majority. */
   #disputedOffsetMs: number | undefined;
 
   constructor(host: Now, toleranceMs = TOLERANCE_MS) {
-    this.#offsetMs = offsetOf(host);
+    this.#agentOffsetMs = offsetOf(host);
     this.#toleranceMs = toleranceMs;
   }
 
@@ -63,17 +63,18 @@ export class TrustedClock {
   /** Returns the corrected time, given the host's uncorrected clocks. */
   read(host: Now): Now {
     const { monotonicMs } = host;
-    const isHostClockRight = this.#agree(offsetOf(host), this.#offsetMs);
-    const now = isHostClockRight ? host : { monotonicMs, wallMs: Math.floor(monotonicMs + this.#offsetMs) };
+    const isHostClockRight = this.#agree(offsetOf(host), this.#agentOffsetMs);
+    const now = isHostClockRight ? host : { monotonicMs, wallMs: Math.floor(monotonicMs + this.#agentOffsetMs) };
     if (this.#isConfirmed) return now;
     // The time is unconfirmed, so only the earliest of the caps has certainly passed.
-    const ceilingMs = Math.min(
-      this.#beforeJumpMs ?? NO_CAP,
+    const capOffsetMs = Math.min(
+      this.#beforeJumpOffsetMs ?? NO_CAP,
       this.#knownOffsetMs ?? NO_CAP,
       this.#disputedOffsetMs ?? NO_CAP,
     );
-    const safeWallMs = Math.floor(monotonicMs + ceilingMs);
-    return now.wallMs - safeWallMs <= this.#toleranceMs ? now : { ...now, safeWallMs };
+    const safeWallMs = Math.floor(monotonicMs + capOffsetMs);
+    const isWithinCap = now.wallMs - safeWallMs <= this.#toleranceMs;
+    return isWithinCap ? now : { ...now, safeWallMs };
   }
 
   /** This agent's response to a member that asks for the time. */
@@ -87,9 +88,9 @@ export class TrustedClock {
   /** Compares the host's clock with each time that could contradict it, and returns the first disagreement. */
   fault(host: Now): ClockFault | undefined {
     const referenceTimes = [
-      ["wrong", this.#offsetMs],
+      ["wrong", this.#agentOffsetMs],
       ["disputed", this.#disputedOffsetMs],
-      ["unconfirmed", this.#beforeJumpMs],
+      ["unconfirmed", this.#beforeJumpOffsetMs],
     ] as const;
     for (const [kind, offsetMs] of referenceTimes)
       if (offsetMs !== undefined && !this.#agree(offsetOf(host), offsetMs))
@@ -105,9 +106,9 @@ export class TrustedClock {
     this.#knownOffsetMs = knownMs === undefined || this.#isConfirmed ? undefined : knownMs - monotonicMs;
   }
 
-  /** Marks the current time as confirmed, because the other tier (regional or global) has accepted it. */
+  /** Marks the current time as confirmed, because a router agrees with this regional agent, or vice versa. */
   confirm(): void {
-    if (!this.#isConfirmed) this.#trust(this.#offsetMs);
+    if (!this.#isConfirmed) this.#adoptAsConfirmed(this.#agentOffsetMs);
   }
 
   /** Decides which time to use after a round of requests. Each report must come from a different member. */
@@ -116,15 +117,15 @@ export class TrustedClock {
     const hostClock = offsetOf(host);
     const peerClocks = reports.map(({ clockOffsetMs }) => clockOffsetMs);
     // Look for a time that most system clocks agree with. The candidates are in order of preference.
-    const candidates = [hostClock, this.#offsetMs, ...peerClocks];
+    const candidates = [hostClock, this.#agentOffsetMs, ...peerClocks];
     const winner = candidates.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
-    if (winner !== undefined) return this.#trust(winner);
+    if (winner !== undefined) return this.#adoptAsConfirmed(winner);
 
     // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
     // is not enough, because two clocks can be wrong in the same way.
-    const steadyTime = this.#beforeJumpMs ?? this.#offsetMs;
+    const steadyTime = this.#beforeJumpOffsetMs ?? this.#agentOffsetMs;
     const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
-    if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#trust(steadyTime);
+    if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#adoptAsConfirmed(steadyTime);
 
     this.#decideWithoutMajority(reports, steadyTime);
   }
@@ -136,7 +137,7 @@ export class TrustedClock {
       // Keep the time that was confirmed earlier, and only note a disagreement for `fault` to report.
       this.#disputedOffsetMs = confirmedPeerTimes.find((it) => !this.#agree(it, steadyTime));
     } else if (confirmedPeerTimes.length > 0) {
-      this.#trust(Math.min(...confirmedPeerTimes));
+      this.#adoptAsConfirmed(Math.min(...confirmedPeerTimes));
     } else {
       // Nobody has a confirmed time, so cap timestamps at the earliest peer's clock.
       const peerClocks = reports.map(({ clockOffsetMs }) => clockOffsetMs);
@@ -145,21 +146,21 @@ export class TrustedClock {
   }
 
   /**
-   * Adopts the host's clock when no other member is running. A jump may be correct, as after a suspend, so only
-   * timestamps keep following the time from before the jump.
+   * Adopts the host's clock when there is no member to ask, because a jump may be correct, as after a suspend. After a
+   * jump from 10:00 to 11:00, `read` returns 11:00, but caps timestamps at 10:00 until the new time is confirmed.
    */
   followHost(host: Now): void {
     this.#disputedOffsetMs = undefined;
-    if (this.#agree(offsetOf(host), this.#offsetMs)) return;
-    this.#beforeJumpMs ??= this.#offsetMs;
-    this.#offsetMs = offsetOf(host);
+    if (this.#agree(offsetOf(host), this.#agentOffsetMs)) return;
+    this.#beforeJumpOffsetMs ??= this.#agentOffsetMs;
+    this.#agentOffsetMs = offsetOf(host);
     this.#isConfirmed = false;
   }
 
-  #trust(offsetMs: number): void {
-    this.#offsetMs = offsetMs;
+  #adoptAsConfirmed(offsetMs: number): void {
+    this.#agentOffsetMs = offsetMs;
     this.#isConfirmed = true;
-    this.#beforeJumpMs = this.#knownOffsetMs = this.#disputedOffsetMs = undefined;
+    this.#beforeJumpOffsetMs = this.#knownOffsetMs = this.#disputedOffsetMs = undefined;
   }
 
   #hasMajority(offsetMs: number, clocks: readonly number[]): boolean {

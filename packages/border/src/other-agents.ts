@@ -1,9 +1,9 @@
 /**
- * Detects agents of the same region that this agent cannot see. Only routers see both sides of a network partition, so
- * a worker fetches its region's last heartbeat from a router, and `update` compares the agents named there with the
- * members known here. That answers three questions:
+ * Detects agents of the same region that this agent cannot reach, as in a network partition. One agent of the region,
+ * the publisher, sends heartbeats to the global index servers (routers), which can hear both sides. `update` compares
+ * the agents named in the last heartbeat with the members known here. That answers three questions:
  *
- * - `mustJoin`: would this agent, which started with an empty database, found a region that already exists?
+ * - `mustJoin`: does the region already exist, so that an agent with an empty database must not create it again?
  * - `isUndivided`: is this side the only one that publishes the region's apps?
  * - `rival`: which agent is publishing from the other side of a partition?
  */
@@ -36,7 +36,7 @@ const CONFIRMATION_VALID_MS = 10_000;
 export class OtherAgents {
   /** The agents in the last heartbeat that are not live members here. */
   unknownAgents: readonly string[] = [];
-  /** The same as `isUnproven` once a router has responded, but false until then. */
+  /** This agent started empty, and every response from a router has shown the region running without it. */
   mustJoin = false;
   /** This agent started empty, and has not yet ruled out that the region exists without it. */
   #isUnproven: boolean;
@@ -61,13 +61,14 @@ export class OtherAgents {
     this.unknownAgents = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;
     const regionSeemsToExist = this.unknownAgents.length > 0 && ageMs < LOST_AFTER_MS;
-    if (hasPast || !regionSeemsToExist) this.#isUnproven = false;
-    this.mustJoin = this.#isUnproven;
+    this.mustJoin = this.#isUnproven && regionSeemsToExist && !hasPast;
+    // Once ruled out, the doubt never returns, even if unknown agents appear later.
+    if (!this.mustJoin) this.#isUnproven = false;
 
     const publisher = region?.apis[0];
     const isPublisherOnThisSide = publisher !== undefined && apis.has(publisher);
-    const hasLongBeenAlone = (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
-    this.#undividedAtMs = isPublisherOnThisSide && hasLongBeenAlone ? nowMs : -Infinity;
+    const hasLongBeenSolePublisher = (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
+    this.#undividedAtMs = isPublisherOnThisSide && hasLongBeenSolePublisher ? nowMs : -Infinity;
 
     this.#rivalPublisher.update({ publisher, ageMs, alternatesWith: region?.rival }, apis, nowMs);
   }

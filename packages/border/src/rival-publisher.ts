@@ -40,19 +40,22 @@ export class RivalPublisher {
   update({ publisher, ageMs, alternatesWith }: LastHeartbeat, liveMembers: ReadonlySet<string>, nowMs: number): void {
     this.#updatedMs = nowMs;
     if (this.#candidate !== undefined && liveMembers.has(this.#candidate.api)) this.#candidate = undefined;
-    if (alternatesWith !== undefined) {
-      // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
-      // about an agent that was just here.
-      const isOnOtherSide = (api = ""): boolean => !liveMembers.has(api) && !this.#wasHereRecently(api, nowMs);
-      const api = [alternatesWith, publisher].find((it) => isOnOtherSide(it));
-      if (api !== undefined) {
-        // The router has already seen several of its heartbeats, so this rival counts at once.
-        this.#candidate = { api, sinceMs: CONFIRMED_AT_ONCE, beatMs: nowMs };
-        return;
-      }
+
+    // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
+    // about an agent that was just here.
+    const alternatingAgents = alternatesWith === undefined ? [] : [alternatesWith, publisher];
+    const provenRival = alternatingAgents.find(
+      (api) => api !== undefined && !liveMembers.has(api) && !this.#wasHereRecently(api, nowMs),
+    );
+    if (provenRival !== undefined) {
+      this.#candidate = { api: provenRival, sinceMs: CONFIRMED_AT_ONCE, beatMs: nowMs };
+    } else if (publisher !== undefined && !liveMembers.has(publisher)) {
+      this.#recordOutsidersHeartbeat(publisher, nowMs - ageMs, nowMs);
     }
-    if (publisher === undefined || liveMembers.has(publisher)) return;
-    const beatMs = nowMs - ageMs;
+  }
+
+  /** The first heartbeat makes its sender the candidate. Later ones advance `beatMs`, and so confirm it. */
+  #recordOutsidersHeartbeat(publisher: string, beatMs: number, nowMs: number): void {
     if (this.#candidate?.api === publisher) this.#candidate.beatMs = beatMs;
     else this.#candidate = { api: publisher, sinceMs: nowMs, beatMs };
   }

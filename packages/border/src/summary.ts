@@ -9,7 +9,8 @@
  * 2. If too many rows are due, a _brake_ stops their removal. They are reported as `held`, for an operator to confirm.
  * 3. The row is withdrawn from the index.
  *
- * The first few agents of the region run this on the same data, but only the publisher sends rows.
+ * One agent of the region, the publisher, sends the rows. A few others run this silently, ready to take over. The
+ * publisher also regularly reads the index back, and repairs any differences (an _audit_).
  *
  * In the index, the row with the later timestamp (`highWater`) wins. That timestamp normally comes from the app's data
  * at this agent, which an audit passes in as `detailHighWater`.
@@ -29,18 +30,22 @@ export class Summary {
   readonly #removals: PendingRemovals;
   /** The timestamps of removed rows, which a returning app's row must exceed. */
   readonly #withdrawn: WithdrawnStamps;
+  /** The rows that the index should have. `isObserved` is false if the app is gone, and its row awaits removal. */
   readonly #rows: Rows;
+  /** The apps that are waiting for a row, because the region has reached its limit (`appsMax`). */
   readonly #overflow: Overflow;
   #effects: SummaryEffect[] = [];
   #isPublishing = false;
   /** When the latest timer is due. */
   #timerDueMs = NO_TIMER;
   #reportedHeldCount = 0;
+  /** The number of published changes, not counting an audit's republished rows, which are `#repaired`. */
   #transitions = 0;
   #repaired = 0;
   /** The number of removals that were cancelled because the app returned. */
   #suppressed = 0;
 
+  /** `generation` increases each time the region is restored from a backup. */
   constructor(config: SummaryConfig, generation = 1) {
     checkSummaryConfig(config);
     this.#config = config;
@@ -101,7 +106,7 @@ export class Summary {
     return this.#overflow;
   }
 
-  /** The checksums that a router's map should have, in `count` parts. */
+  /** The checksums that the index should have if its rows are divided into `count` hash buckets ("parts"). */
   sums(count: number): number[] {
     return this.#rows.sums(count);
   }
@@ -122,7 +127,7 @@ export class Summary {
   #onObserved(input: Extract<SummaryInput, { kind: "observed" }>, now: Now): void {
     const row = this.#rows.get(input.app);
     if (input.class === undefined) {
-      if (row !== undefined) this.#onGone(row, input.highWater, input.deliberate === true, now);
+      if (row !== undefined) this.#onAppGone(row, input.highWater, input.deliberate === true, now);
       else this.#overflow.remove(input.app);
       return;
     }
@@ -130,14 +135,14 @@ export class Summary {
       this.#add(input.app, input.class, input.highWater);
       return;
     }
-    const publishedAt = row.highWater;
+    const previousTimestamp = row.highWater;
     row.highWater = later(row.highWater, input.highWater);
-    if (!row.isObserved) this.#onReturn(row, now);
+    if (!row.isObserved) this.#onAppReturned(row, now);
     if (row.class === input.class) return;
     this.#rows.setClass(row, input.class);
     // The timestamp must increase even without newer data, as when the schema's definition of an app has changed.
-    row.highWater = later(row.highWater, publishedAt + 1n);
-    this.#publish(row);
+    row.highWater = later(row.highWater, previousTimestamp + 1n);
+    this.#publishChange(row);
   }
 
   #add(app: string, placement: PlacementClass, highWater: Hlc): void {
@@ -147,10 +152,10 @@ export class Summary {
     }
     const existsInRegion = true;
     const timestamp = this.#withdrawn.next(app, highWater);
-    this.#publish(this.#rows.add(app, placement, timestamp, existsInRegion));
+    this.#publishChange(this.#rows.add(app, placement, timestamp, existsInRegion));
   }
 
-  #onGone(row: Row, highWater: Hlc, isDeliberate: boolean, now: Now): void {
+  #onAppGone(row: Row, highWater: Hlc, isDeliberate: boolean, now: Now): void {
     row.highWater = later(row.highWater, highWater);
     // The app's disappearance is already known, so its hold-down is not restarted.
     if (!row.isObserved && !isDeliberate) return;
@@ -164,7 +169,7 @@ export class Summary {
     }
   }
 
-  #onReturn(row: Row, now: Now): void {
+  #onAppReturned(row: Row, now: Now): void {
     row.isObserved = true;
     this.#suppressed++;
     this.#removals.cancel(row);
@@ -189,7 +194,7 @@ export class Summary {
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
     const indexed = new Map(rows.map((row) => [row.app, row]));
     const missing = this.#republishMissing(indexed, parts);
-    const ghosts = this.#adoptGhosts(indexed);
+    const ghosts = this.#queueGhostsForRemoval(indexed);
     this.#repaired += missing;
     if (missing + ghosts > 0) this.#effects.push({ kind: "repair", missing, ghosts });
     this.#withdrawIfAllowed(now);
@@ -197,10 +202,10 @@ export class Summary {
 
   /** Publishes and counts the rows that the index lacks or has wrong, within the hash buckets that were read. */
   #republishMissing(indexed: ReadonlyMap<string, IndexRow>, parts: IndexParts | undefined): number {
-    const isPartRead = parts && amongParts(parts);
+    const isPartRead = parts === undefined ? () => true : amongParts(parts);
     let missing = 0;
     for (const row of this.#rows.values()) {
-      if (isPartRead?.(row.part) === false) continue;
+      if (!isPartRead(row.part)) continue;
       const indexRow = indexed.get(row.app);
       if (!needsRepair(indexRow, row.class)) continue;
       // The row is due for removal, and another agent has already removed it.
@@ -213,7 +218,7 @@ export class Summary {
   }
 
   /** Adds and counts the rows that only the index has, so that they can be withdrawn. */
-  #adoptGhosts(indexed: ReadonlyMap<string, IndexRow>): number {
+  #queueGhostsForRemoval(indexed: ReadonlyMap<string, IndexRow>): number {
     let ghosts = 0;
     for (const indexRow of indexed.values()) {
       const { app, class: placement, detailHighWater = 0n } = indexRow;
@@ -258,7 +263,7 @@ export class Summary {
     this.#effects.push({ kind: "held", apps: this.#removals.due.size, of: this.#rows.size });
   }
 
-  #publish(row: Row): void {
+  #publishChange(row: Row): void {
     if (!this.#isPublishing) return;
     this.#transitions++;
     this.#emitPublish(row);
@@ -278,6 +283,7 @@ export class Summary {
 }
 
 function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): boolean {
+  // An outdated row is from before the region's last restore, and is published again even if its class is right.
   if (indexRow === undefined || indexRow.isOutdated === true) return true;
   return indexRow.class !== expected && !isNewerThanLocalData(indexRow);
 }

@@ -14,9 +14,13 @@ import type { BorderEffect, IndexSums } from "./messages.js";
 
 export type AuditRequest = Extract<BorderEffect, { kind: "read-sums" | "read-index" }>;
 
+function roundUpToPowerOfTwo(value: number): number {
+  return 2 ** Math.max(0, Math.ceil(Math.log2(value)));
+}
+
 export class AuditRounds {
   readonly #config: BorderConfig;
-  /** The parts that each remaining round will read. */
+  /** What each remaining round will read. `{ count: 16, wanted: [3, 9] }` means parts 3 and 9 out of 16. */
   #rounds: IndexParts[] = [];
   #underWay: AuditRequest | undefined;
   /** The publisher's own checksums at the time when it requested the router's. */
@@ -51,9 +55,9 @@ export class AuditRounds {
   }
 
   #startAudit(to: number, summary: Summary): AuditRequest {
-    const idealPartCount = Math.max(1, summary.appCount, this.#indexedRowCount) / this.#config.rowsPerPart;
-    // The number of parts must be a power of two. 1000 apps at 64 rows per part need 15.6 parts, and so get 16.
-    const count = Math.min(INDEX_PARTS_MAX, 2 ** Math.max(0, Math.ceil(Math.log2(idealPartCount))));
+    const rowCount = Math.max(1, summary.appCount, this.#indexedRowCount);
+    // For example, 1000 rows at 64 rows per part need 15.6 parts, and so get 16.
+    const count = Math.min(INDEX_PARTS_MAX, roundUpToPowerOfTwo(rowCount / this.#config.rowsPerPart));
     this.#sumsAtRequest = summary.sums(count);
     return { kind: "read-sums", to, count };
   }
@@ -68,21 +72,26 @@ export class AuditRounds {
     this.#underWay = undefined;
     this.#sumsAtRequest = [];
     this.#indexedRowCount = routerSums.rows;
-    const { rowsPerRound } = this.#config;
+    const isPartTooLarge = routerSums.rows / count > this.#config.rowsPerRound;
     // If even one part is too large for a round, start again. With the row count just saved, the parts will be smaller.
-    if (routerSums.rows / count > rowsPerRound && count < INDEX_PARTS_MAX) return undefined;
+    if (isPartTooLarge && count < INDEX_PARTS_MAX) return undefined;
     // Accept the old checksum too, because a row that was published meanwhile may not have reached the router in time.
     const wanted = summary.sums(count).flatMap((sum, part) => {
       const routerSum = routerSums.sums[part];
       const isInSync = routerSum === sum || routerSum === sumsAtRequest[part];
       return isInSync ? [] : part;
     });
-    const partsPerRound = Math.ceil((rowsPerRound * count) / Math.max(1, routerSums.rows, summary.appCount));
+    if (wanted.length === 0) this.finished++;
+    else this.#planRounds({ count, wanted }, Math.max(1, routerSums.rows, summary.appCount));
+    return { count, wanted };
+  }
+
+  /** Splits the differing parts into rounds of about `rowsPerRound` rows each. */
+  #planRounds({ count, wanted }: IndexParts, rowsInAllParts: number): void {
+    const partsPerRound = Math.ceil((this.#config.rowsPerRound * count) / rowsInAllParts);
     for (let at = 0; at < wanted.length; at += partsPerRound) {
       this.#rounds.push({ count, wanted: wanted.slice(at, at + partsPerRound) });
     }
-    if (wanted.length === 0) this.finished++;
-    return { count, wanted };
   }
 
   /** Completes a round. Returns false if `forget` was called while its request was in flight. */

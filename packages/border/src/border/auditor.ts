@@ -1,15 +1,13 @@
 /**
- * Runs the audits with which a region's publisher (`Border`) repairs missing and superfluous rows in the global index.
- * An audit compares the index with the summary, the publisher's own list of the region's apps:
+ * Repairs the global index, in which routers record which regions run each app. If `shop` starts while its region has
+ * no publisher (the agent that updates the index), other regions cannot find it. The publisher therefore regularly
+ * audits the index against the "summary", its own list of the region's apps:
  *
  * 1. `audit` asks a router for a checksum of each "part", a hash bucket of app names.
  * 2. `onSums` compares the checksums. Usually all match, and the audit is over.
  * 3. Otherwise, `audit` requests the differing parts' rows in rounds, and `onIndex` has the summary repair them.
  *
- * `AuditRounds` builds the requests. `#keeper.state`, if this agent has one, holds the summary and the `indexAudit`,
- * which decides which of the differing rows to repair.
- *
- * A request waits while another is in flight, or while the outbox has a backlog of rows to send.
+ * A request waits while another is in flight, or while there is a backlog of rows to publish.
  */
 import type { Now } from "@patina/base";
 import type { AuditRounds } from "./audit-rounds.js";
@@ -21,9 +19,13 @@ import type { SummaryKeeper } from "./summary-keeper.js";
 
 export class Auditor {
   readonly #config: BorderConfig;
+  /** Holds the summary, and the `indexAudit` that selects rows to repair. Without a summary, it has no `state`. */
   readonly #keeper: SummaryKeeper;
+  /** Queues the rows to publish, and chooses the router for the next request. */
   readonly #outbox: Outbox;
+  /** Builds the audit's requests, and remembers which one is in flight. */
   readonly #rounds: AuditRounds;
+  /** Collects requests and timers for the caller to perform. This class does no I/O. */
   readonly #effects: EffectQueue;
   /** True while this agent is the publisher, and the fleet has routers. */
   #isEnabled = false;
@@ -42,7 +44,7 @@ export class Auditor {
   /** Abandons any running audit. Call it when this agent starts or stops publishing. */
   reset({ isEnabled }: { readonly isEnabled: boolean }): void {
     this.#isEnabled = isEnabled;
-    this.#keeper.state?.indexAudit.begin();
+    this.#keeper.state?.indexAudit.begin(); // Forgets the removals that the abandoned audit had collected.
     this.#rounds.forget();
     this.#effects.cancelTimer("audit");
   }
@@ -71,11 +73,15 @@ export class Auditor {
 
   onSums(sums: IndexSums, now: Now): void {
     if (this.#rounds.underWay?.kind !== "read-sums") return;
-    if (this.#keeper.state === undefined || !this.#isEnabled) return this.#rounds.onFailed();
-    const differing = this.#rounds.onSums(sums, this.#keeper.state.summary);
-    if (differing !== undefined) this.#keeper.state.indexAudit.onDiffering(differing);
-    const needsSmallerParts = differing === undefined;
-    if (needsSmallerParts || differing.wanted.length > 0) this.audit(now);
+    const { state } = this.#keeper;
+    // If this agent has stopped publishing meanwhile, discard the response as if the request had failed.
+    if (state === undefined || !this.#isEnabled) return this.#rounds.onFailed();
+    const differingParts = this.#rounds.onSums(sums, state.summary);
+    // Without a result, the parts were too large to read, so start again with smaller ones.
+    if (differingParts === undefined) return this.audit(now);
+    state.indexAudit.onDiffering(differingParts);
+    const hasRowsToRead = differingParts.wanted.length > 0;
+    if (hasRowsToRead) this.audit(now);
   }
 
   onIndex(rows: readonly IndexedRow[], now: Now): void {
@@ -88,14 +94,13 @@ export class Auditor {
     // The summary knows nothing of an app whose local rows could never be read, so its index row is left alone.
     const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
     const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
-    this.#keeper.stepSummary(
-      { kind: "index", rows: indexAudit.compare(rows, neverReadableApps, now, round), parts: request.parts },
-      now,
-    );
+    const comparedRows = indexAudit.compare(rows, neverReadableApps, now, round);
+    // The summary responds by putting its corrections into the outbox.
+    this.#keeper.stepSummary({ kind: "index", rows: comparedRows, parts: request.parts }, now);
     if (!round.isLast) this.audit(now);
   }
 
-  /** Retries at the next router, because this one may still be loading its map. */
+  /** Retries at the next router, because this one may still be loading the index. */
   onAuditFailed(now: Now): void {
     const request = this.#rounds.underWay;
     if (request !== undefined) this.#outbox.onUnanswered(request.to);
@@ -107,10 +112,10 @@ export class Auditor {
     if (this.#isAuditWaiting) this.audit(now);
   }
 
-  /** Brings the next audit forward, but keeps `reportAuditMs` between audits, because the index may be large. */
+  /** Brings the next audit forward, but keeps a minimum interval between audits, because the index may be large. */
   auditSoon(now: Now): void {
-    const { reportGatherMs, reportAuditMs } = this.#config;
+    const { reportGatherMs: shortestDelayMs, reportAuditMs: shortestIntervalMs } = this.#config;
     const sinceLastAuditMs = now.monotonicMs - this.#auditedMs;
-    this.#effects.wakeAfter("audit", Math.max(reportGatherMs, reportAuditMs - sinceLastAuditMs), now);
+    this.#effects.wakeAfter("audit", Math.max(shortestDelayMs, shortestIntervalMs - sinceLastAuditMs), now);
   }
 }

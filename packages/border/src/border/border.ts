@@ -28,6 +28,7 @@ import { SummaryKeeper } from "./summary-keeper.js";
 
 export interface BorderOptions {
   readonly view: RegionView;
+  /** Increases with each restore of the region, so that index rows from before a restore can be recognised. */
   readonly generation: number;
   /** The number of routers; 0 for a standalone region. */
   readonly globals: number;
@@ -96,8 +97,7 @@ export class Border {
   }
 
   /**
-   * The class that the index should have for the app, or undefined if it should have no row. Without a complete
-   * summary, it is read from the region's rows.
+   * Whether the index should list the app as `serving`, as `standby`, or not at all (undefined).
    */
   advertised(app: string): PlacementClass | undefined {
     return this.#keeper.advertised(app);
@@ -111,23 +111,15 @@ export class Border {
   }
 
   #dispatch(input: BorderInput, now: Now): void {
-    const { gatherMs, restingGatherMs, roleMs } = this.#config;
     switch (input.kind) {
       case "start":
-        this.#roleReviewedMs = now.monotonicMs;
-        this.#keeper.keepSummary(this.#election.isAmongFirst(), now);
-        this.#examineApps(now);
-        return this.#effects.wakeAfter("role", roleMs, now);
+        return this.#start(now);
       case "touched":
-        if (this.#keeper.state === undefined) return;
-        this.#keeper.state.pending.touch(input.apps);
-        return this.#effects.wakeAfter("look", this.#isPublishing ? gatherMs : restingGatherMs, now);
+        return this.#scheduleExamination(input.apps, now);
       case "look":
         return this.#examineApps(now);
-      case "region-changed": {
-        const untilReviewAllowedMs = this.#roleReviewedMs + roleMs - now.monotonicMs;
-        return this.#effects.wakeAfter("role", Math.max(gatherMs, untilReviewAllowedMs), now);
-      }
+      case "region-changed":
+        return this.#scheduleRoleReview(now);
       case "wake":
         return this.#onWake(input.timer, now);
       case "sent":
@@ -159,6 +151,27 @@ export class Border {
     }
   }
 
+  #start(now: Now): void {
+    this.#roleReviewedMs = now.monotonicMs;
+    this.#keeper.keepSummary(this.#election.isAmongFirst(), now);
+    this.#examineApps(now);
+    this.#effects.wakeAfter("role", this.#config.roleMs, now);
+  }
+
+  /** The delay lets a burst of changes be examined together. */
+  #scheduleExamination(changedApps: readonly string[], now: Now): void {
+    if (this.#keeper.state === undefined) return;
+    this.#keeper.state.pending.touch(changedApps);
+    const delayMs = this.#isPublishing ? this.#config.gatherMs : this.#config.restingGatherMs;
+    this.#effects.wakeAfter("look", delayMs, now);
+  }
+
+  #scheduleRoleReview(now: Now): void {
+    const { gatherMs: shortestDelayMs, roleMs: shortestIntervalMs } = this.#config;
+    const untilReviewAllowedMs = this.#roleReviewedMs + shortestIntervalMs - now.monotonicMs;
+    this.#effects.wakeAfter("role", Math.max(shortestDelayMs, untilReviewAllowedMs), now);
+  }
+
   #onWake(timer: BorderTimer, now: Now): void {
     // Ignore a timer that has been cancelled or replaced.
     if ("atMs" in timer && !this.#effects.acceptTimer(timer.kind, timer.atMs)) return;
@@ -173,7 +186,7 @@ export class Border {
         this.#reviewRole(now);
         if (!this.#isPublishing) return;
         // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
-        if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#readLastHeartbeat();
+        if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#requestLastHeartbeat();
         else this.#sendHeartbeat();
         return this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
       case "audit":
@@ -199,18 +212,28 @@ export class Border {
    * all apps first.
    */
   #reviewRole(now: Now): void {
-    const { hasSynced, definition } = this.#view;
     this.#roleReviewedMs = now.monotonicMs;
-    // The definition, which comes from the schema, says how to derive apps from rows.
-    const hasCompleteData = hasSynced && definition !== undefined;
-    const isElected = hasCompleteData && this.#isElected(now);
-    if (!hasCompleteData) this.#failover.reset();
-    // `isAlarmed` means that the region's heartbeat is overdue, so that this agent may soon have to stand in.
-    this.#keeper.keepSummary(isElected || this.#failover.isAlarmed || this.#election.isAmongFirst(), now);
-    // Poll, because no event announces that an agent without peers now counts as synced, or that a schema has
-    // arrived late.
-    if (!hasCompleteData) this.#effects.wakeAfter("role", hasSynced ? this.#config.auditMs : this.#config.roleMs, now);
+    const { hasSynced } = this.#view;
+    const schemaDefinesApps = this.#view.definition !== undefined;
+    const isEligible = hasSynced && schemaDefinesApps;
+    if (!isEligible) this.#failover.reset();
+    const isElected = isEligible && this.#runElection(now);
+
+    const mayHaveToStandIn = this.#failover.isAlarmed;
+    const needsSummary = isElected || mayHaveToStandIn || this.#election.isAmongFirst();
+    this.#keeper.keepSummary(needsSummary, now);
+
+    if (!isEligible) {
+      // Poll, because no event announces a late schema, or that an agent without peers now counts as synced.
+      const { auditMs: schemaPollMs, roleMs: syncPollMs } = this.#config;
+      this.#effects.wakeAfter("role", hasSynced ? schemaPollMs : syncPollMs, now);
+    }
     this.#effects.wakeAt("role", this.#failover.nextCheckMs, now);
+    this.#assumeRole(isElected, now);
+  }
+
+  /** A newly elected agent first examines its remaining apps, after which `#examineApps` repeats the review. */
+  #assumeRole(isElected: boolean, now: Now): void {
     this.#isCatchingUp = isElected && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
     else if (isElected !== this.#isPublishing) this.#setPublishing(isElected, now);
@@ -236,16 +259,16 @@ export class Border {
     this.#auditor.audit(now);
   }
 
-  #isElected(now: Now): boolean {
+  #runElection(now: Now): boolean {
     const appCount = this.#keeper.state?.summary.appCount ?? 0;
     const situation = { isPublishing: this.#isPublishing, hasRouters: this.#hasRouters, appCount };
     const { isElected, isHeartbeatCheckDue } = this.#election.decide(situation, now);
-    if (isHeartbeatCheckDue) this.#readLastHeartbeat();
+    if (isHeartbeatCheckDue) this.#requestLastHeartbeat();
     return isElected;
   }
 
   /** Asks a router for the region's last heartbeat, which messages call its "standing". */
-  #readLastHeartbeat(): void {
+  #requestLastHeartbeat(): void {
     this.#effects.push({ kind: "read-standing", to: this.#outbox.preferred });
   }
 
@@ -255,8 +278,9 @@ export class Border {
     const alive = this.#view.members().filter(({ state }) => isUpFor("work", state));
     const agentUrls = [this.#view.api, ...alive.map(({ api }) => api)];
     const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
-    const highWater = this.#view.regionHighWater();
-    const beat = { highWater, apis, agents: alive.length + 1, apps: appCount + overflow.size };
+    const latestWrite = this.#view.regionHighWater();
+    const appsBeyondLimit = overflow.size;
+    const beat = { highWater: latestWrite, apis, agents: agentUrls.length, apps: appCount + appsBeyondLimit };
     this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferred, beat });
   }
 

@@ -3,8 +3,8 @@
  * agent sorts the running members by rendezvous hash, and so computes the same order.
  *
  * - The first agent publishes if it can reach half of the region's members (`voters`), or if the fleet has no routers.
- * - Any other agent watches the region's heartbeat at a router. `PublisherFailover` makes it a stand-in if that
- *   heartbeat stops, for example because the first agent's certificate has expired.
+ * - Any other agent, including a first agent that reaches too few members, watches the publisher's heartbeats at a
+ *   router. If they stop, for example because a certificate has expired, `PublisherFailover` lets it stand in.
  */
 import { isUpFor, type Now, rendezvous } from "@patina/base";
 import type { BorderConfig } from "./config.js";
@@ -38,7 +38,7 @@ export class Election {
   }
 
   decide({ isPublishing, hasRouters, appCount }: Situation, now: Now): Decision {
-    const runningNodes = this.#running();
+    const runningNodes = this.#runningNodeIds();
     const position = rendezvous("border", runningNodes).indexOf(this.#view.nodeId);
     const isFirst = position === 0;
     const reachesHalf = seesHalf(this.#view.voters(), new Set(runningNodes));
@@ -47,13 +47,15 @@ export class Election {
       this.#wasFirst = isFirst;
       return { isElected: isFirst, isHeartbeatCheckDue: false };
     }
-    // A new first agent must examine every app before it publishes, which is slow in a large region. `handOver` makes
-    // this agent its stand-in until its first heartbeat appears.
+    // A new first agent must examine every app before it publishes, which is slow in a large region. To avoid a gap,
+    // `handOver` keeps the previous publisher going as a stand-in until the new one has sent a heartbeat.
     const wasOvertaken = isPublishing && this.#wasFirst && reachesHalf;
-    if (wasOvertaken && appCount >= this.#config.handOverFromApps) this.#failover.handOver();
+    const isLargeRegion = appCount >= this.#config.handOverFromApps;
+    if (wasOvertaken && isLargeRegion) this.#failover.handOver();
     this.#wasFirst = false;
     const isHeartbeatCheckDue = this.#failover.isCheckDue(position, now);
-    return { isElected: this.#failover.isNeeded, isHeartbeatCheckDue };
+    const isStandingIn = this.#failover.isNeeded;
+    return { isElected: isStandingIn, isHeartbeatCheckDue };
   }
 
   /**
@@ -62,12 +64,12 @@ export class Election {
    */
   isAmongFirst(): boolean {
     const { hasSynced, nodeId } = this.#view;
-    const expected = new Set([...this.#running(), ...(hasSynced ? [] : this.#view.voters())]);
+    const expected = new Set([...this.#runningNodeIds(), ...(hasSynced ? [] : this.#view.voters())]);
     return rendezvous("border", expected).indexOf(nodeId) < this.#config.keepersMax;
   }
 
   /** The node ids of this agent and of all running members. */
-  #running(): string[] {
+  #runningNodeIds(): string[] {
     const running = this.#view.members().filter(({ state }) => isUpFor("presence", state));
     return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
   }

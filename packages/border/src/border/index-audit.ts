@@ -1,14 +1,14 @@
 /**
- * Compares a region's rows in the global index with its publisher's data, and decides which differences to correct. An
- * index row that is newer than the data may reflect changes that have not reached this agent yet, so it is left alone
- * at first:
+ * Decides which rows of the global index a region's publishing agent may correct. Suppose the index says that `shop`
+ * runs in this region, but this agent's database has no such app. Either the row is stale, or `shop` is so new that it
+ * has not replicated here yet. To tell which, the row's timestamp (`highWater`) is compared with the local data's:
  *
- *   older than the data ────────────────────────────────────────────► corrected at once
- *   newer ──nothing arrives for `settledMs`──┬─ the app runs here ──► published again, whoever is down
- *                                            └─ the app is not here ► removed, if this agent can reach most members
+ * - An older row is corrected at once.
+ * - A newer row is left alone for `settledMs`, so that the change behind it can arrive. Then a missing app is always
+ *   published again, but a superfluous row (a "ghost") is removed only if this agent can reach most members.
  *
- * The rules favour keeping rows. A superfluous row (a "ghost") only costs routers one request, whereas a missing row
- * hides an app. The smaller side of a network partition must not remove apps that only the larger side has.
+ * The rules favour keeping rows. A ghost only costs routers one request, whereas a missing row hides an app. The
+ * smaller side of a network partition must not remove apps that only the larger side has.
  */
 import { amongParts, type Hlc, hlcToMs, type IndexParts, isUpFor, type Now, partOf } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -34,7 +34,9 @@ interface NewerRow {
 
 export interface IndexAuditParts {
   readonly view: RegionView;
+  /** This agent's list of the region's apps, which publishes the corrections. */
   readonly summary: Summary;
+  /** Increases each time the region is restored from a backup. */
   readonly generation: number;
   readonly config: BorderConfig;
 }
@@ -48,6 +50,7 @@ export interface Round {
 const SINGLE_ROUND: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
+  /** This class's dependencies. Everywhere else, "parts" are hash buckets. */
   readonly #parts: IndexAuditParts;
   /** Apps published since the index was requested: the index may show their old rows. */
   #justPublished = new Set<string>();
@@ -96,7 +99,7 @@ export class IndexAudit {
     now: Now,
     { parts, isLast } = SINGLE_ROUND,
   ): IndexRow[] {
-    const { summary, config } = this.#parts;
+    const { summary } = this.#parts;
     const isWanted = amongParts(parts);
     const isInRound = (app: string): boolean => isWanted(partOf(app));
     const skippedApps = new Set([...this.#justPublished, ...unreadable]);
@@ -105,15 +108,20 @@ export class IndexAudit {
     const rowsToCompare = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
     const compared = rowsToCompare.map((row) => this.#compareRow(row, newer, now));
     this.#newer = newer;
+    // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
+    const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
+    return [...this.#deferGhostsToLastRound(compared, isLast), ...assumedCorrect];
+  }
+
+  /** Returns the rows without their ghosts, except in the last round, which gets the ghosts of all rounds. */
+  #deferGhostsToLastRound(rows: readonly IndexRow[], isLastRound: boolean): IndexRow[] {
+    const { summary, config } = this.#parts;
     const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;
-    const ghosts = [...this.#ghosts.filter(isGhost), ...compared.filter(isGhost)];
-    this.#ghosts = isLast ? [] : ghosts.slice(0, config.summary.appsMax);
-    return [
-      ...compared.filter((row) => !isGhost(row)),
-      ...(isLast ? ghosts : []),
-      // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
-      ...[...skippedApps].map((app) => ({ app, class: summary.advertised(app) })),
-    ];
+    // Check the earlier ghosts again, because their apps may have appeared since.
+    const ghosts = [...this.#ghosts, ...rows].filter(isGhost);
+    const otherRows = rows.filter((row) => !isGhost(row));
+    this.#ghosts = isLastRound ? [] : ghosts.slice(0, config.summary.appsMax);
+    return isLastRound ? [...otherRows, ...ghosts] : otherRows;
   }
 
   /**
@@ -122,25 +130,29 @@ export class IndexAudit {
    */
   #compareRow(row: IndexedRow, newer: Map<string, NewerRow>, now: Now): IndexRow {
     const { view, summary, generation } = this.#parts;
-    const { app, class: cls } = row;
-    const isOfEarlierGeneration = row.generation < generation;
+    const { app, class: indexClass } = row;
+    const predatesRestore = row.generation < generation;
     const localClass = summary.classOf(app);
     // Nearly all rows are correct. A row from before a restore is still published once more, because an agent of the
     // old generation could otherwise overwrite it.
-    if (cls === localClass) return { app, class: cls, isOutdated: isOfEarlierGeneration };
-    const detailHighWater = view.highWater(app);
-    // A row of an earlier generation contains nothing that this agent could have missed.
-    const highWater = isOfEarlierGeneration ? 0n : row.highWater;
-    const withRealTimestamps = { app, class: cls, highWater, detailHighWater };
-    if (highWater < detailHighWater) return withRealTimestamps; // The data is newer, so the row gets repaired.
+    if (indexClass === localClass) return { app, class: indexClass, isOutdated: predatesRestore };
+
+    const localTime = view.highWater(app);
+    // A row from before a restore contains nothing that this agent could have missed.
+    const indexTime = predatesRestore ? 0n : row.highWater;
+    const withRealTimestamps = { app, class: indexClass, highWater: indexTime, detailHighWater: localTime };
+    if (indexTime < localTime) return withRealTimestamps; // The data is newer, so the row gets repaired.
+
     // To repair a row that is not older than the data, the data must claim to be one tick later than the row.
-    const forcedRepair = { app, class: cls, highWater, detailHighWater: highWater + 1n };
-    const isEarlierCorrection = highWater - detailHighWater <= CORRECTIONS_MAX;
+    const forcedRepair = { ...withRealTimestamps, detailHighWater: indexTime + 1n };
+    const isEarlierCorrection = indexTime - localTime <= CORRECTIONS_MAX;
     if (isEarlierCorrection) return forcedRepair;
+
+    // The row is really newer. The wait for its change starts now, unless an earlier audit saw the same row.
     const before = this.#newer.get(app);
-    const newerRow = before?.highWater === highWater ? before : { highWater, sinceMs: now.monotonicMs };
+    const newerRow = before?.highWater === indexTime ? before : { highWater: indexTime, sinceMs: now.monotonicMs };
     newer.set(app, newerRow);
-    const understatesApp = presenceLevel(localClass) > presenceLevel(cls);
+    const understatesApp = presenceLevel(localClass) > presenceLevel(indexClass);
     const isWrong = this.#isWrong(newerRow, understatesApp, now);
     return isWrong ? forcedRepair : withRealTimestamps;
   }
@@ -152,13 +164,13 @@ export class IndexAudit {
   #isWrong({ highWater, sinceMs }: NewerRow, understatesApp: boolean, now: Now): boolean {
     const { view, config } = this.#parts;
     const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
-    if (!this.#hasCompleteView()) return understatesApp && hasWaited;
+    if (!this.#hasCompleteData()) return understatesApp && hasWaited;
     // There is no need to wait if this agent already has changes that are more than `settledMs` later than the row.
     return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
   }
 
-  /** True if no version is missing, and most of the members are either alive or have stopped cleanly. */
-  #hasCompleteView(): boolean {
+  /** True if no transaction is missing here, and most of the members are either alive or have stopped cleanly. */
+  #hasCompleteData(): boolean {
     const { view } = this.#parts;
     if (view.hasGaps()) return false;
     const accountedFor = view.members().filter(({ state }) => isUpFor("completeness", state));
@@ -166,7 +178,8 @@ export class IndexAudit {
   }
 }
 
-function presenceLevel(cls: PlacementClass | undefined): number {
-  if (cls === undefined) return 0;
-  return cls === "standby" ? 1 : 2;
+/** Ranks how much of an app is running: absent < standby < serving. */
+function presenceLevel(appClass: PlacementClass | undefined): number {
+  if (appClass === undefined) return 0;
+  return appClass === "standby" ? 1 : 2;
 }

@@ -14,8 +14,9 @@ import type { PublishedHeartbeat } from "./publisher-failover.js";
 
 export interface IndexedRow {
   readonly app: string;
-  /** Undefined for a removed row. */
+  /** Whether the app is `serving` or on `standby` in the region. Undefined for a removed row. */
   readonly class: PlacementClass | undefined;
+  /** Increases with each restore of the region, so a lower number marks a row from before a restore. */
   readonly generation: number;
   /** The row's timestamp, which comes from the latest change to the app's data. */
   readonly highWater: Hlc;
@@ -31,7 +32,7 @@ export interface Heartbeat {
   readonly apps: number;
 }
 
-/** The number and the checksums of this region's rows in a router's map. */
+/** The number and the checksums of this region's rows in a router's copy of the index. */
 export interface IndexSums {
   readonly rows: number;
   /** One checksum for each part of the rows, or null for a part that must be read in any case. */
@@ -45,6 +46,7 @@ export type BorderTimer =
   | { readonly kind: "retry" }
   /** `atMs` identifies the timer, which may since have been replaced by one that is due sooner. */
   | { readonly kind: Deadline; readonly atMs: number }
+  /** A timer of `Summary`, the publisher's list of apps, which delays the removal of an app that has disappeared. */
   | { readonly kind: "summary"; readonly timer: SummaryTimer };
 
 export type BorderInput =
@@ -64,7 +66,7 @@ export type BorderInput =
   | { readonly kind: "index"; readonly rows: readonly IndexedRow[] }
   | { readonly kind: "index-failed" }
   | { readonly kind: "heartbeat-failed"; readonly to: number }
-  /** The region's last heartbeat at the global tier, as requested; undefined without one. */
+  /** The region's last heartbeat at a router, as requested; undefined without one. */
   | { readonly kind: "standing"; readonly standing: PublishedHeartbeat | undefined }
   | { readonly kind: "standing-failed"; readonly to: number }
   /** The list of routers has changed. It never becomes empty. */
@@ -103,7 +105,7 @@ export type BorderEffect =
 export interface BorderCounts extends Omit<SummaryCounts, "suppressed"> {
   /** Rows that a router has acknowledged. */
   readonly published: number;
-  /** Rows of unanswered messages. They may have been written, and are sent again, possibly to another global agent. */
+  /** Rows of unanswered messages. They may have been written, and are sent again, possibly to another router. */
   readonly unanswered: number;
   /** Rows that are being sent. */
   readonly waiting: number;

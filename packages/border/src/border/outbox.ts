@@ -12,11 +12,13 @@ import type { BorderConfig } from "./config.js";
 
 export interface SummaryRow {
   readonly app: string;
-  /** Undefined removes the row. */
+  /** Whether the app is `serving` or on `standby` in the region. Undefined removes the row. */
   readonly class: PlacementClass | undefined;
+  /** The row's timestamp. In the index, the later row wins. */
   readonly highWater: Hlc;
 }
 
+/** The outbox does no I/O. Its caller answers `send` with `onSent` or `onSendFailed`, and `wake` with `onRetry`. */
 export type OutboxEffect =
   /** `to` is a router's position in the region's order of preference. */
   | { readonly kind: "send"; readonly to: number; readonly rows: readonly SummaryRow[] }
@@ -103,7 +105,9 @@ export class Outbox {
     this.#underWay = undefined;
     this.#isRetrying = true;
     const { retryMinMs, retryMaxMs } = this.#config;
-    const afterMs = Math.min(retryMaxMs, retryMinMs * 2 ** Math.min(this.#failures++, 10));
+    const doublings = Math.min(this.#failures, 10);
+    const afterMs = Math.min(retryMaxMs, retryMinMs * 2 ** doublings);
+    this.#failures++;
     return [{ kind: "wake", afterMs, timer: { kind: "retry" } }];
   }
 

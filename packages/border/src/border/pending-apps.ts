@@ -9,7 +9,7 @@ import type { RegionView } from "./region-view.js";
 
 export interface ExaminedApp {
   readonly app: string;
-  /** Undefined if the app is absent or has an invalid name, and `unreadable` if the definition fails on its rows. */
+  /** `serving`, `standby`, or `unreadable` if the SQL fails. Undefined if the app is absent or has an invalid name. */
   readonly class: PlacementClass | "unreadable" | undefined;
 }
 
@@ -57,14 +57,17 @@ export class PendingApps {
     return true;
   }
 
-  /** Examines up to `appsMax` changed apps. An app that remains unreadable is returned once. */
+  /** Examines up to `appsMax` changed apps. An unreadable app is returned only when it first becomes unreadable. */
   examine(appsMax: number): ExaminedApp[] {
     const examined: ExaminedApp[] = [];
     let left = appsMax;
     for (const app of this.#touched) {
       if (left-- === 0) break;
       this.#touched.delete(app);
-      const cls = this.#publishableClass(app);
+      const localClass = this.#view.classOf(app);
+      const nameProblem = appNameProblem(app);
+      if (nameProblem !== undefined) this.#trackInvalidName(app, nameProblem, localClass !== undefined);
+      const cls = nameProblem === undefined ? localClass : undefined;
       const remainsUnreadable = cls === "unreadable" && this.#unreadable.has(app);
       if (remainsUnreadable) continue;
       if (cls === "unreadable") this.#unreadable.add(app);
@@ -74,12 +77,8 @@ export class PendingApps {
     return examined;
   }
 
-  #publishableClass(app: string): ExaminedApp["class"] {
-    const cls = this.#view.classOf(app);
-    const problem = appNameProblem(app);
-    if (problem === undefined) return cls;
-    if (cls === undefined) this.unpublishable.delete(app);
+  #trackInvalidName(app: string, problem: string, appExists: boolean): void {
+    if (!appExists) this.unpublishable.delete(app);
     else if (this.unpublishable.size < UNPUBLISHABLE_MAX) this.unpublishable.set(app, problem);
-    return undefined;
   }
 }

@@ -8,13 +8,13 @@
  * 3. It stops when it sees another agent's heartbeat. Its own heartbeats would overwrite that one, so it replaces every
  *    second heartbeat with a check. Any other publisher will have sent a heartbeat in between.
  *
- * An agent that reaches less than half of its region may be isolated, or a clone of another host. It therefore
- * publishes only as a stand-in, even if it is first in the order.
+ * The caller, `Election`, also applies these steps to the first agent if that agent reaches less than half of its
+ * region, because it may be isolated, or a clone of another host.
  */
 import { type Now, usableApi } from "@patina/base";
 import type { BorderConfig } from "./config.js";
 
-/** The region's last heartbeat at a global agent. */
+/** The region's last heartbeat at a router. */
 export interface PublishedHeartbeat {
   readonly ageMs: number;
   /** The URL of the agent that sent it. */
@@ -72,7 +72,10 @@ export class PublisherFailover {
     this.#skippedLastHeartbeat = false;
   }
 
-  /** `place`: this agent's place in the order, 0 for the first. Returns true when a check is due. */
+  /**
+   * Advances the schedule of checks, which the first call starts, and returns true if the caller must check now.
+   * `place` is this agent's position in the order: place 1 checks every 2 heartbeats, place 2 every 4, and so on.
+   */
   isCheckDue(place: number, { monotonicMs }: Now): boolean {
     const everyMs = this.#config.heartbeatMs * 2 ** Math.min(place, RAREST_PLACE);
     if (this.#nextCheckMs === NOT_WATCHING) this.#nextCheckMs = monotonicMs + everyMs;
@@ -83,8 +86,8 @@ export class PublisherFailover {
   }
 
   /**
-   * Call it whenever a heartbeat is due. Returns true if this agent should check for another publisher instead of
-   * sending it.
+   * Call it exactly once per due heartbeat. For a stand-in, the result alternates between true (check for another
+   * publisher) and false (send the heartbeat). For a regular publisher, it is always false.
    */
   shouldCheckInsteadOfHeartbeat(): boolean {
     this.#skippedLastHeartbeat = this.#isStandingIn && !this.#skippedLastHeartbeat;

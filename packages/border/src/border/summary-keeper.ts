@@ -20,12 +20,13 @@ import type { EffectQueue } from "./effect-queue.js";
 
 export class SummaryKeeper {
   readonly #view: RegionView;
+  /** Increases each time the region is restored from a backup. */
   readonly #generation: number;
   readonly #config: BorderConfig;
   readonly #outbox: Outbox;
   readonly #rounds: AuditRounds;
   readonly #effects: EffectQueue;
-  /** Set only while this agent is the publisher, or among the next in line. */
+  /** The summary, its pending apps and its audit. Set only on the publisher, and on the agents next in line. */
   #state: PublisherState | undefined;
   /** The counters of summaries that have been discarded, so that the totals never decrease. */
   readonly #discardedCounts = { transitions: 0, repaired: 0 };
@@ -50,6 +51,7 @@ export class SummaryKeeper {
     return this.#state;
   }
 
+  /** Counts published changes (`transitions`), `repaired` index rows, and removals now `held` for an operator. */
   get counts(): Pick<BorderCounts, "transitions" | "repaired" | "held"> {
     const counts = this.#state?.summary.counts;
     const transitions = this.#discardedCounts.transitions + (counts?.transitions ?? 0);
@@ -93,9 +95,9 @@ export class SummaryKeeper {
     const { pending, summary } = this.#state;
     for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
       // An app without a class is gone. It is always passed on, because the summary may still have it in `overflow`.
-      const hasChanged = cls === undefined || cls !== summary.classOf(app);
+      const mustTellSummary = cls === undefined || cls !== summary.classOf(app);
       if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
-      else if (hasChanged)
+      else if (mustTellSummary)
         this.stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
     }
   }
@@ -105,14 +107,25 @@ export class SummaryKeeper {
     if (this.#state === undefined) return;
     const { summary, indexAudit } = this.#state;
     for (const effect of summary.handle(input, now)) {
-      if (effect.kind === "publish" || effect.kind === "withdraw") {
-        const { app, highWater } = effect;
-        // An audit compares the index with the summary. If one is in flight, its response may still show the old row.
-        if (this.#rounds.underWay !== undefined) indexAudit.onPublished(app);
-        this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
-      } else if (effect.kind === "wake") {
-        this.#effects.push({ kind: "wake", afterMs: effect.afterMs, timer: { kind: "summary", timer: effect.timer } });
-      } else this.#effects.push(effect);
+      switch (effect.kind) {
+        case "publish":
+        case "withdraw": {
+          const { app, highWater } = effect;
+          // An audit that is reading the index right now may still see the old row, and must not try to repair it.
+          const isAuditInFlight = this.#rounds.underWay !== undefined;
+          if (isAuditInFlight) indexAudit.onPublished(app);
+          this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
+          break;
+        }
+        case "wake":
+          // Label the timer, so that `Border` passes it back to the summary when it fires.
+          this.#effects.push({ ...effect, timer: { kind: "summary", timer: effect.timer } });
+          break;
+        case "held":
+        case "repair":
+        case "refused":
+          this.#effects.push(effect); // These are only reports for the operator.
+      }
     }
   }
 }

@@ -4,7 +4,8 @@
  * which is deleted afterwards. The store gets one of three levels:
  *
  * - `create-only`: no test fails, and the store never overwrites an object.
- * - `rendezvous-only`: two writers of one key may overwrite each other. Agents avoid that by using different keys.
+ * - `rendezvous-only`: the URL turns conditional writes off (`create_only=0`), so two writers of one key may overwrite
+ *   each other. Agents avoid that by using different keys, but restores must run one at a time.
  * - `unusable`: a test has failed.
  */
 import { AppError } from "@patina/base";
@@ -14,7 +15,8 @@ import { examineBucket } from "./examine-bucket.js";
 import { advice, bad, type Examination, good, type StoreUsability, type Probe, probe } from "./examination.js";
 
 /**
- * The largest acceptable clock difference. A larger one distorts the ages of claims and of objects that await deletion.
+ * The largest acceptable clock difference. A larger one distorts the ages of objects that await deletion, and of those
+ * with which agents reserve a job, such as taking the next checkpoint.
  * S3 itself rejects requests once the difference reaches 15 minutes.
  */
 const SKEW_MS_MAX = 60_000;

@@ -23,7 +23,7 @@ import {
 import { isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import type { Access } from "./access.js";
 import { fileStoreError } from "./file-errors.js";
-import { accessOf, grant, inFolder } from "./folder.js";
+import { accessOf, type Folder, grant, inFolder } from "./folder.js";
 import { tryReadingAndWritingIn, tryWritingIn } from "./permission-trial.js";
 
 export const TMP = ".tmp";
@@ -50,14 +50,13 @@ export class FileObjectStore implements ObjectStore {
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
     const folderNames = key.split("/").slice(0, -1);
-    return this.#withErrorContext("write", key, async () =>
-      inFolder(this.#root, folderNames, async (folder) =>
-        this.#temporaries.withFile(bytes, accessOf(folder), async (temporary) => {
-          await this.#temporaries.deleteAbandonedOnce(temporary);
-          return linkIfAbsent(temporary, join(folder.path, basename(key)));
-        }),
-      ),
-    );
+    const writeInto = async (folder: Folder): Promise<"created" | "exists"> =>
+      this.#temporaries.withFile(bytes, accessOf(folder), async (temporary) => {
+        await this.#temporaries.deleteAbandonedOnce(temporary);
+        return linkIfAbsent(temporary, join(folder.path, basename(key)));
+      });
+    // `inFolder` creates any missing folders first.
+    return this.#withErrorContext("write", key, async () => inFolder(this.#root, folderNames, writeInto));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {

@@ -1,7 +1,7 @@
 /**
  * Walks down to a folder, such as `v1/iad/m`, in an object store that is a directory, and creates any missing folders
  * on the way. `FileObjectStore` does this for each write. Several Unix users may use one store, so a new folder
- * inherits its parent's `Access`: its owner, its group, and whether it is "shared", which lets that group use it too.
+ * inherits its parent's `Access`: its owner, its group, and whether it is "shared" with that group through setgid.
  *
  * Root needs special care, because another user could replace a folder with a symbolic link, and so make root write
  * outside the store. Root therefore opens one folder after the other without following symbolic links. It then
@@ -102,12 +102,14 @@ async function openFolder(path: string, name: string, flags: number): Promise<Fo
 async function enter(parent: Folder, name: string): Promise<Folder> {
   const path = join(parent.path, name);
   const displayPath = join(parent.name, name);
-  if (parent.handle === undefined) return folderAt(path);
+  const isSuperuser = parent.handle !== undefined;
+  if (!isSuperuser) return folderAt(path);
   if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, displayPath, OPEN_FOLDER);
   try {
     return await openFolder(path, displayPath, OPEN_FOLDER | constants.O_NOFOLLOW);
   } catch (cause) {
-    if (!isErrno(cause, "ELOOP", "ENOTDIR") || !(await lstat(path)).isSymbolicLink()) throw cause;
+    const isLink = isErrno(cause, "ELOOP", "ENOTDIR") && (await lstat(path)).isSymbolicLink();
+    if (!isLink) throw cause;
     const message = `${displayPath} is a symbolic link, which root does not follow in a store that other users can change`;
     throw Object.assign(new Error(message, { cause }), { code: "ELOOP" });
   }
@@ -158,17 +160,22 @@ async function createInThisProcess(parent: Folder, name: string, access: Access 
     throw error;
   }
   if (access === undefined) return;
-  const handle = await open(path, OPEN_FOLDER | constants.O_NOFOLLOW);
-  try {
-    await grant(handle, access);
-    if (!access.isShared || isShared(await handle.stat())) return;
-  } finally {
-    await handle.close();
-  }
+  if (await tryGrantingFolder(path, access)) return;
   // The folder could not be shared. Keeping it would lock the other hosts out permanently, whereas a failed write is
   // retried.
   await rmdir(path);
   throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, name)} for the store's group`);
+}
+
+/** Applies `access` to a new folder. Returns false if the folder should be shared, but still is not. */
+async function tryGrantingFolder(path: string, access: Access): Promise<boolean> {
+  const handle = await open(path, OPEN_FOLDER | constants.O_NOFOLLOW);
+  try {
+    await grant(handle, access);
+    return !access.isShared || isShared(await handle.stat());
+  } finally {
+    await handle.close();
+  }
 }
 
 /**

@@ -12,6 +12,7 @@ import type { ObjectStore } from "../object-store.js";
 import { GRACE_MS, PIN_FOR_MS } from "./gc-timing.js";
 import { readTrashLists } from "./trash-list.js";
 
+/** A pin expires after `PIN_FOR_MS`, so a running restore has to keep renewing it. */
 const RENEWALS_PER_LIFETIME = 3;
 /**
  * Each renewal writes a new numbered pin. This limit is enough for a thousand nodes that restore one checkpoint for
@@ -51,12 +52,17 @@ export async function readPins(objects: ObjectStore, cluster: string, nowMs: num
   return pins;
 }
 
+/** Returns 7 for `pins/<id>/0007.json`. */
+function pinNumberOf(key: string): number {
+  return Number(/(\d+)\.json$/.exec(key)?.[1]);
+}
+
 /** Returns the pin's key, or undefined if no pin can be written. */
 async function putPin(objects: ObjectStore, cluster: string, id: string): Promise<string | undefined> {
   return ignoringStoreErrors(async () => {
     // Objects cannot be overwritten, so continue after the highest pin number, and skip any that others take meanwhile.
     const lastPinKey = (await objects.list(`${pinPrefix(cluster)}${id}/`)).at(-1)?.key;
-    const firstFreeNumber = lastPinKey === undefined ? 0 : Number(/(\d+)\.json$/.exec(lastPinKey)?.[1]) + 1;
+    const firstFreeNumber = lastPinKey === undefined ? 0 : pinNumberOf(lastPinKey) + 1;
     for (let n = firstFreeNumber; n < PINS_MAX; n++) {
       const key = pinKey(cluster, id, n);
       if ((await objects.putIfAbsent(key, canonicalBytes({ fmt: 1 }))) === "created") return key;
@@ -73,8 +79,9 @@ async function assertNotBeingDeleted(objects: ObjectStore, cluster: string, id: 
   const nowMs = await objects.now();
   // One pin lifetime is subtracted as a safety margin.
   const isNearlyPastGrace = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
-  // Trash lists are large, so do not read them for a checkpoint that is too young to be on a list that is due.
-  if (!isNearlyPastGrace(partsOfId(id)?.takenAtMs ?? 0)) return;
+  // A checkpoint cannot have been marked before it was taken, so for a recent one, skip reading the large trash lists.
+  const earliestPossibleMarkMs = partsOfId(id)?.takenAtMs ?? 0;
+  if (!isNearlyPastGrace(earliestPossibleMarkMs)) return;
   const isDueForSweep = (await readTrashLists(objects, cluster)).some(
     (it) => it.manifests.has(id) && isNearlyPastGrace(it.markedAtMs),
   );

@@ -22,7 +22,7 @@ export async function pinnedByHistory(
   const reasons = new Map<string, string>();
   try {
     const record = await latestGeneration(objects, cluster);
-    // `manifestId` names the initial checkpoint, and is null if the generation started empty.
+    // Each restore stores a record, whose `manifestId` names its initial checkpoint, or is null if it started empty.
     if (record !== undefined && record.manifestId !== null)
       reasons.set(record.manifestId, `generation ${record.generation} began with it`);
   } catch (thrown) {
@@ -39,10 +39,15 @@ export async function pinnedByHistory(
   return reasons;
 }
 
-/** Returns the checkpoints that agents have noted as `ahead` of their data, unless `newest` has those writes by now. */
+/**
+ * An agent that finds a checkpoint with writes that its database lacks leaves a note in the store. The note has the
+ * cause `ahead`, and that checkpoint's id and version vector (`holdings`). This returns the ids from those notes,
+ * unless `newest` has their writes by now.
+ */
 async function checkpointsAheadOf(objects: ObjectStore, cluster: string, newest: CatalogEntry): Promise<string[]> {
   const notes = await readLostWrites(objects, cluster, newest.generation);
   if (notes.length === 0) return [];
+  // If the newest checkpoint's description is unreadable, assume that it has none of the writes.
   const noWrites = { holdings: {} };
   const newestWrites = (await tryReadManifest(objects, cluster, newest.id)) ?? noWrites;
   return notes.filter((note) => note.cause === "ahead" && !includes(newestWrites, note)).map(({ id }) => id);

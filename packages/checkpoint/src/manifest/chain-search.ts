@@ -23,7 +23,7 @@ import { readChain } from "./read-chain.js";
 import { isSuperseded } from "./superseded.js";
 import { vanishedBases } from "./vanished-bases.js";
 
-/** The manifests to restore in order: a base, and the deltas after it. */
+/** The descriptions (manifests) of the checkpoints to restore, in order: a base, and the deltas after it. */
 export type Chain = readonly Manifest[];
 
 /**
@@ -51,6 +51,7 @@ export class ChainSearch {
   readonly #objects: ObjectStore;
   readonly #cluster: string;
   readonly #candidates: Candidates;
+  /** Remembers the damaged checkpoints, and excludes every checkpoint that builds on one of them. */
   readonly #damage: KnownDamage;
   #tries = 0;
 
@@ -69,9 +70,11 @@ export class ChainSearch {
    */
   static async from(objects: ObjectStore, cluster: string, which: string): Promise<ChainSearch> {
     const { newest, listed } = await newestByDate(objects, cluster, which);
-    const isId = newest === which;
+    const isId = newest === which; // Only an id resolves to itself.
     if (isId) return new ChainSearch(objects, cluster, which);
-    const search = new ChainSearch(objects, cluster, await historyUpTo(objects, cluster, listed.toReversed(), newest));
+    const candidates = await historyUpTo(objects, cluster, listed.toReversed(), newest);
+    const search = new ChainSearch(objects, cluster, candidates);
+    // The newest checkpoint in the listing is not really the latest if later ones have been deleted from the store.
     const generation = partsOfId(newest)?.generation ?? INITIAL_CHECKPOINT_GENERATION;
     if (which === "latest" && generation !== INITIAL_CHECKPOINT_GENERATION) await search.findVanished(generation);
     return search;
@@ -166,7 +169,8 @@ export class ChainSearch {
     if (candidates.kind === "single") return hasDamage ? [] : [candidates.id];
     const usable = hasDamage ? await this.#withoutDamage(candidates.newestFirst) : candidates.newestFirst;
     // The initial checkpoints of all restores share one generation number, but are not branches of one history.
-    const compared = usable[0]?.generation === INITIAL_CHECKPOINT_GENERATION ? usable.slice(0, 1) : usable;
+    const isNewestInitial = usable[0]?.generation === INITIAL_CHECKPOINT_GENERATION;
+    const compared = isNewestInitial ? usable.slice(0, 1) : usable;
     return findTips(this.#objects, this.#cluster, compared, async (id) => this.#damage.checkUsable(id));
   }
 

@@ -1,7 +1,10 @@
 /**
- * Protects the small records that a cluster keeps beside its checkpoints. They say which generation the last restore
- * began, which fleet owns the store (owner records), and which hosts are revoked (notices). Each is written only once,
- * so a bucket's expiry rule would eventually delete it.
+ * Protects a cluster's permanent records from a bucket rule such as "delete objects after 30 days". Unlike checkpoints,
+ * these small objects are written only once, so such a rule would eventually delete them:
+ *
+ * - A generation record gives the number of a restore, and the checkpoint from which the cluster started again.
+ * - An owner record says which fleet may write to the store.
+ * - A notice tells a host that it has been revoked.
  *
  * The records are therefore copied into one object, the spare. Every five minutes, agents call this file to write a new
  * spare if one is due, and to recreate missing records from it. Nothing is overwritten or deleted.

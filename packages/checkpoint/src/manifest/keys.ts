@@ -1,6 +1,9 @@
 /**
  * Builds and parses the keys of all objects that a cluster keeps in the object store. The layout must stay compatible
- * between releases, because a checkpoint outlives the release that took it. All keys start with `v1/<cluster>/`:
+ * between releases, because a checkpoint outlives the release that took it.
+ *
+ * A checkpoint is a backup: either a base (a full image of the database) or a delta (the changes since an earlier
+ * checkpoint). The generation number increases with each restore. All keys start with `v1/<cluster>/`:
  *
  *     m/<id>.json                       a manifest, which describes a checkpoint and makes it exist. The id is
  *                                       g<generation>-<time>-<level>-<hash>, so later checkpoints sort last
@@ -8,7 +11,7 @@
  *                                       <name>.<copy> is one of several objects with that content: see `upload.ts`
  *     damaged/<first 2 of name>/<name>.json    marks that chunk's object as damaged
  *     damaged/m/<id>.json               marks a checkpoint that restores the wrong rows from intact objects
- *     claims/<generation>-<work>-<period>/<attempt>.json    says which member does the work of a period
+ *     claims/<generation>-<work>-<period>/<attempt>.json    reserves one run of a recurring job for one member
  *     claims/probes/<random>.json       shows a command which store an agent uses; pruned like a claim
  *     claims/waiting/<generation>/<minute>.json    says why agents without data are waiting; pruned like a claim
  *     epochs/<10 digits>.json           the record that opened a generation (the period between two restores)
@@ -17,7 +20,7 @@
  *     revoked/<node>.json               a notice that tells a host that it has been revoked
  *     spare/<10 digits, descending>.json    copies of the newest generation record, the owners and the notices
  *     v/<id of a base>/<time>-<node>.json    a proof, which is the record of a successful test restore
- *     lost/<generation>/<id>.json       the versions of a checkpoint with writes that the members may lack
+ *     lost/<generation>/<id>.json       names a checkpoint with writes that the members may lack
  *     pins/<id>/<n>.json                protects a checkpoint that is being restored
  *     trash/<time>-<by>.json            a trash list, which names objects that will be deleted a day later
  */

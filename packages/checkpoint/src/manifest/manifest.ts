@@ -14,13 +14,14 @@ import { formatHoldings } from "./holdings-text.js";
 import { chunkKey, type Level, LEVELS, manifestIdFor, manifestKey } from "./keys.js";
 
 /** The newest `minReader` that this release understands. */
-const READER = 2;
+const READER_VERSION = 2;
 /** The first reader version that understands a chunk's `copy` field. */
 const READER_OF_COPIES = 2;
 
 const count = z.number().int().nonnegative();
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const hex = z.string().regex(/^([0-9a-f]{2})+$/);
+/** The id of a database that writes to the cluster. */
 const origin = z.string().regex(/^[0-9a-f]{48}$/);
 /** A list of numbers and ranges, such as `1-4,7`. It may be empty. */
 const spans = z.string().regex(/^(\d{1,16}(-\d{1,16})?(,\d{1,16}(-\d{1,16})?)*)?$/);
@@ -53,6 +54,7 @@ const manifestSchema = z.object({
    */
   minReader: count,
   cluster: z.string(),
+  /** Increases each time the cluster is restored. */
   generation: count,
   id: z.string(),
   /** A base is a full image of the database. The other levels are deltas, of which `d0` has the shortest interval. */
@@ -75,7 +77,7 @@ const manifestSchema = z.object({
   holdings: holdingsSchema,
   /** The latest timestamp in the data. It is a decimal string, because it does not fit in a JSON number. */
   hlc: z.string().regex(/^\d{1,20}$/),
-  /** The digest of all replicated rows. Members with the same versions have the same digest. */
+  /** The digest of all replicated rows. Members that have applied the same transactions have the same digest. */
   digest: hex,
   /** The digest and row count of each table. Rows are counted only for bases. */
   tables: z.record(z.string(), z.object({ rows: count.nullable(), digest: hex })),
@@ -149,10 +151,9 @@ export function parseManifest(cluster: string, id: string, bytes: Uint8Array): M
   const key = manifestKey(cluster, id);
   const content = verifiedContent(key, id, bytes);
   const { minReader } = content;
-  if (typeof minReader === "number" && minReader > READER) {
-    throw new AppError("checkpoint-unknown", `${key} needs a reader of format ${minReader}; this one reads ${READER}`, {
-      hint: "Restore with a newer release of Patina.",
-    });
+  if (typeof minReader === "number" && minReader > READER_VERSION) {
+    const message = `${key} needs a reader of format ${minReader}; this one reads ${READER_VERSION}`;
+    throw new AppError("checkpoint-unknown", message, { hint: "Restore with a newer release of Patina." });
   }
   const parsed = manifestSchema.safeParse(content);
   if (!parsed.success) throw damageError(damaged(key, "a manifest", z.prettifyError(parsed.error)));
@@ -175,6 +176,7 @@ function verifiedContent(key: string, id: string, bytes: Uint8Array): Readonly<R
   const { id: statedId, ...rest } = content;
   if (statedId !== id) throw damageError(damaged(key, `id ${id}`, `id ${JSON.stringify(statedId)}`));
   const { takenAtMs, generation, level } = rest;
+  // These fields are not validated yet. If one is damaged, the computed id simply fails to match.
   const computed = idOf(rest, {
     takenAtMs: Number(takenAtMs),
     generation: Number(generation),

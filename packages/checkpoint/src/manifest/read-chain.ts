@@ -23,8 +23,10 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
   const chain = [oldest];
   while (oldest.parent !== null) {
     if (!canBeParent(oldest.parent, oldest) || chain.length > CHAIN_MAX) {
-      const key = manifestKey(cluster, oldest.id);
-      throw damageIn(oldest.id, damageError(damaged(key, "an earlier parent", oldest.parent)));
+      const expected = "an earlier parent";
+      const error = damageError(damaged(manifestKey(cluster, oldest.id), expected, oldest.parent));
+      // `damageIn` labels the error with the checkpoint that is at fault.
+      throw damageIn(oldest.id, error);
     }
     oldest = await readParent(objects, cluster, oldest.parent, oldest.id);
     chain.unshift(oldest);

@@ -3,7 +3,7 @@
  * a move marker under `sealing/` in the old store. The encryption layer above this wrapper lists that folder before its
  * first request anyway, so finding the marker costs no extra request.
  *
- * A restore starts a new generation of a cluster by writing a numbered record to the store. During a move, two restores
+ * Each restore of a cluster takes the next "generation" number by writing a restore record. During a move, two restores
  * could use the same number, one in each store. Two rules prevent that:
  *
  * - In the old store, a record counts only if there is still no marker after the record was written or read. The move
@@ -14,6 +14,10 @@ import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/stored-key-records.js";
 import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./move-records.js";
+
+function isRestoreRecord(key: string): boolean {
+  return generationOfKey(key) !== undefined;
+}
 
 export class MoveCheckingObjectStore implements ObjectStore {
   readonly url: string;
@@ -27,19 +31,20 @@ export class MoveCheckingObjectStore implements ObjectStore {
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
-    if (generationOfKey(key) === undefined) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
+    if (!isRestoreRecord(key)) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
     // This write opens a generation. No move out of this store may precede it, and a move into it must be finished.
-    await this.#checkForMove();
+    await this.#listSealingOrThrowIfMoved();
     const arrival = await readIncomingMove(this.#inner);
     if (arrival.state === "begun") throw unfinishedMove(this, arrival);
     const outcome = await this.#inner.putIfAbsent(key, bytes);
-    await this.#checkForMove();
+    // A move that began during the write may have missed this record, so the restore must then fail.
+    await this.#listSealingOrThrowIfMoved();
     return outcome;
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     const bytes = await (await this.#storeUnlessMoved()).get(key);
-    if (bytes !== undefined && generationOfKey(key) !== undefined) await this.#checkForMove();
+    if (bytes !== undefined && isRestoreRecord(key)) await this.#listSealingOrThrowIfMoved();
     return bytes;
   }
 
@@ -50,7 +55,7 @@ export class MoveCheckingObjectStore implements ObjectStore {
   async list(...request: Parameters<ObjectStore["list"]>): Promise<StoredObject[]> {
     const [prefix] = request;
     // The check for a move lists `sealing/` itself, so its listing serves as the response.
-    if (prefix === SEALING) return this.#checkForMove();
+    if (prefix === SEALING) return this.#listSealingOrThrowIfMoved();
     return (await this.#storeUnlessMoved()).list(...request);
   }
 
@@ -71,12 +76,12 @@ export class MoveCheckingObjectStore implements ObjectStore {
    * false marker.
    */
   async #storeUnlessMoved(): Promise<ObjectStore> {
-    if (this.#isMoved) await this.#checkForMove();
+    if (this.#isMoved) await this.#listSealingOrThrowIfMoved();
     return this.#inner;
   }
 
   /** Lists `sealing/`, and throws `object-store-moved` if the folder has a move marker. */
-  async #checkForMove(): Promise<StoredObject[]> {
+  async #listSealingOrThrowIfMoved(): Promise<StoredObject[]> {
     const listed = await this.#inner.list(SEALING);
     const marker = await readMoveMarker(this.#inner, listed);
     this.#isMoved = marker !== undefined;

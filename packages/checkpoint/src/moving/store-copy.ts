@@ -3,6 +3,8 @@
  * a different encryption key. Each object is checked before it is written, and read back afterwards. A manifest is
  * copied after its chunks, so a later pass can skip every checkpoint whose manifest has arrived.
  *
+ * Chunks hold a checkpoint's data, and its manifest lists them. Every object that is not a chunk is called a record.
+ *
  * A damaged checkpoint is copied too, and stays recognisably damaged. If it were left out, a restore from the new store
  * would silently present an older state as the newest.
  */
@@ -83,19 +85,29 @@ export class StoreCopy {
       return "damaged" as const;
     });
     if (record === undefined) return; // It was pruned meanwhile.
-    if (record === "damaged" && TRUSTED_IF_SIGNED.test(key)) return;
-    const bytes = record === "damaged" ? DAMAGE_PLACEHOLDER : record;
-    const id = manifestIdOf(key);
-    const cluster = clusterOfKey(key) ?? "";
-    if (id !== undefined && record !== "damaged") {
-      await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {
-        const targetKey = chunkKeyOf(this.#to, cluster, chunk);
-        if (!this.#startedChunkCopies.has(targetKey))
-          this.#startedChunkCopies.set(targetKey, this.#copyChunk(cluster, chunk));
-        await this.#startedChunkCopies.get(targetKey);
-      });
+    if (record === "damaged") {
+      if (!TRUSTED_IF_SIGNED.test(key)) await this.#writeRecord(key, DAMAGE_PLACEHOLDER);
+      return;
+    }
+    const checkpointId = manifestIdOf(key);
+    if (checkpointId !== undefined) {
+      const cluster = clusterOfKey(key) ?? "";
+      const chunks = this.#chunksIn(cluster, checkpointId, record, key);
+      await forEachConcurrent(chunks, CHUNKS_AT_ONCE, (chunk) => this.#copyChunkOnce(cluster, chunk));
       this.#copied.checkpoints++;
     }
+    await this.#writeRecord(key, record);
+  }
+
+  /** Copies a chunk, or waits for the copy that another checkpoint has started. */
+  async #copyChunkOnce(cluster: string, chunk: ChunkDescription): Promise<void> {
+    const targetKey = chunkKeyOf(this.#to, cluster, chunk);
+    const copying = this.#startedChunkCopies.get(targetKey) ?? this.#copyChunk(cluster, chunk);
+    this.#startedChunkCopies.set(targetKey, copying);
+    await copying;
+  }
+
+  async #writeRecord(key: string, bytes: Uint8Array): Promise<void> {
     await writeAndVerify(this.#to, key, bytes);
     this.#copied.bytes += bytes.length;
   }

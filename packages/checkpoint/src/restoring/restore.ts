@@ -39,11 +39,12 @@ import {
  * interruption.
  */
 const ALTERED = "altered";
+/** The suffix of the directory that `quarantineDataDir` prepares, when old data is set aside without a restore. */
 const ANEW = ".anew";
 
 export interface RestoreDataDir {
   readonly objects: ObjectStore;
-  /** The base, and the deltas after it, in order. */
+  /** A full copy of the database (the "image"), followed by the incremental checkpoints ("deltas") to apply to it. */
   readonly chain: readonly Manifest[];
   /** The directory to replace. The caller must hold its lock, so that no agent is using it. */
   readonly dataDir: string;

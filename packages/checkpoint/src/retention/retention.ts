@@ -51,14 +51,14 @@ const FIRST_MONDAY_MS = 4 * DAY_MS;
 type Keep = (id: string | undefined, why: string) => void;
 
 export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy): Retention {
-  const allNewestFirst = facts.stored.toSorted(byAge).reverse();
+  const allNewestFirst = facts.stored.toSorted(oldestFirst).reverse();
   const futureDated = allNewestFirst.filter(({ takenAtMs }) => isFutureDated(takenAtMs, facts.nowMs));
   const newestFirst = allNewestFirst.filter((it) => !futureDated.includes(it));
   // `isFutureDated` tolerates small clock differences, but ages must never be measured from a time after now.
   const asOfMs = Math.max(0, ...newestFirst.map((it) => it.takenAtMs).filter((at) => at <= facts.nowMs));
-  const whyById = new Map<string, string>();
+  const reasonsToKeep = new Map<string, string>();
   const keep: Keep = (id, why) => {
-    if (id !== undefined && !whyById.has(id)) whyById.set(id, why);
+    if (id !== undefined && !reasonsToKeep.has(id)) reasonsToKeep.set(id, why);
   };
   for (const [id, why] of facts.pinned) keep(id, why);
   for (const { id } of futureDated) keep(id, "dated in the future, so its age is unknown");
@@ -68,11 +68,11 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
     if (level !== "base" && asOfMs - takenAtMs <= policy.deltaMs[level])
       keep(id, `a ${level} within its retention period`);
   }
-  keepAncestors(facts.stored, whyById);
+  keepAncestors(facts.stored, reasonsToKeep);
   const kept: Verdict[] = [];
   const deleted: Verdict[] = [];
   for (const { id, level } of allNewestFirst) {
-    const reasonToKeep = whyById.get(id);
+    const reasonToKeep = reasonsToKeep.get(id);
     if (reasonToKeep === undefined) deleted.push({ id, why: reasonToDelete(level, facts, id) });
     else kept.push({ id, why: reasonToKeep });
   }
@@ -80,8 +80,8 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
 }
 
 /**
- * Keeps, for each level, the newest checkpoint of that level or a longer one, because the level's next delta will build
- * on it. This includes the newest checkpoint of all, which a restore uses.
+ * Keeps the checkpoints on which the next deltas will build. For example, the next `d1` builds on the newest `d1`, `d2`
+ * or base, whichever is latest. For `d0`, that is the newest checkpoint of all, which a restore also uses.
  */
 function keepNewest(newestFirst: readonly StoredCheckpoint[], keep: Keep): void {
   for (const level of LEVELS) {
@@ -131,12 +131,12 @@ function keepNewestPerPeriod(
   }
 }
 
-function keepAncestors(stored: readonly StoredCheckpoint[], whyById: Map<string, string>): void {
+function keepAncestors(stored: readonly StoredCheckpoint[], reasonsToKeep: Map<string, string>): void {
   const byId = new Map(stored.map((it) => [it.id, it]));
-  for (const id of [...whyById.keys()]) {
+  for (const id of [...reasonsToKeep.keys()]) {
     let parent = byId.get(id)?.parent ?? undefined;
-    while (parent !== undefined && !whyById.has(parent)) {
-      whyById.set(parent, "a kept checkpoint builds on it");
+    while (parent !== undefined && !reasonsToKeep.has(parent)) {
+      reasonsToKeep.set(parent, "a kept checkpoint builds on it");
       parent = byId.get(parent)?.parent ?? undefined;
     }
   }
@@ -150,10 +150,10 @@ function reasonToDelete(level: StoredCheckpoint["level"], { verified }: Retentio
 }
 
 /**
- * Sorts by generation, then by time. Both come from the id, because the store's modification times are not trusted
- * here.
+ * Sorts by generation (a number that increases with each restore), then by time. Both come from the id, because the
+ * store's modification times are not trusted here.
  */
-function byAge(a: StoredCheckpoint, b: StoredCheckpoint): number {
+function oldestFirst(a: StoredCheckpoint, b: StoredCheckpoint): number {
   return a.generation - b.generation || a.takenAtMs - b.takenAtMs || (a.id < b.id ? -1 : 1);
 }
 

@@ -29,6 +29,7 @@ export interface Page {
 interface PageRange {
   /** The `next` of the page before. */
   readonly from?: string | undefined;
+  /** The first page starts after this key. */
   readonly after?: string | undefined;
   readonly most: number;
 }
@@ -58,12 +59,12 @@ export const CREATE_ONLY_PROBE = ".create-only";
 export class S3Bucket {
   readonly #sdk = s3Sdk();
   readonly #client: S3Client;
-  readonly #place: S3Location;
+  readonly #storeLocation: S3Location;
   readonly #limits: S3Limits;
 
   constructor(client: S3Client, place: S3Location, limits: S3Limits) {
     this.#client = client;
-    this.#place = place;
+    this.#storeLocation = place;
     this.#limits = limits;
   }
 
@@ -76,7 +77,7 @@ export class S3Bucket {
     const outcome = await this.write(key, bytes, send, writeId);
     if (outcome !== "unsure") return outcome;
     const stored = await this.#getOrConfirmAbsent(key, send);
-    if (stored === undefined) return "exists";
+    if (stored === undefined) return "exists"; // It has been deleted since, so nothing shows that it was ours.
     // An object without a write id is judged by its bytes alone.
     const mayBeOurs = stored.writeId === undefined || stored.writeId === writeId;
     return mayBeOurs && Buffer.compare(stored.bytes, bytes) === 0 ? "created" : "exists";
@@ -89,10 +90,10 @@ export class S3Bucket {
     for await (const slice of yieldingSlices(body)) hash.update(slice);
     const digest = hash.digest();
     const request = {
-      ...this.#locationOf(key),
+      ...this.#bucketAndKey(key),
       Body: body,
       ContentMD5: digest.toString("base64"),
-      ...(this.#place.isCreateOnly && { IfNoneMatch: "*" }),
+      ...(this.#storeLocation.isCreateOnly && { IfNoneMatch: "*" }),
       ...(writeId !== undefined && { Metadata: { [WRITE_ID]: writeId } }),
     };
     return send(async (abortSignal, isRepeat) => {
@@ -138,14 +139,14 @@ export class S3Bucket {
     if (firstOutcome !== "missing" && firstOutcome !== "refused") return firstOutcome;
     const listed = await this.#findByListing(key, send);
     if (listed === undefined) return undefined;
-    // The object exists. Either another writer has just created it, or access really is denied, and a second HEAD fails
-    // too.
-    if (firstOutcome === "refused") return send(async (signal) => this.#headObject(key, signal));
-    return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
+    // The object exists after all. After a 404, another writer must have just created it.
+    if (firstOutcome === "missing") return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
+    // A refusal may have the same cause, so ask again. If access really is denied, this throws.
+    return send(async (signal) => this.#headObject(key, signal));
   }
 
   async list(prefix: string, { from, after, most }: PageRange, abortSignal: AbortSignal): Promise<Page> {
-    const { bucket, prefix: storePrefix } = this.#place;
+    const { bucket, prefix: storePrefix } = this.#storeLocation;
     const isFirstPage = from === undefined;
     const page = await this.#client.send(
       new this.#sdk.ListObjectsV2Command({
@@ -163,7 +164,7 @@ export class S3Bucket {
 
   async delete(key: string, abortSignal: AbortSignal): Promise<void> {
     try {
-      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#locationOf(key)), { abortSignal });
+      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#bucketAndKey(key)), { abortSignal });
     } catch (error) {
       // Google returns NoSuchKey where S3 reports success, for example on a retry after a lost response.
       if (nameOf(error) !== "NoSuchKey") throw error;
@@ -171,7 +172,7 @@ export class S3Bucket {
   }
 
   async isVersioned(abortSignal: AbortSignal): Promise<boolean> {
-    const command = new this.#sdk.GetBucketVersioningCommand({ Bucket: this.#place.bucket });
+    const command = new this.#sdk.GetBucketVersioningCommand({ Bucket: this.#storeLocation.bucket });
     return (await this.#client.send(command, { abortSignal })).Status === "Enabled";
   }
 
@@ -207,7 +208,7 @@ export class S3Bucket {
 
   async #getObject(key: string, abortSignal: AbortSignal): Promise<ReadObject | undefined> {
     try {
-      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#locationOf(key)), { abortSignal });
+      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#bucketAndKey(key)), { abortSignal });
       return { bytes: await readBody(reply, this.#limits, abortSignal), writeId: reply.Metadata?.[WRITE_ID] };
     } catch (error) {
       if (nameOf(error) === "NoSuchKey") return undefined;
@@ -216,11 +217,11 @@ export class S3Bucket {
   }
 
   async #headObject(key: string, abortSignal: AbortSignal): Promise<ObjectFacts> {
-    const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#locationOf(key)), { abortSignal });
+    const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#bucketAndKey(key)), { abortSignal });
     return factsInHeadReply(reply);
   }
 
-  #locationOf(key: string): { Bucket: string; Key: string } {
-    return { Bucket: this.#place.bucket, Key: this.#place.prefix + key };
+  #bucketAndKey(key: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#storeLocation.bucket, Key: this.#storeLocation.prefix + key };
   }
 }

@@ -230,11 +230,12 @@ export class PatinaClient {
     options: UrlParameters & RequestOptions = {},
     ifRouteMissing: "throw" | "return-undefined" = "throw",
   ): Promise<unknown> {
-    const { method, isRepeatable, answers = {}, knownBy } = route;
+    const { method, isRepeatable, answers: resultsByStatus = {}, knownBy: resultField } = route;
     const path = urlOf(route, options);
-    // A route can declare error statuses that carry a normal result, such as 503 from `/readyz`. Only such a result has
-    // the field that `knownBy` names, which distinguishes it from a real error with the same status.
-    const isAnswer = ({ status, text }: RawResponse): boolean => status in answers && hasField(text, knownBy);
+    // A route can declare error statuses that carry a normal result, such as 503 from `/readyz`. A real error may have
+    // the same status, but its body lacks `resultField`.
+    const isAnswer = ({ status, text }: RawResponse): boolean =>
+      status in resultsByStatus && hasField(text, resultField);
     const read = (answer: RawResponse): unknown => this.#parseJson(answer, path);
     try {
       return await this.#send(path, { ...options, method }, { isWrite: !isRepeatable, isAnswer, read });
@@ -250,7 +251,7 @@ export class PatinaClient {
     const timeoutMs = requestedMs === NO_TIMEOUT ? Infinity : requestedMs;
     const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
     const shouldFailOver = (error: PatinaError): boolean => {
-      // A write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
+      // New rows belong to the host whose agent receives the write, so a failover would give them the wrong owner.
       if (isWrite) return false;
       // A refusal means that the agent was unable to serve the request.
       return error.status === NO_RESPONSE || isRefusal(error);

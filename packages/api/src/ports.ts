@@ -2,6 +2,11 @@
  * The interfaces (_ports_) through which the routes of the HTTP API reach the rest of the agent: its data, members,
  * live queries and checkpoints. The daemon implements them. Routes depend only on these interfaces, so they never touch
  * the database directly, and can be tested without a running agent.
+ *
+ * Each agent has a SQLite replica of its cluster's data. A replicated transaction (a _change_) is identified by the id
+ * of the database that wrote it (`origin`) and its sequence number there (`version`). A _digest_ is a hash of rows, by
+ * which replicas are compared. A _checkpoint_ is a backup in an object store. A _worker_ is a host in a region, and a
+ * _router_ is a global agent that indexes which regions run each app.
  */
 import type {
   ContestedRow,
@@ -31,6 +36,7 @@ export interface QueryRows {
 export type Params = readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
 
 export interface AgentPort {
+  /** `generation` increases each time that an operator restores the cluster. */
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly nodeId: NodeId;
   /** The id under which this agent's database numbers its transactions. */
@@ -116,6 +122,7 @@ export type DigestReport = Omit<Answer<Api["getDigest"]>, "cluster" | "node">;
 export interface QuarantinedEntry {
   readonly origin: string;
   readonly version: number;
+  /** The change's timestamp, from a hybrid logical clock. */
   readonly hlc: bigint;
   readonly reason: string;
   readonly tables: readonly string[];

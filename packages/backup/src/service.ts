@@ -65,9 +65,9 @@ export class CheckpointService {
   readonly #shared: SharedOptions;
   readonly #writer: CheckpointWriter;
   readonly #stopComparing: Stop;
-  readonly #drills: DrillRunner;
-  readonly #deltas: DeltaThread;
-  readonly #bases = new OneShotProcess<BaseRequest>(
+  readonly #drillRunner: DrillRunner;
+  readonly #deltaThread: DeltaThread;
+  readonly #baseProcess = new OneShotProcess<BaseRequest>(
     new URL("./taking/base.worker.js", import.meta.url),
     "taking a base",
   );
@@ -88,7 +88,9 @@ export class CheckpointService {
     this.#options = { ...options, objects };
     this.#shared = { objects, cluster: database.cluster, self: nodeId, others, notes };
 
-    this.#deltas = new DeltaThread(databasePath);
+    // Some components get callbacks that use a component created further down: the writer uses `status` and
+    // `lostWrites`, and the API uses `upkeep`. Those callbacks run only once a checkpoint or a drill is requested.
+    this.#deltaThread = new DeltaThread(databasePath);
     this.clock = new StoreClock(objects, () => systemNow().wallMs);
     this.#writer = this.#createWriter();
     this.shutOut = new ShutOutWatch({ ...this.#options, onFailed, isAlone: () => others().length === 0 });
@@ -98,7 +100,7 @@ export class CheckpointService {
       digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
-    this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath: databasePath }, location);
+    this.#drillRunner = new DrillRunner({ cluster, nodeDir, nodeId, livePath: databasePath }, location);
     this.separateStore = new SeparateStoreWatch({
       ...this.#shared,
       others: () => others().length,
@@ -138,9 +140,9 @@ export class CheckpointService {
     this.#stopComparing();
     this.#dueCheckpoints.close();
     await this.#scheduler?.close();
-    await this.#drills.close();
-    await this.#bases.close();
-    await this.#deltas.close();
+    await this.#drillRunner.close();
+    await this.#baseProcess.close();
+    await this.#deltaThread.close();
   }
 
   #createWriter(): CheckpointWriter {
@@ -148,12 +150,13 @@ export class CheckpointService {
     return new CheckpointWriter({
       ...this.#options,
       authority: () => claimant().issuer,
-      deltas: this.#deltas,
+      deltas: this.#deltaThread,
       divergence: watchDivergence(driver, this.clock),
       takeBase: async (request) => {
         // The child process opens the store without the write guard, so the ownership is checked here.
         await this.ownership.permit("afresh");
-        return this.status.watchBase(this.#bases.run({ ...request, ...location, databasePath }) as Promise<string>);
+        const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
+        return this.status.watchBase(checkpointId);
       },
       beforeTaking: async () => this.lostWrites.ensureChecked(),
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
@@ -171,8 +174,8 @@ export class CheckpointService {
     return new Checkpoints({
       ...this.#shared,
       cluster: this.#shared.cluster.name,
-      takeBase: async () => this.#takeBase(),
-      deltas: this.#deltas,
+      takeBase: async () => this.#takeAndAnnounceBase(),
+      deltas: this.#deltaThread,
       drill: async (id) => this.upkeep.drill(id),
       status: this.status,
       onFailed: (work, err) => {
@@ -182,7 +185,7 @@ export class CheckpointService {
     });
   }
 
-  /** Only `Upkeep` calls `#drill`. All other test restores go through `Upkeep`, so that it knows of every failure. */
+  /** Only `Upkeep` calls `#runAndAnnounceDrill`. Everyone else asks `Upkeep`, so that it knows of every failure. */
   #createUpkeep(): Upkeep {
     const { openAfresh, damageAtStart, database, log } = this.#options;
     return new Upkeep({
@@ -190,9 +193,9 @@ export class CheckpointService {
       openAfresh,
       damageAtStart,
       revoked: () => revokedNodesIn(database),
-      isEntitled: () => this.#isEntitled,
-      takeBase: async () => this.#takeBase(),
-      drill: async (id) => this.#drill(id),
+      isEntitled: () => this.#mayUseStore,
+      takeBase: async () => this.#takeAndAnnounceBase(),
+      drill: async (id) => this.#runAndAnnounceDrill(id),
       onFailed: (work, err) => this.#reportFailure(work, err),
       onRecords: (kept) =>
         log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
@@ -207,7 +210,7 @@ export class CheckpointService {
       clock: this.clock,
       takesTurns: options.schedule !== undefined,
       hasSynced: () => options.driver.agent.hasSynced,
-      isEntitled: () => this.#isEntitled,
+      isEntitled: () => this.#mayUseStore,
       onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
     });
   }
@@ -241,7 +244,7 @@ export class CheckpointService {
     });
   }
 
-  async #takeBase(): Promise<Manifest> {
+  async #takeAndAnnounceBase(): Promise<Manifest> {
     const manifest = await this.#writer.base();
     await this.#announceTaken(manifest);
     return manifest;
@@ -253,10 +256,10 @@ export class CheckpointService {
     log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
   }
 
-  async #drill(id: string): Promise<Proof> {
+  async #runAndAnnounceDrill(id: string): Promise<Proof> {
     const { driver, database, log } = this.#options;
     await this.ownership.permit();
-    const proof = await this.#drills.run(id);
+    const proof = await this.#drillRunner.run(id);
     this.status.onDrilled(proof);
     await announceVerified(driver, database, proof);
     log.info(
@@ -272,7 +275,7 @@ export class CheckpointService {
   }
 
   /** Whether this host is still accepted by its cluster, and the store belongs to its fleet. */
-  get #isEntitled(): boolean {
+  get #mayUseStore(): boolean {
     return this.shutOut.fault === undefined && this.ownership.fault === undefined;
   }
 }

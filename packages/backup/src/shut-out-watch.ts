@@ -35,11 +35,9 @@ export class ShutOutWatch {
   readonly close: Stop;
   #ticks = 0;
   #fault: string | undefined;
-  /**
-   * The digest of the tokens table, which holds the revocations, when notices were last written, and the number of
-   * revoked nodes then.
-   */
-  #posted: { readonly digest: string | undefined; readonly count: number } = { digest: undefined, count: 0 };
+  /** Revocations are rows of the tokens table, so there are no new ones while the table has this hash. */
+  #checkedTokensDigest: string | undefined;
+  #knownRevokedCount = 0;
 
   constructor(options: ShutOutWatchOptions) {
     this.#options = options;
@@ -66,12 +64,12 @@ export class ShutOutWatch {
     const tick = this.#ticks++;
     const askEveryTicks = this.#options.isAlone() ? ASK_EVERY_TICKS.alone : ASK_EVERY_TICKS.amongMembers;
     const isDue = tick % askEveryTicks === 0;
-    if (isDue || this.#fault !== undefined) this.#fault = await this.#ask();
-    if (this.#fault === undefined) await this.#post();
+    if (isDue || this.#fault !== undefined) this.#fault = await this.#readWhyShutOut();
+    if (this.#fault === undefined) await this.#writeRevocationNotices();
   }
 
   /** Asks the store whether this host is shut out. Returns the message for `patina status` if it is. */
-  async #ask(): Promise<string | undefined> {
+  async #readWhyShutOut(): Promise<string | undefined> {
     const { objects, database, nodeId, claimant } = this.#options;
     const { issuer = "" } = claimant();
     // The store's backup copy of its records, in case the originals are lost.
@@ -85,15 +83,18 @@ export class ShutOutWatch {
   }
 
   /** Writes the revocation notices, if more hosts have been revoked since the last call. */
-  async #post(): Promise<void> {
+  async #writeRevocationNotices(): Promise<void> {
     const { objects, database, nodeId } = this.#options;
     const digest = database.tableDigests()[TOKENS.table];
-    if (digest === this.#posted.digest) return;
-    const { name } = database.cluster;
-    const nodes = revokedNodesIn(database);
-    // A revoked host must not write notices, and this host may have been revoked since it last asked.
-    if (nodes.length > this.#posted.count && !(await hasNotice(objects, name, nodeId)))
-      await postNotices(objects, name, nodes);
-    this.#posted = { digest, count: nodes.length };
+    if (digest === this.#checkedTokensDigest) return;
+    const cluster = database.cluster.name;
+    const revokedNodes = revokedNodesIn(database);
+    if (revokedNodes.length > this.#knownRevokedCount) {
+      // A revoked host must not write notices, and this host may have been revoked since it last asked.
+      const isSelfRevoked = await hasNotice(objects, cluster, nodeId);
+      if (!isSelfRevoked) await postNotices(objects, cluster, revokedNodes);
+    }
+    this.#checkedTokensDigest = digest;
+    this.#knownRevokedCount = revokedNodes.length;
   }
 }

@@ -38,7 +38,7 @@ export interface BulkProgress {
   committedLines: number;
   rowsRead: number;
   rowsChanged: number;
-  /** The number of transactions with changes, and the version of the last. */
+  /** The number of transactions with changes, and the sequence number ("version") of the last. */
   versions: number;
   lastVersion: number | null;
 }
@@ -76,7 +76,7 @@ export class BulkLoad {
   async run(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { lineBytesMax } = this.#options.limits;
     try {
-      for await (const lines of linesOf(chunks, lineBytesMax, (error) => this.#reject(error))) {
+      for await (const lines of linesOf(chunks, lineBytesMax, (error) => this.#skipLineOrThrow(error))) {
         for (const { number, bytes } of lines) await this.#addLine(number, bytes);
       }
     } catch (thrown) {
@@ -93,7 +93,7 @@ export class BulkLoad {
     try {
       values = readObjectLine(bytes);
     } catch (thrown) {
-      return this.#reject(atLine(line, asAppError(thrown)));
+      return this.#skipLineOrThrow(atLine(line, asAppError(thrown)));
     }
     this.#lastLine = line;
     // A blank line has no values.
@@ -121,7 +121,10 @@ export class BulkLoad {
     await this.#writeIndividually(slice);
   }
 
-  /** Writes each row as its own transaction. All are submitted together and in order, so that they share one commit. */
+  /**
+   * Gives each row its own write, which can fail without affecting the others. The writes are submitted together and in
+   * order, so that the agent can group them into one commit to disk.
+   */
   async #writeIndividually(rows: readonly NumberedRow[]): Promise<void> {
     const { write, writeQueue } = this.#options;
     const outcomes = await writeQueue(async () => {
@@ -131,7 +134,7 @@ export class BulkLoad {
       const outcome = outcomes[i];
       if (outcome?.ok === true) this.#recordProgress([row], outcome);
       else if (outcome !== undefined && LINE_ERRORS.has(outcome.error.code)) {
-        this.#reject(atLine(row.line, outcome.error, row.write));
+        this.#skipLineOrThrow(atLine(row.line, outcome.error, row.write));
       } else {
         // The error is not this line's fault, so retry from here. The later rows are written again too, since one of
         // them may be a later state of the same object.
@@ -150,14 +153,14 @@ export class BulkLoad {
     if (error === undefined) return;
     if (!LINE_ERRORS.has(error.code)) throw error;
     const [first] = rows;
-    if (first !== undefined && rows.length === 1) return this.#reject(atLine(first.line, error, first.write));
+    if (first !== undefined && rows.length === 1) return this.#skipLineOrThrow(atLine(first.line, error, first.write));
     const middle = Math.floor(rows.length / 2);
     await this.#writeBisecting(rows.slice(0, middle));
     await this.#writeBisecting(rows.slice(middle));
   }
 
   /** Leaves a line out, or ends the load with its error. */
-  #reject(error: AppError): void {
+  #skipLineOrThrow(error: AppError): void {
     if (this.#options.onError === "stop") throw error;
     this.#rejected.add(error);
     this.#lastLine = Math.max(this.#lastLine, Number(error.details["line"]));

@@ -33,8 +33,11 @@ export function addHandoffRoutes(
     const claimedTables = new Set(handoffs.filter(({ to }) => to === undefined).map(({ table }) => table));
     for (const table of claimedTables) {
       const claimed = rows.filter((row) => row.table === table && row.owner === owners.worker);
-      if (claimed.length > 0) await agent.events.count(leaseOf(c), { action: "claim", subject: table }, claimed.length);
+      if (claimed.length === 0) continue;
+      const requester = leaseOf(c);
+      await agent.events.count(requester, { action: "claim", subject: table }, claimed.length);
     }
+    // `actor_id` identifies this agent's database, and `version` is the transaction's number there, if rows changed.
     return { rows, version: outcome.change?.version ?? null, actor_id: agent.origin };
   });
 }

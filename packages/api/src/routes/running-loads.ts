@@ -74,13 +74,15 @@ export class RunningLoads {
 }
 
 function progressFields({ progress, rejected }: BulkLoad, onError: OnError): Omit<Written, "actor_id"> {
-  const { count, lines } = rejected;
-  return {
+  const committed = {
     committed_lines: progress.committedLines,
     rows_read: progress.rowsRead,
     rows_changed: progress.rowsChanged,
-    versions: progress.versions,
-    version: progress.lastVersion,
-    ...(onError === "stop" ? {} : { rows_rejected: count, rejected: lines, left_out: count - lines.length }),
+    versions: progress.versions, // How many transactions changed rows.
+    version: progress.lastVersion, // The sequence number of the last such transaction.
   };
+  if (onError === "stop") return committed;
+  // The list of rejected lines has a size limit, and `left_out` counts those that did not fit.
+  const { count, lines } = rejected;
+  return { ...committed, rows_rejected: count, rejected: lines, left_out: count - lines.length };
 }

@@ -66,30 +66,38 @@ export class CheckpointScan {
     const aheadOfAgent = manifests.filter((manifest) => !holdsWrites(database, manifest));
     if (aheadOfAgent.length === 0) return [];
     // A restore rejects checkpoints from a revoked host or a replaced (`ended`) CA, and those with future timestamps.
-    // `hasMembers: false` selects the more lenient limit on timestamps.
+    // `hasMembers: false` compares timestamps with the present, rather than with the checkpoint's own time.
     const whyRejected = rejectionCheck({
       clock: { nowMs, behindMs: 0 },
       hasMembers: false,
       revoked: revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name),
       ended: (await authoritiesOf(objects, database.cluster.name)).ended,
     });
-    const ownDigests = [database.digest()];
+    const trusted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
+    return this.#withDifferentRows(trusted);
+  }
+
+  /**
+   * Leaves out each checkpoint that has the same rows as this agent, along with its predecessors. For example, if A
+   * inserted a row and its successor B deleted the row again, then B equals this agent's data, and neither is needed.
+   */
+  #withDifferentRows(manifests: readonly Manifest[]): Manifest[] {
+    const ownDigests = [this.#options.database.digest()];
     // The first scan also accepts the digest from startup, because the agent may have changed rows since then.
     if (!this.hasScanned) ownDigests.push(this.#atStart.digest);
-    const admitted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
-    const withSameRows = admitted.filter(({ digest }) => ownDigests.includes(digest));
-    // A checkpoint with the same rows as this agent adds nothing, and neither does any checkpoint that it includes.
-    return admitted.filter((manifest) => !withSameRows.some((later) => includes(later, manifest)));
+    const withSameRows = manifests.filter(({ digest }) => ownDigests.includes(digest));
+    // `includes(a, b)` means that `a` has every transaction of `b`, so each checkpoint also includes itself.
+    return manifests.filter((manifest) => !withSameRows.some((successor) => includes(successor, manifest)));
   }
 
   markScanned(manifests: readonly Manifest[], nowMs: number): void {
-    this.#skip(manifests.map(({ id }) => id));
+    this.#addSkippedIds(manifests.map(({ id }) => id));
     this.#times = { firstMs: this.#times?.firstMs ?? nowMs, lastMs: nowMs };
   }
 
   /** After the first scan, saves requests by skipping the checkpoints that members have announced to this agent. */
   skipAnnounced(): void {
-    if (this.hasScanned) this.#skip(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
+    if (this.hasScanned) this.#addSkippedIds(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
   }
 
   /** Makes the next scan count as the first. */
@@ -97,7 +105,7 @@ export class CheckpointScan {
     this.#times = undefined;
   }
 
-  #skip(ids: readonly string[]): void {
+  #addSkippedIds(ids: readonly string[]): void {
     for (const id of ids) this.#skippedIds.add(id);
     for (const id of this.#skippedIds) {
       if (this.#skippedIds.size <= KNOWN_MAX) return;

@@ -6,7 +6,11 @@
 import { Ranges } from "@patina/base";
 import { includes, type Manifest, type ObjectStore, readNewestManifests } from "@patina/checkpoint";
 
-type WithHoldings = Pick<Manifest, "holdings">;
+/**
+ * A set of transactions. Each writer numbers its own, and `holdings` maps each writer's id to ranges of those numbers.
+ * `includes(a, b)` means that `a` has every transaction of `b`.
+ */
+type TransactionSet = Pick<Manifest, "holdings">;
 
 /**
  * Each step goes back by up to 64 checkpoints (ten minutes in a busy region) or an hour. A longer branch is assumed to
@@ -15,21 +19,21 @@ type WithHoldings = Pick<Manifest, "holdings">;
 const STEPS_MAX = 36;
 
 /**
- * Whether the branch that ends in `tip` has changed no row since it diverged from this agent's versions. `idleIds` has
+ * Whether the branch whose last checkpoint is `tip` has changed no row since it diverged from this agent. `idleIds` has
  * the checkpoints that were already found to be idle.
  *
- * The search goes back through the tip's ancestors, which must all have the tip's rows. It stops at the first one that
- * is known to be idle, or whose versions (transactions) this agent has. `includes(a, b)` means that `a` has every
- * version of `b`.
+ * Suppose that A was taken before the partition, and the partitioned host then took B and C. The search goes back from
+ * C to B to A, and stops there, because this agent has all of A's transactions. The branch is idle if all three have
+ * the same rows. If B is already known to be idle, the search stops at B.
  */
 export async function isIdleBranch(
   objects: ObjectStore,
   tip: Manifest,
-  ownVersions: WithHoldings,
+  localTransactions: TransactionSet,
   idleIds: ReadonlySet<string>,
 ): Promise<boolean> {
   const cluster = { name: tip.cluster, generation: tip.generation };
-  const shared = sharedBy(tip, ownVersions);
+  const shared = intersection(tip, localTransactions);
   const visitedIds = new Set([tip.id]);
   let untilMs = tip.takenAtMs;
   for (let step = 0; step < STEPS_MAX; step++) {
@@ -39,24 +43,27 @@ export async function isIdleBranch(
     for (const manifest of earlier) {
       visitedIds.add(manifest.id);
       untilMs = Math.min(untilMs, manifest.takenAtMs);
-      if (!includes(tip, manifest)) continue; // This checkpoint belongs to another branch.
+      const isAncestorOfTip = includes(tip, manifest);
+      if (!isAncestorOfTip) continue;
       const hasSameRows = manifest.digest === tip.digest;
       if (!hasSameRows) return false;
-      const endsSearch = idleIds.has(manifest.id) || includes(ownVersions, manifest);
-      // The ancestor must have every version that both sides share. Otherwise, a later shared version may have inserted
-      // a row that the branch then deleted, and the equal rows would hide that deletion.
-      if (endsSearch) return includes(manifest, shared);
+      const endsSearch = idleIds.has(manifest.id) || includes(localTransactions, manifest);
+      if (!endsSearch) continue;
+      // Equal rows prove nothing if both sides received a transaction after A. That transaction may have inserted a
+      // row, which the branch then deleted: C would equal A, although this agent lacks the deletion.
+      const hasEverySharedTransaction = includes(manifest, shared);
+      return hasEverySharedTransaction;
     }
   }
   return false;
 }
 
-/** Returns the versions that both sides have. */
-function sharedBy(one: WithHoldings, other: WithHoldings): WithHoldings {
-  const shared = Object.entries(one.holdings).map(([origin, text]) => {
-    const versions = Ranges.parse(text);
-    const unshared = versions.subtract(Ranges.parse(other.holdings[origin] ?? ""));
-    return [origin, versions.subtract(unshared).toString()] as const;
+/** Returns the transactions that both sides have. */
+function intersection(one: TransactionSet, other: TransactionSet): TransactionSet {
+  const shared = Object.entries(one.holdings).map(([writerId, text]) => {
+    const transactions = Ranges.parse(text);
+    const unshared = transactions.subtract(Ranges.parse(other.holdings[writerId] ?? ""));
+    return [writerId, transactions.subtract(unshared).toString()] as const;
   });
   return { holdings: Object.fromEntries(shared) };
 }

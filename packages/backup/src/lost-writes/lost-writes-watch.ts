@@ -3,10 +3,12 @@
  * or if the only member with those writes has died. The watch only reports the problem, and changes no rows.
  *
  * 1. It scans the newest checkpoints at startup, and then at this member's turn of a five-minute rotation.
- * 2. It groups the checkpoints with missing writes into series, called branches, each ending in a tip. A branch is
- *    `awaited` if a member may still supply it, `growing` if a host that counts as gone extends it, or else `lost`.
- * 3. It writes a note under `lost/` in the object store for each lost branch, and reads the other members' notes.
- * 4. It reports growing branches, lost branches and notes to `patina status`, until the writes arrive.
+ * 2. It groups the checkpoints with missing writes into series, called branches. A branch's last checkpoint is its tip.
+ *    A branch is `awaited` if a member may still supply it, `growing` if a host outside the cluster (such as a removed
+ *    node that still runs) keeps adding checkpoints, and otherwise `lost`.
+ * 3. For each lost branch, it writes a loss note to the object store, with the tip's id and its list of transactions.
+ *    It also reads the other members' loss notes.
+ * 4. It reports growing branches, lost branches and loss notes to `patina status`, until the writes arrive.
  */
 import { includes, type LostWrites, type Manifest, noteLostWrites, readLostWrites } from "@patina/checkpoint";
 import { CheckTurns } from "../schedule/check-turns.js";
@@ -33,15 +35,16 @@ const READ_NOTES_EVERY_MS = 3_600_000;
 export class LostWritesWatch {
   readonly #options: LostWritesWatchOptions;
   readonly #turns: CheckTurns;
+  /** Keeps the runs of `#check` from overlapping. */
   readonly #checks = new SharedRuns(async () => this.#check());
   readonly #scan: CheckpointScan;
   readonly #branches: MissingBranches;
   /** When the latest check began, whether or not it succeeded. Undefined makes a check due at once. */
-  #triedAtMs: number | undefined;
+  #checkStartedAtMs: number | undefined;
   /** Set by a failure and during a check, and cleared when a check succeeds. */
-  #hasFailed = false;
+  #isCheckIncomplete = false;
   /** The notes under `lost/` whose writes this agent lacks. */
-  #notes: readonly LostWrites[] = [];
+  #lossNotes: readonly LostWrites[] = [];
   #notesReadAtMs = 0;
 
   constructor(options: LostWritesWatchOptions) {
@@ -57,20 +60,20 @@ export class LostWritesWatch {
     try {
       this.#scan.skipAnnounced();
       if (!isEntitled()) return; // This host was excluded from its cluster, or the store is another fleet's.
-      if (this.#isDue(clock.estimateMs())) await this.#checks.run();
-      if (this.#hasFailed) return;
-      if (takesTurns && Math.abs(clock.estimateMs() - this.#notesReadAtMs) >= READ_NOTES_EVERY_MS)
-        await this.#readNotes();
-      await this.#noteLost();
+      if (this.#takeTurnOrRetry(clock.estimateMs())) await this.#checks.run();
+      if (this.#isCheckIncomplete) return;
+      const areNotesDue = takesTurns && Math.abs(clock.estimateMs() - this.#notesReadAtMs) >= READ_NOTES_EVERY_MS;
+      if (areNotesDue) await this.#readNotesAndProtectTombstones();
+      await this.#writeLossNotes();
     } catch (thrown) {
-      this.#hasFailed = true;
+      this.#isCheckIncomplete = true;
       onFailed(thrown);
     }
   }
 
   /**
    * Runs the first check unless it is done, and throws store errors. Call it before taking a checkpoint, which would
-   * hide the store's newest one.
+   * become the newest, and so hide the checkpoint with the missing writes from the scan.
    */
   async ensureChecked(): Promise<void> {
     if (!this.#scan.hasScanned) await this.#checks.run();
@@ -82,7 +85,7 @@ export class LostWritesWatch {
    */
   reset(): void {
     this.#scan.reset();
-    this.#triedAtMs = undefined;
+    this.#checkStartedAtMs = undefined;
   }
 
   /** The message for `patina status`, or undefined if all is well. It clears as soon as the missing writes arrive. */
@@ -99,49 +102,50 @@ export class LostWritesWatch {
     return lostFinding(database.cluster.name, lost, isTakerRevoked);
   }
 
+  /** Prefers a loss that has a note, unless an awaited branch has the same writes and may still deliver them. */
   #firstLoss(): LostWrites | undefined {
     const awaitedTips = this.#branches.withStatus("awaited");
     const mayStillArrive = (note: LostWrites): boolean => awaitedTips.some((tip) => includes(tip, note));
-    const noted = this.#notes.find((note) => !holdsWrites(this.#options.database, note) && !mayStillArrive(note));
+    const noted = this.#lossNotes.find((note) => !holdsWrites(this.#options.database, note) && !mayStillArrive(note));
     return noted ?? this.#branches.withStatus("lost").map(toNote)[0];
   }
 
   get #areWritesMissing(): boolean {
-    return this.#branches.tips.length > 0 || this.#notes.length > 0;
+    return this.#branches.tips.length > 0 || this.#lossNotes.length > 0;
   }
 
   /**
    * A check is due at startup and at this agent's turn, which this call uses up. It is also repeated after a pause
    * while checks fail or writes are missing.
    */
-  #isDue(nowMs: number): boolean {
+  #takeTurnOrRetry(nowMs: number): boolean {
     const hasTurn = this.#options.takesTurns && this.#turns.take(nowMs);
-    if (this.#triedAtMs === undefined || hasTurn) return true;
-    if (!this.#hasFailed && !this.#areWritesMissing) return false;
+    if (this.#checkStartedAtMs === undefined || hasTurn) return true;
+    if (!this.#isCheckIncomplete && !this.#areWritesMissing) return false;
     const pauseMs = CHECK_AGAIN_MS * Math.max(1, this.#options.others().length / CHECKS_PER_INTERVAL_MAX);
-    return Math.abs(nowMs - this.#triedAtMs) >= pauseMs;
+    return Math.abs(nowMs - this.#checkStartedAtMs) >= pauseMs;
   }
 
   async #check(): Promise<void> {
     const { clock, onFailed } = this.#options;
-    this.#triedAtMs = clock.estimateMs();
-    this.#hasFailed = true; // This stays set if any of the requests below throws.
+    this.#checkStartedAtMs = clock.estimateMs();
+    this.#isCheckIncomplete = true; // This stays set if any of the requests below throws.
     const nowMs = await clock.nowMs();
     const newManifests = await this.#scan.readNewManifests(nowMs);
     // Check the known tips again. The first check gets them from the file that the previous process left.
     const candidates = [...newManifests, ...this.#branches.tips];
     if (!this.#scan.hasScanned) candidates.push(...(await this.#branches.readSavedTips()));
     this.#branches.update(await this.#scan.withMissingWrites(candidates, nowMs));
-    await this.#readNotes();
+    await this.#readNotesAndProtectTombstones();
     this.#scan.markScanned(newManifests, nowMs);
-    this.#hasFailed = false;
+    this.#isCheckIncomplete = false;
     await this.#branches.saveTips().catch(onFailed); // A full disk must not prevent the report of missing writes.
   }
 
-  async #readNotes(): Promise<void> {
+  async #readNotesAndProtectTombstones(): Promise<void> {
     const { objects, database, clock } = this.#options;
     const notes = await readLostWrites(objects, database.cluster.name, database.cluster.generation);
-    this.#notes = notes.filter((note) => !holdsWrites(database, note));
+    this.#lossNotes = notes.filter((note) => !holdsWrites(database, note));
     this.#notesReadAtMs = clock.estimateMs();
     // Keep old tombstones while writes are missing. Those writes may update a row that was deleted here, and without
     // its tombstone, a restore would bring the row back.
@@ -152,13 +156,13 @@ export class LostWritesWatch {
    * Writes a note for each lost branch. It informs the other members, and makes a restore consider that checkpoint
    * however many newer ones follow.
    */
-  async #noteLost(): Promise<void> {
+  async #writeLossNotes(): Promise<void> {
     if (!this.#options.hasSynced()) return;
     await this.#branches.findIdleBranches();
     for (const tip of this.#branches.withStatus("lost")) {
-      if (this.#notes.some(({ id }) => id === tip.id)) continue;
+      if (this.#lossNotes.some(({ id }) => id === tip.id)) continue;
       await noteLostWrites(this.#options.objects, tip, "ahead");
-      this.#notes = [toNote(tip), ...this.#notes];
+      this.#lossNotes = [toNote(tip), ...this.#lossNotes];
     }
   }
 }

@@ -3,7 +3,7 @@
  * of a partitioned host, and is represented by its last checkpoint, the tip. Each branch has a status:
  *
  * - `awaited`: a member took the tip recently, and may still supply its writes.
- * - `growing`: its host counts as gone, but keeps taking checkpoints.
+ * - `growing`: its host was removed from the cluster, for example, but is still running and taking checkpoints.
  * - `lost`: only a restore can bring the writes back.
  *
  * A branch is "idle" if its writes changed no row, for example because they only announced checkpoints. Idle branches
@@ -18,7 +18,7 @@ import { isIdleBranch } from "./idle-branch.js";
 import { classifyMissingWrites, type MissingWritesStatus } from "./missing-writes.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
-/** The most branches to track. Those with the fewest versions are dropped first. */
+/** The most branches to track. Those with the fewest transactions are dropped first. */
 const BRANCHES_MAX = 10;
 
 export class MissingBranches {
@@ -26,7 +26,7 @@ export class MissingBranches {
   readonly #scan: Pick<CheckpointScan, "times">;
   #tips: readonly Manifest[] = [];
   /** The results of `findIdleBranches`, by the tip's id. */
-  #activity = new Map<string, "idle" | "changed-rows">();
+  #activityByTipId = new Map<string, "idle" | "changed-rows">();
 
   constructor(options: LostWritesWatchOptions, scan: Pick<CheckpointScan, "times">) {
     this.#options = options;
@@ -39,21 +39,26 @@ export class MissingBranches {
 
   /** Replaces the branches with those that these checkpoints form. */
   update(withMissingWrites: readonly Manifest[]): void {
-    const tips = tipsOf(withMissingWrites).filter(({ id }) => this.#activity.get(id) !== "idle");
+    const tips = tipsOf(withMissingWrites).filter(({ id }) => this.#activityByTipId.get(id) !== "idle");
     this.#tips = tips.slice(0, BRANCHES_MAX);
   }
 
-  /** This can take many requests, so it skips awaited branches, which are not reported anyway. */
+  /**
+   * Records for each new tip whether its branch is idle, so that the next `update` can drop it. This can take many
+   * requests, so it skips awaited branches, which are not reported anyway.
+   */
   async findIdleBranches(): Promise<void> {
     const { objects, database } = this.#options;
-    const unexamined = this.#tips.filter((tip) => !this.#activity.has(tip.id) && this.#statusOf(tip) !== "awaited");
-    const idleIds = new Set([...this.#activity.keys()].filter((id) => this.#activity.get(id) === "idle"));
+    const examined = this.#activityByTipId;
+    const unexamined = this.#tips.filter((tip) => !examined.has(tip.id) && this.#statusOf(tip) !== "awaited");
+    const idleIds = new Set([...examined.keys()].filter((id) => examined.get(id) === "idle"));
     for (const tip of unexamined) {
-      const isIdle = await isIdleBranch(objects, tip, heldBy(database), idleIds);
-      this.#activity.set(tip.id, isIdle ? "idle" : "changed-rows");
+      const localTransactions = heldBy(database);
+      const isIdle = await isIdleBranch(objects, tip, localTransactions, idleIds);
+      this.#activityByTipId.set(tip.id, isIdle ? "idle" : "changed-rows");
     }
-    const latestResults = [...this.#activity].slice(-BRANCHES_MAX);
-    this.#activity = new Map(latestResults);
+    const latestResults = [...this.#activityByTipId].slice(-BRANCHES_MAX);
+    this.#activityByTipId = new Map(latestResults);
   }
 
   /**
@@ -62,7 +67,7 @@ export class MissingBranches {
    */
   withStatus(status: MissingWritesStatus): Manifest[] {
     return this.#tips.filter((tip) => {
-      if (status !== "awaited" && this.#activity.get(tip.id) !== "changed-rows") return false;
+      if (status !== "awaited" && this.#activityByTipId.get(tip.id) !== "changed-rows") return false;
       return this.#statusOf(tip) === status && !holdsWrites(this.#options.database, tip);
     });
   }
@@ -81,11 +86,16 @@ export class MissingBranches {
   }
 
   #statusOf({ by, takenAtMs }: Manifest): MissingWritesStatus {
+    const takerEndedAtMs = this.#leftClusterAtMs(by.node);
+    return classifyMissingWrites({ takenAtMs, lookedAtMs: this.#scan.times.lastMs, takerEndedAtMs });
+  }
+
+  /** When the process that took a tip on this node left the cluster, or undefined if it is still a member. */
+  #leftClusterAtMs(node: Manifest["by"]["node"]): number | undefined {
     const { database, self } = this.#options;
-    const { firstMs: firstScanMs, lastMs: latestScanMs } = this.#scan.times;
-    // Find out since when the process that took the tip counts as gone. If it ran on this host, it was a previous
-    // process, which had exited by the time that this one first scanned the backup. Another node is gone once evicted.
-    const takerEndedAtMs = by.node === self ? firstScanMs : database.members.evictedAtMs(by.node);
-    return classifyMissingWrites({ takenAtMs, lookedAtMs: latestScanMs, takerEndedAtMs });
+    if (node !== self) return database.members.evictedAtMs(node);
+    // This process has all writes of its own checkpoints, so a previous process on this host took the tip. That
+    // process had exited, at the latest, when this one started and first scanned the backup.
+    return this.#scan.times.firstMs;
   }
 }

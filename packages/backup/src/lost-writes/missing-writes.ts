@@ -1,7 +1,12 @@
 /**
- * Decides whether writes that a checkpoint has, and this agent lacks, are really lost. Often they are not: the other
- * side of a network partition takes such checkpoints all the time, and gossip delivers the writes when the partition
- * heals. They are lost only if the taker (the agent that took the checkpoint) will never supply them.
+ * Decides whether writes that a checkpoint has, and this agent lacks, are really lost. Suppose that iad-2 is cut off by
+ * a network partition, but still reaches the object store. The status of the writes in its newest checkpoint is:
+ *
+ * - `awaited` while iad-2 is still a member, because gossip will deliver the writes when the partition heals.
+ * - `growing` if iad-2 was removed from the cluster, but is still running, and took the checkpoint after its removal.
+ *   A restore would revert its newest writes, and would soon be needed again.
+ * - `lost` if iad-2 has stopped taking checkpoints, or has taken none since its removal. Only a restore can bring the
+ *   writes back, unless iad-2 returns.
  */
 
 export interface MissingWritesFacts {
@@ -10,22 +15,19 @@ export interface MissingWritesFacts {
   /** When a check last confirmed that no later checkpoint continues this one. */
   readonly lookedAtMs: number;
   /**
-   * Since when the taker counts as gone. For this host that is the agent's start, and for a removed node the time of
-   * its removal. It is undefined for another current member.
+   * Since when the process that took the checkpoint is no longer expected to deliver its writes:
+   *
+   * - For a removed node, the time of its removal.
+   * - For a previous process on this host, this agent's start, by which time that process should have exited.
+   * - For another current member, undefined.
    */
   readonly takerEndedAtMs: number | undefined;
 }
 
-/**
- * - `awaited`: a member took the checkpoint recently, and may still supply its writes.
- * - `growing`: the taker counts as gone, but keeps taking checkpoints. A restore would revert that host's newest
- *   writes, and would soon be needed again.
- * - `lost`: only a restore can bring the writes back, unless the taker returns.
- */
 export type MissingWritesStatus = "awaited" | "growing" | "lost";
 
 /**
- * Running agents take a checkpoint every five minutes even without changes, so the taker has stopped once it has missed
+ * Running agents take a checkpoint every five minutes even without changes, so an agent has stopped once it has missed
  * two.
  */
 const STOPPED_AFTER_MS = 11 * 60_000;
@@ -35,7 +37,10 @@ export function classifyMissingWrites({
   lookedAtMs,
   takerEndedAtMs,
 }: MissingWritesFacts): MissingWritesStatus {
-  if (lookedAtMs - takenAtMs > STOPPED_AFTER_MS) return "lost";
-  if (takerEndedAtMs === undefined) return "awaited";
-  return takenAtMs > takerEndedAtMs ? "growing" : "lost";
+  const haveCheckpointsStopped = lookedAtMs - takenAtMs > STOPPED_AFTER_MS;
+  if (haveCheckpointsStopped) return "lost";
+  const isStillMember = takerEndedAtMs === undefined;
+  if (isStillMember) return "awaited";
+  const isRunningOutsideCluster = takenAtMs > takerEndedAtMs;
+  return isRunningOutsideCluster ? "growing" : "lost";
 }

@@ -1,10 +1,10 @@
 /**
- * Checks at startup whether the agent's database is an old copy, such as a disk restored from a snapshot. It is old if
- * a checkpoint contains later transactions of this very database.
+ * Checks at startup whether the agent's database is an old copy, such as a disk restored from a snapshot.
  *
- * An old copy would reuse those transactions' version numbers for other writes. Two different transactions would then
- * look the same, and no restore could merge the two states. This file therefore sets the database's `storeDoubt`, so
- * that the agent can take a new origin (the id under which it numbers its writes).
+ * A database numbers its transactions (its "versions") under an id of its own (its "origin"). Suppose that the snapshot
+ * ends at version 40, but the backup already has version 41. The agent's next write would be a second, different
+ * version 41, and no restore could merge the two states. This file therefore records its suspicion in the database's
+ * `lineage.storeDoubt`, so that the agent can switch to a new origin before it writes.
  */
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
@@ -26,22 +26,22 @@ type Verdict = "current" | "old-copy" | typeof UNCONFIRMED;
 type Database = Pick<ReplicatedDatabase, "cluster" | "origin" | "held" | "checkpoints" | "lineage">;
 
 /**
- * Call this before the agent's first write. `whyUnread` is set if the store has just failed, and is then not asked
- * again. Never throws.
+ * Call this before the agent's first write. If the store has already failed during this start, pass the reason as
+ * `storeFailure`, and the store is not asked again. Never throws.
  */
-export async function checkForOldDisk(database: Database, objects: ObjectStore, whyUnread?: string): Promise<void> {
+export async function checkForOldDisk(database: Database, objects: ObjectStore, storeFailure?: string): Promise<void> {
   const lastOwnVersion = database.held.get(database.origin)?.head ?? 0;
   // A database that has never written anything is not checked.
   if (lastOwnVersion === 0) return;
   const asking =
-    whyUnread === undefined ? askStore(database, objects, lastOwnVersion) : Promise.resolve<Verdict>(UNCONFIRMED);
+    storeFailure === undefined ? askStore(database, objects, lastOwnVersion) : Promise.resolve<Verdict>(UNCONFIRMED);
   const verdict = await answerWithin<Verdict>(asking, ANSWER_WITHIN_MS, objects).catch((): Verdict => UNCONFIRMED);
   if (verdict !== "current") database.lineage.storeDoubt = verdict;
 }
 
 /**
- * For example, a database whose last transaction is number 40 is an old copy if a checkpoint has its number 41. A store
- * that lacks even the checkpoints that the database knows of, as an empty mount point does, proves nothing.
+ * Looks for later versions in the backup. A store that has no checkpoints although members have announced some, as
+ * with an empty mount point, proves nothing.
  */
 async function askStore(database: Database, objects: ObjectStore, lastOwnVersion: number): Promise<Verdict> {
   const { cluster, origin } = database;

@@ -30,14 +30,14 @@ export interface Admission {
 
 /** Extracts the cluster's revoked hosts from the result of the query `HOST_REVOCATIONS`. */
 export function revokedHostsIn(rows: readonly (readonly unknown[])[], cluster: string): RevokedHost[] {
-  return rows.flatMap(([id, at, origin]) => {
+  return rows.flatMap(([id, at, writerId]) => {
     const host = hostOf(String(id));
     const atMs = Number(at);
-    return host?.cluster === cluster && atMs > 0 ? [{ node: host.node, atMs, by: originNode(String(origin)) }] : [];
+    return host?.cluster === cluster && atMs > 0 ? [{ node: host.node, atMs, by: originNode(String(writerId)) }] : [];
   });
 }
 
-/** Whether a timestamp lies further in the future than clock differences can explain. */
+/** Whether a hybrid logical clock's timestamp lies further in the future than clock differences can explain. */
 export function isAhead(hlc: Hlc, nowMs: number): boolean {
   return isFutureDated(hlcToMs(hlc), nowMs);
 }
@@ -45,12 +45,13 @@ export function isAhead(hlc: Hlc, nowMs: number): boolean {
 /**
  * Returns the latest timestamp that a checkpoint may contain. Without running members, that is the present.
  *
- * With running members, it is the time at which the checkpoint was taken. Suppose that a checkpoint from 12:00 has a
- * write dated 13:00. If that write reached the members, they have it already. If it did not, restoring it could bring
- * back a row that they have since deleted.
+ * With running members, it is the time at which the checkpoint was taken. Suppose that a host with a fast clock wrote a
+ * row dated 13:00 into a checkpoint of 12:00, and that it is now 14:00. If the members accepted that write, they can
+ * supply it themselves. If they did not, and deleted the row at 12:30, the restored write would win and bring it back.
  */
 export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: number): number {
-  return clock.behindMs + (hasMembers ? Math.min(takenAtMs, clock.nowMs) : clock.nowMs);
+  const limitByStoreClockMs = hasMembers ? Math.min(takenAtMs, clock.nowMs) : clock.nowMs;
+  return limitByStoreClockMs + clock.behindMs;
 }
 
 /**
@@ -73,9 +74,12 @@ export function rejectionCheck(admission: Admission): (manifest: Manifest) => st
   const revokedAtMs = revokedSince(revoked);
   return ({ generation, by, takenAtMs, hlc }) => {
     if (generation === INITIAL_CHECKPOINT_GENERATION) return undefined;
-    if (takenAtMs > (revokedAtMs.get(by.node) ?? Infinity)) return `node ${by.node} took it after its revocation`;
-    if (takenAtMs > (replacedAtMs.get(by.authority ?? "") ?? Infinity))
-      return `node ${by.node} took it after its CA was replaced`;
-    return isAhead(BigInt(hlc), latestStampMs(admission, takenAtMs)) ? "it has timestamps from the future" : undefined;
+    const hostRevokedAtMs = revokedAtMs.get(by.node) ?? Infinity;
+    if (takenAtMs > hostRevokedAtMs) return `node ${by.node} took it after its revocation`;
+    const caReplacedAtMs = replacedAtMs.get(by.authority ?? "") ?? Infinity;
+    if (takenAtMs > caReplacedAtMs) return `node ${by.node} took it after its CA was replaced`;
+    const newestTimestamp = BigInt(hlc);
+    if (isAhead(newestTimestamp, latestStampMs(admission, takenAtMs))) return "it has timestamps from the future";
+    return undefined;
   };
 }

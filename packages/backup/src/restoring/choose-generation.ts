@@ -29,35 +29,41 @@ export async function generationToBegin(
   localGeneration: number | undefined,
 ): Promise<CurrentGeneration | undefined> {
   const newerGeneration = await findNewerGeneration(objects, cluster, localGeneration ?? FIRST_GENERATION);
-  if (localGeneration !== undefined && newerGeneration === undefined) return undefined;
+  const hasData = localGeneration !== undefined;
+  if (hasData && newerGeneration === undefined) return undefined;
   if (claimant && (await checkOwnership(objects, cluster, claimant)) === "foreign") {
-    if (localGeneration === undefined) throw foreignStore(objects, cluster);
+    if (!hasData) throw foreignStore(objects, cluster);
     return undefined; // Another fleet's restore does not concern this node.
   }
   return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
 /**
- * `generationAfter` finds a newer generation from the records and checkpoints. If a record is lost, it may miss that
- * generation, or return it without `opened`. The records have spare copies, so those are consulted too.
+ * The store normally reveals a newer generation through its record or its checkpoints. It also keeps a spare copy of
+ * each record. If the record of generation 3 is lost, for example, the normal search finds an earlier generation,
+ * or generation 3 without a record. In both cases, the spare copy gives the better result.
  */
 async function findNewerGeneration(
   objects: ObjectStore,
   cluster: string,
   localGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [found, newestRecorded] = await Promise.all([
+  const [normalResult, newestWithSpares] = await Promise.all([
     generationAfter(objects, cluster, localGeneration),
     recordedOrSpareGeneration(objects, cluster),
   ]);
-  const isRecordOutdated = newestRecorded <= localGeneration || newestRecorded < (found?.generation ?? 0);
-  const isRecordAlreadyRead = newestRecorded === found?.opened?.generation;
-  if (isRecordOutdated || isRecordAlreadyRead) return found;
-  // Read the newest record, from its spare copy if necessary.
-  const opened = await latestGeneration(objects, cluster).catch(unlessDamage);
-  return opened === undefined ? found : { generation: opened.generation, opened };
+  if (newestWithSpares <= localGeneration) return normalResult;
+  if (normalResult !== undefined) {
+    const isNewerThanAllRecords = normalResult.generation > newestWithSpares;
+    const hasNewestRecord = normalResult.opened?.generation === newestWithSpares;
+    if (isNewerThanAllRecords || hasNewestRecord) return normalResult;
+  }
+  // The normal search has missed the newest record. `latestGeneration` can read it from the spare copy.
+  const record = await latestGeneration(objects, cluster).catch(unlessDamage);
+  return record === undefined ? normalResult : { generation: record.generation, opened: record };
 }
 
+/** A `catch` handler that treats a damaged object as absent, and rethrows every other error. */
 export function unlessDamage(thrown: unknown): undefined {
   if (!isDamage(thrown)) throw thrown;
   return undefined;

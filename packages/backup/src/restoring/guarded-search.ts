@@ -21,7 +21,7 @@ export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
   /** Checks whether other members are running. That can take seconds, so it is called only if the result matters. */
   readonly findMembers?: () => Promise<boolean>;
-  /** Whether the caller can fall back on the checkpoint with which the last restore started this generation. */
+  /** Whether the caller can fall back on the checkpoint to which an operator last restored the cluster. */
   readonly hasInitialCheckpoint?: boolean;
   readonly say: (message: string) => void;
 }
@@ -34,16 +34,17 @@ class TakerRevoked extends AppError {}
 
 export class GuardedSearch {
   readonly #search: ChainSearch;
-  #refused: readonly Chain[] = [];
+  #rejectedChains: readonly Chain[] = [];
   /**
    * The nodes that took any rejected checkpoint. All are tracked, because hosts that were excluded together have each
    * other's writes.
    */
   readonly #rejectedNodes = new Set<string>();
+  /** Two fields change during the search: `next` determines `hasMembers`, and `learn` adds to `revoked`. */
   #options: GuardOptions & Admission;
   /**
-   * The ids of rejected checkpoints that are restored anyway, because there are no others, or because an earlier
-   * release opened the generation with one.
+   * The ids of checkpoints that fail the checks, but that `confirm` must let pass. Either there are no others, or an
+   * operator's restore with an earlier release of Patina has made one of them the cluster's starting point.
    */
   readonly #exemptIds = new Set<string>();
 
@@ -59,11 +60,11 @@ export class GuardedSearch {
 
   /** The rejected branches that the latest `next` left out. Empty if it returned them for lack of any others. */
   get refused(): readonly Chain[] {
-    return this.#refused;
+    return this.#rejectedChains;
   }
 
   get refusedIds(): string[] {
-    return this.#refused.map((chain) => tipOf(chain).id);
+    return this.#rejectedChains.map((chain) => tipOf(chain).id);
   }
 
   /** The ids of the rows that revoke hosts. */
@@ -80,8 +81,8 @@ export class GuardedSearch {
     const proposed = await this.#search.next();
     if (findMembers !== undefined && this.#wouldRejectIfMembersRun(proposed ?? []))
       this.#options = { ...this.#options, hasMembers: await findMembers() };
-    this.#refused = [];
-    return proposed === undefined ? undefined : this.#withoutRejected(proposed);
+    this.#rejectedChains = [];
+    return proposed === undefined ? undefined : this.#replaceRejectedChains(proposed);
   }
 
   /** The limit on timestamps is stricter while members run. If every chain meets it, there is no need to find them. */
@@ -90,33 +91,37 @@ export class GuardedSearch {
     return chains.some((chain) => whyRejected(tipOf(chain)) !== undefined);
   }
 
-  async #withoutRejected(proposed: Branches): Promise<Branches | undefined> {
+  /** Replaces the proposed chains if any has a rejected tip, unless that would leave no source of data at all. */
+  async #replaceRejectedChains(proposed: Branches): Promise<Branches | undefined> {
     const { hasMembers, hasInitialCheckpoint = false, say } = this.#options;
     const whyRejected = rejectionCheck(this.#options);
-    const rejectsAndRecordsNode = (manifest: Manifest): boolean => {
-      const isRejected = whyRejected(manifest) !== undefined;
-      if (isRejected) this.#rejectedNodes.add(manifest.by.node);
-      return isRejected;
-    };
-    const rejected = proposed.filter((chain) => rejectsAndRecordsNode(tipOf(chain)));
-    if (rejected.length === 0) return proposed;
+    const isRejected = (manifest: Manifest): boolean => whyRejected(manifest) !== undefined;
+    const rejectedChains = proposed.filter((chain) => isRejected(tipOf(chain)));
+    if (rejectedChains.length === 0) return proposed;
+    const rejectedTips = rejectedChains.map(tipOf);
+    for (const tip of rejectedTips) this.#rejectedNodes.add(tip.by.node);
 
-    // Search again for chains with acceptable tips. The result is undefined if there are none.
-    const alternatives = await this.#search.without(rejectsAndRecordsNode);
-    // Without this exemption, `confirm` would throw for a rejected checkpoint that is restored on purpose.
-    const fallbackTips = (alternatives ?? rejected).map(tipOf);
-    for (const tip of fallbackTips) if (rejectsAndRecordsNode(tip)) this.#exemptIds.add(tip.id);
-
-    const hasOtherSource = hasMembers || hasInitialCheckpoint;
-    if (alternatives === undefined && !hasOtherSource) {
-      // A rejected checkpoint is better than an empty cluster.
-      for (const tip of rejected.map(tipOf))
-        say(`${tip.id} is restored for lack of another checkpoint, although ${whyRejected(tip)}`);
-      return proposed;
+    const alternatives = await this.#search.without((manifest) => {
+      if (!isRejected(manifest)) return false;
+      this.#rejectedNodes.add(manifest.by.node);
+      return true;
+    });
+    const unavoidableTips = alternatives === undefined ? rejectedTips : alternatives.map(tipOf).filter(isRejected);
+    for (const tip of unavoidableTips) {
+      this.#rejectedNodes.add(tip.by.node);
+      this.#exemptIds.add(tip.id);
     }
-    for (const tip of rejected.map(tipOf)) say(`${tip.id} is left out, because ${whyRejected(tip)}`);
-    this.#refused = rejected;
-    return alternatives;
+
+    const hasOtherSource = alternatives !== undefined || hasMembers || hasInitialCheckpoint;
+    if (hasOtherSource) {
+      for (const tip of rejectedTips) say(`${tip.id} is left out, because ${whyRejected(tip)}`);
+      this.#rejectedChains = rejectedChains;
+      return alternatives;
+    }
+    // A rejected checkpoint is better than an empty cluster.
+    for (const tip of rejectedTips)
+      say(`${tip.id} is restored for lack of another checkpoint, although ${whyRejected(tip)}`);
+    return proposed;
   }
 
   /**
@@ -150,7 +155,9 @@ export class GuardedSearch {
    * Records why these branches could not be restored. Rethrows errors that are about neither damage nor a revocation.
    */
   reject([chain]: Branches, thrown: unknown): void {
-    if (!(thrown instanceof TakerRevoked)) this.#search.reject(tipOf(chain).id, thrown);
+    // `learn` has already recorded the revocation, so `next` will leave that host's checkpoints out.
+    if (thrown instanceof TakerRevoked) return;
+    this.#search.reject(tipOf(chain).id, thrown);
   }
 }
 

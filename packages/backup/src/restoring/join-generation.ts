@@ -4,7 +4,8 @@
  * otherwise starts empty and copies from the other members.
  *
  * Old data is never deleted. Its directory is renamed ("quarantined"), and the rows that the operator's restore has
- * reverted are saved to a file. Those are the rows written after the "fence", the checkpoint that the operator chose.
+ * reverted are saved to a file. Those are the rows written after the restore point, the checkpoint that the operator
+ * chose. For example, if an operator restores a region to 12:00, a row written at 12:05 goes to `salvage.ndjson`.
  */
 import {
   tryReadManifest,
@@ -40,29 +41,29 @@ export async function replaceOldGeneration(
   localGeneration: number,
 ): Promise<void> {
   const { cluster, nodeDir, say } = start;
-  const { generation, opened } = current;
+  const { generation, opened: restoreRecord } = current;
   say("this node's data belongs to a generation that has ended", {
     present: localGeneration,
     now: generation,
-    reason: opened?.reason ?? "",
+    reason: restoreRecord?.reason ?? "",
   });
-  // `opened` is the generation's record, and is undefined if that is lost. It names the initial checkpoint, unless the
-  // generation began empty, in which case there is nothing to compare the old rows with.
-  const beganEmpty = opened?.manifestId === null;
-  const fence = beganEmpty ? undefined : await readFence(objects, cluster, opened?.manifestId ?? undefined);
-  if ((await restoreGeneration(start, objects, current, fence)) === "restored") return;
+  // The operator's restore left a record in the store, whose `manifestId` names the restore point. The id is null if
+  // the generation began empty, so that there is nothing to compare with. It is undefined if the record is lost.
+  const restorePointId = restoreRecord?.manifestId;
+  const restorePoint = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
+  if ((await restoreGeneration(start, objects, current, restorePoint)) === "restored") return;
 
   // A successful restore saves the reverted rows and moves the old data aside. Without one, both are done here.
-  if (fence !== undefined) salvageInto(nodeDir, fence, say);
+  if (restorePoint !== undefined) salvageInto(nodeDir, restorePoint, say);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
 }
 
 /**
- * Returns the checkpoint that separates kept writes from reverted ones, which is the generation's initial checkpoint.
- * If that or its record is lost, the latest checkpoint will do, because it has the same writes of the old generation.
+ * If the restore point is unknown or unreadable, returns the latest checkpoint instead. That one builds on the restore
+ * point and has none of the reverted writes either, so comparing the old data with it finds the same rows.
  */
-async function readFence(objects: ObjectStore, cluster: string, initial?: string): Promise<Manifest | undefined> {
-  const found = initial === undefined ? undefined : await tryReadManifest(objects, cluster, initial);
+async function readRestorePoint(objects: ObjectStore, cluster: string, id?: string): Promise<Manifest | undefined> {
+  const found = id === undefined ? undefined : await tryReadManifest(objects, cluster, id);
   return found ?? readManifest(objects, cluster, "latest").catch(unlessDamage);
 }

@@ -42,15 +42,17 @@ export async function mergeRelayed(
   guard: GuardedSearch,
   restore: Omit<RestoreAside, "chain">,
 ): Promise<void> {
-  // Running members are a better source, because the rejected host may have overwritten parts of their transactions.
+  // If other members are running, gossip will deliver their writes. That is better than the rejected branch, in which
+  // the rejected host may have overwritten parts of their transactions.
   if (guard.hasMembers) return;
   for (const chain of guard.refused) {
-    const editor = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
+    const revocationWriter = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
     await restoreAside({ ...restore, chain }, (other) => {
       const isTrustedWriter = guard.admitsFrom(tipOf(chain));
       mergeOrigins(database, other, isTrustedWriter);
-      // Host revocations are rows of the token table.
-      copyTokens(database, other, guard.revocations, editor);
+      // The filter above leaves out all that the rejected host wrote, even its record of a revocation. Revocations are
+      // rows of the token table, so copy those rows separately, as writes of a newly invented node.
+      copyTokens(database, other, guard.revocations, revocationWriter);
     });
   }
 }

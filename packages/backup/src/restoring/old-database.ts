@@ -16,13 +16,13 @@ export type Say = (message: string, details: Readonly<Record<string, string | nu
 
 /**
  * A region can automatically remove an unreachable worker and delete its rows, although the worker is still running.
- * If the restored database at the path `image` records such a removal of this worker, this saves copies of the rows
+ * If the restored database at `restoredPath` records such a removal of this worker, this saves copies of the rows
  * from the old database, so that the agent can write them again.
  */
-export function keepOwnRows(nodeDir: string, image: string, say: Say): void {
+export function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): void {
   const database = join(nodeDir, DATABASE_FILE);
   try {
-    if (existsSync(database)) keepDroppedRows(image, database);
+    if (existsSync(database)) keepDroppedRows(restoredPath, database);
   } catch (thrown) {
     say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
   }
@@ -30,7 +30,8 @@ export function keepOwnRows(nodeDir: string, image: string, say: Say): void {
 
 /**
  * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
- * may have left incomplete.
+ * may have left incomplete. An operator can write the rows back with `patina salvage replay`. `restored` is the path
+ * of the new database, if there is one.
  */
 export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
@@ -39,7 +40,8 @@ export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, res
   try {
     // A router need not save its index of which regions run each app, because the regions publish that again.
     const except = checkpoint.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
-    const rows = salvageReadable(database, manifestHoldings(checkpoint), path, { restored, except, say });
+    const backedUpTransactions = manifestHoldings(checkpoint);
+    const rows = salvageReadable(database, backedUpTransactions, path, { restored, except, say });
     say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
   } catch (thrown) {
     // The database itself is kept, so an unreadable one must not block the recovery.
@@ -54,7 +56,8 @@ export function salvageInto(nodeDir: string, checkpoint: Manifest, say: Say, res
 export function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
   const database = join(nodeDir, DATABASE_FILE);
   try {
-    if (generationIn(database) !== undefined) return revokedIn(database);
+    const hasOldData = generationIn(database) !== undefined;
+    if (hasOldData) return revokedIn(database);
   } catch (thrown) {
     say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
   }

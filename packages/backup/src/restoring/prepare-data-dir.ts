@@ -88,19 +88,22 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
 /** Steps 1 and 2, after the download. */
 async function buildDatabase(begin: BeginFrom, image: string, deltas: readonly FetchedDelta[]): Promise<void> {
   const { objects, branches, opened, guard, say } = begin;
-  adoptChain(image, branches[0], deltas, opened);
+  adoptChain(image, branches[0], deltas, opened); // Applies the deltas to the full checkpoint, and verifies the result.
   const temporaryRestore = { objects, prefix: `${image}.branch-` };
   await mergeBranches(image, branches, temporaryRestore, guard);
-  // A rejected checkpoint, such as a revoked host's, may have other members' writes. Merge those, and save the rest.
+  // A rejected checkpoint, such as a revoked host's, may have other members' writes. Merge those.
   if (guard !== undefined) await mergeRelayed(image, guard, temporaryRestore);
-  const rejectedNow = begin.refused ?? guard?.refusedIds ?? [];
+  // The rest goes to files, both for the checkpoints that this agent rejected and for those that the operator's
+  // restore command rejected and listed in its record.
+  const rejectedHere = begin.refused ?? guard?.refusedIds ?? [];
   const rejectedByOperatorsRestore = opened?.refused ?? [];
-  await salvageRefused(objects, image, [...rejectedNow, ...rejectedByOperatorsRestore], say);
+  await salvageRefused(objects, image, [...rejectedHere, ...rejectedByOperatorsRestore], say);
 }
 
 /** Step 3. Revoked tokens stay revoked, and the node keeps its rows and files. */
 async function carryOver({ objects, nodeDir, say }: BeginFrom, image: string): Promise<void> {
   const revocations = revocationsIn(nodeDir, say);
+  // The revocations are written into the new database at the present time, under a newly invented node id.
   const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
   revokeIn(image, revocations, writer);
   // If the region removed this worker automatically while it was away, the checkpoint lacks the worker's rows.

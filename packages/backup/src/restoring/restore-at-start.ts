@@ -41,6 +41,7 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
   const { objects, nodeDir } = start;
   await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
   if (objects === undefined) {
+    // No backup is configured. An existing database knows its own generation, so the result does not matter for it.
     if (existsSync(join(nodeDir, DATABASE_FILE))) return FIRST_GENERATION;
     return (await start.generationAtSeeds?.()) ?? FIRST_GENERATION;
   }
@@ -50,7 +51,8 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
     try {
       return await node.startWithStore({ isFirstAttempt: pauseMs === RETRY_MIN_MS });
     } catch (thrown) {
-      if (!node.canStartDespiteAnyError && !isWorthWaitingFor(thrown)) throw thrown;
+      const canRecover = node.canStartDespiteAnyError || isWorthWaitingFor(thrown);
+      if (!canRecover) throw thrown;
       const error = asAppError(thrown);
       const generation = await node.startWithoutStore(error);
       if (generation !== "must-wait") return generation;
@@ -76,6 +78,7 @@ class StartingNode {
    * node, it becomes true once the store has named a generation to restore, and stays true if that restore fails.
    */
   #mustRestore: boolean;
+  /** The generation that the latest attempt tried to restore. */
   #generationInStore = FIRST_GENERATION;
 
   constructor(start: StartOptions, objects: ObjectStore) {
@@ -116,16 +119,14 @@ class StartingNode {
     return toRestore.generation;
   }
 
-  /** Only a node that will ask the store again gets a timeout. Any other would miss a restore if the store is slow. */
+  /** How long to wait for the store to name the current generation. Undefined means no limit. */
   #storeTimeoutMs(isFirstAttempt: boolean): number | undefined {
-    const noTimeout = undefined;
-    const { generationAtSeeds, lookWithinMs } = this.#start;
-    if (this.#mustRestore) {
-      const canAskSeeds = generationAtSeeds !== undefined;
-      return isFirstAttempt && canAskSeeds ? ASK_SEEDS_AFTER_MS : noTimeout;
-    }
-    const dataSeemsCurrent = !this.#isEmpty && !this.#expectsNewGeneration;
-    return dataSeemsCurrent ? lookWithinMs : noTimeout;
+    const { generationAtSeeds, lookWithinMs: startWithLocalDataAfterMs } = this.#start;
+    const hasSeedsToAsk = generationAtSeeds !== undefined;
+    if (this.#mustRestore && isFirstAttempt && hasSeedsToAsk) return ASK_SEEDS_AFTER_MS;
+    // A node without current data waits, because it would otherwise miss a restore whenever the store is slow.
+    const lacksCurrentData = this.#mustRestore || this.#isEmpty || this.#expectsNewGeneration;
+    return lacksCurrentData ? undefined : startWithLocalDataAfterMs;
   }
 
   /** Returns the generation in which the node starts although the store has failed. */

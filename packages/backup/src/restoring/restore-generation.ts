@@ -41,8 +41,11 @@ interface Restore {
   readonly objects: ObjectStore;
   readonly opened: GenerationRecord | undefined;
   readonly nowMs: number;
+  /** Rows of the old database that were written after this checkpoint are saved to a file. */
   readonly fence: Manifest | undefined;
+  /** Proposes chains to restore, and remembers which checkpoints have proved to be damaged. */
   readonly search: ChainSearch;
+  /** Whether a running seed can be assumed to have this generation's data. */
   readonly mayCopyFromSeeds: boolean;
 }
 
@@ -62,7 +65,8 @@ export async function restoreGeneration(
   await search.findVanished(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
   // Until this generation has a checkpoint, a running seed may still be in the previous generation.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
-  if (!start.bootstrap && mayCopyFromSeeds) return "start-empty";
+  const isConfiguredToCopy = !start.bootstrap;
+  if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
   const restore = { start, objects, opened, nowMs, fence, search, mayCopyFromSeeds };
   try {
     return await restoreBestCandidate(restore);
@@ -74,10 +78,13 @@ export async function restoreGeneration(
 
 async function restoreBestCandidate(restore: Restore): Promise<Outcome> {
   const { start, objects, opened, fence } = restore;
+  // Source 1: try the newest chains, and then older ones, until a restore succeeds.
   const guard = await searchTrustedCheckpoints(restore);
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
     // A running seed may be behind the store, so the intact checkpoints are restored even if others are damaged.
-    await assertNoLoss(restore, branches).catch(async (thrown: unknown) => tolerateDamageIfSeedRuns(restore, thrown));
+    await recordAndRefuseLoss(restore, branches).catch(async (thrown: unknown) =>
+      tolerateDamageIfSeedRuns(restore, thrown),
+    );
     try {
       await beginFrom({ ...start, objects, ...initialCheckpointFirst(branches, opened), fence, guard });
       return "restored";
@@ -85,7 +92,8 @@ async function restoreBestCandidate(restore: Restore): Promise<Outcome> {
       guard.reject(branches, thrown); // The next round gets other candidates.
     }
   }
-  await assertNoLoss(restore, []);
+  // No chain is left. Unless that loses writes, use source 2 if the generation has one, and otherwise source 3.
+  await recordAndRefuseLoss(restore, []);
   if (opened === undefined || opened.manifestId === null) return "start-empty";
   await beginFromInitialCheckpoint({ ...start, objects, opened, fence, refused: guard.refusedIds }, opened.manifestId);
   return "restored";
@@ -107,7 +115,7 @@ async function searchTrustedCheckpoints({ start, objects, opened, nowMs, search 
 }
 
 /** Throws if restoring only these chains would lose writes, and records those writes in the store for the members. */
-async function assertNoLoss({ start, objects, search }: Restore, restored: readonly Chain[]): Promise<void> {
+async function recordAndRefuseLoss({ start, objects, search }: Restore, restored: readonly Chain[]): Promise<void> {
   const losses = await search.lossesOf(restored);
   for (const tip of search.lostTips) {
     await noteLostWrites(objects, tip, "damaged").catch((thrown: unknown) =>
@@ -126,8 +134,9 @@ async function tolerateDamageIfSeedRuns({ start, mayCopyFromSeeds }: Restore, th
 }
 
 /**
- * Puts the generation's initial checkpoint first if it is one of the branches. Only starting from it sets up the rule
- * that rejects the previous generation's later writes.
+ * The first branch becomes the database, and the others are merged into it. If the generation's initial checkpoint is
+ * one of the branches, it must be first, and come with the generation's record. Only then is the database set up to
+ * reject the writes that the operator's restore has reverted.
  */
 function initialCheckpointFirst(
   branches: Branches,

@@ -42,16 +42,7 @@ export async function withRestoredState<T>(
   use: (state: RestoredState) => T | Promise<T>,
 ): Promise<T> {
   const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
-  const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
-  const { ended: caReplacementTimes } = await authoritiesOf(objects, cluster);
-  // `search` finds the checkpoints to try, and `guard` rejects those whose rows the cluster's members would refuse.
-  const guard = new GuardedSearch(search, {
-    cluster,
-    revoked,
-    ended: caReplacementTimes,
-    clock: { nowMs: stampsUntilMs, behindMs: 0 },
-    say,
-  });
+  const guard = await rejectingUntrusted(search, restore);
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
     const attempt = { isRestored: false };
     try {
@@ -79,4 +70,16 @@ export async function withRestoredState<T>(
   for (const each of search.damaged) restore.onDamaged?.(each);
   // `exhausted` is the error that explains why no checkpoint could be restored.
   throw search.exhausted;
+}
+
+/**
+ * Wraps the search so that it rejects the checkpoints that members would refuse: those from a revoked host or a
+ * replaced CA, and those with future timestamps. Its `next` proposes branches, and `reject` reports that they failed.
+ */
+async function rejectingUntrusted(search: ChainSearch, restore: RestoreState): Promise<GuardedSearch> {
+  const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
+  const { ended: caReplacementTimes } = await authoritiesOf(objects, cluster);
+  // The guard rejects timestamps that are ahead of its clock, so the caller's limit serves as the present time.
+  const clock = { nowMs: stampsUntilMs, behindMs: 0 };
+  return new GuardedSearch(search, { cluster, revoked, ended: caReplacementTimes, clock, say });
 }

@@ -20,7 +20,10 @@ const POLL_AFTER_MS = { min: 1000, max: 10_000 } as const;
  */
 const TRY_AFTER_MS_MAX = 10 * 60_000;
 
-/** Like `prepareDataDir`, but waits instead of throwing `checkpoint-damaged`. */
+/**
+ * Restores the data directory if necessary, and retries while the backup is damaged. Returns the cluster's generation,
+ * a number that increases with each restore by an operator.
+ */
 export async function prepareOrWait(
   start: StartOptions,
   pause: (ms: number) => Promise<unknown> = delay,
@@ -60,11 +63,12 @@ class ChangeWatch {
     this.#report = report;
   }
 
+  /** Also returns after `timeoutMs`, because only another restore attempt can show that the store was repaired. */
   async waitForChange(timeoutMs: number, pause: (ms: number) => Promise<unknown>): Promise<void> {
     const pauseMs = Math.min(timeoutMs, POLL_AFTER_MS.max);
     for (let waitedMs = 0; ; waitedMs += pauseMs) {
       try {
-        if (await this.#hasChanged()) return;
+        if (await this.#pollForChange()) return;
         await this.#report.writeIfDue(); // Tells the members, through the store, why this agent is waiting.
       } catch (thrown) {
         this.#start.say("cannot note in the store that this node waits", { reason: messageOf(thrown) });
@@ -74,7 +78,7 @@ class ChangeWatch {
     }
   }
 
-  async #hasChanged(): Promise<boolean> {
+  async #pollForChange(): Promise<boolean> {
     const { cluster, seeds = [] } = this.#start;
     const before = this.#lastPoll;
     const generation = await recordedGeneration(this.#objects, cluster); // Each operator's restore increases it.

@@ -29,25 +29,37 @@ export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: Rewrite
     table: table.name,
     values: valuesOf(batch.columns, row.values),
     deleted: row.deleted,
+    // The write skips the row, without an error, if the row has changed after this timestamp.
     unlessAfter: BigInt(row.unless_after),
-    // With `stand_in`, this agent writes on behalf of owners that have no running agent, so it must claim their rows.
+    // In a table with an owner column, only the worker that owns a row may write it. If that worker has no running
+    // agent, the command sets `stand_in`, and this agent claims the row in order to write it.
     ...(batch.stand_in && table.ownerColumn !== undefined ? { claim: true } : {}),
   }));
   if (writes.length === 0) return { left: [] };
   const batchOutcome = await agent.write({ kind: "rows", rows: writes });
-  const hasChangedEveryRow = batchOutcome.ok && batchOutcome.rows.length === writes.length;
-  if (hasChangedEveryRow) return { left: [] };
-  if (!batchOutcome.ok && !ROW_ERRORS.includes(batchOutcome.error.code)) throw batchOutcome.error;
-  // Some rows were not written. If the batch succeeded, it skipped them, so each row only has to be compared with its
-  // wanted state. If the batch failed, each row is first retried on its own.
-  const skippedPerRow = writes.map(async (write, row): Promise<RewriteAnswer["left"]> => {
-    const outcome = batchOutcome.ok ? batchOutcome : await agent.write({ kind: "rows", rows: [write] });
-    // A write also succeeds if it skips a row that has changed since `unlessAfter`, so only the row itself can tell.
-    if (outcome.ok) return hasWantedState(agent, table, write) ? [] : [{ row, why: "newer" }];
-    if (!ROW_ERRORS.includes(outcome.error.code)) throw outcome.error;
-    return [{ row, why: "refused", detail: outcome.error.message }];
-  });
-  return { left: (await Promise.all(skippedPerRow)).flat() };
+  if (batchOutcome.ok) {
+    const hasChangedEveryRow = batchOutcome.rows.length === writes.length;
+    if (hasChangedEveryRow) return { left: [] };
+    return { left: writes.flatMap((write, row) => reportIfSkipped(agent, table, write, row)) };
+  }
+  if (!ROW_ERRORS.includes(batchOutcome.error.code)) throw batchOutcome.error;
+  const retries = writes.map(async (write, row) => retryAlone(agent, table, write, row));
+  return { left: (await Promise.all(retries)).flat() };
+}
+
+/** The rows that were left unwritten, each with its index in the batch (`row`) and the reason. */
+type SkippedRows = RewriteAnswer["left"];
+
+async function retryAlone(agent: Agent, table: TableSchema, write: RowWrite, row: number): Promise<SkippedRows> {
+  const outcome = await agent.write({ kind: "rows", rows: [write] });
+  if (outcome.ok) return reportIfSkipped(agent, table, write, row);
+  if (!ROW_ERRORS.includes(outcome.error.code)) throw outcome.error;
+  return [{ row, why: "refused", detail: outcome.error.message }];
+}
+
+/** A successful write may have skipped its row because of a newer change, so this reads the row back. */
+function reportIfSkipped(agent: Agent, table: TableSchema, write: RowWrite, row: number): SkippedRows {
+  return hasWantedState(agent, table, write) ? [] : [{ row, why: "newer" }];
 }
 
 /**
@@ -58,6 +70,7 @@ function tableFor(agent: Agent, hasSynced: boolean, batch: RewriteBatch): TableS
   const hint = "Run the command again.";
   const { name, generation } = agent.cluster;
   if (!hasSynced) throw new AppError("not-ready", "the agent has not caught up, so it may lack newer writes", { hint });
+  // The generation differs if an operator has restored the cluster since the command read the rows.
   if (batch.generation !== generation)
     throw new AppError("generation-over", `${name} is in generation ${generation}, not ${batch.generation}`, { hint });
   const table = parseSchema(agent.schema().sql).tables.find((it) => it.name === batch.table);

@@ -65,16 +65,19 @@ export class CheckpointMaintenance {
 
   async #drill(base: string, job: Job): Promise<void> {
     const { drill, self, others, notes, cluster } = this.#options;
-    if (this.#claims.isSettled(job)) return;
-    const isOwnBase = (await this.#takerOf(base, job)) === self;
+    if (this.#claims.isSettled(job)) return; // This member has nothing more to do for the job in this period.
+    const isOwnBase = (await this.#readTakerOrGiveUp(base, job)) === self;
     if (isOwnBase && others().length > 0) return;
     if (!(await this.#claims.tryClaim(job))) return;
     // Prefer the announced id, because resolving `latest` has to list all checkpoints.
     await drill(announcedIn(notes(), cluster.generation, job.nowMs).newest ?? "latest");
   }
 
-  /** Reports an unreadable base once per period instead of at every tick. */
-  async #takerOf(base: string, job: Job): Promise<string> {
+  /**
+   * Returns the node that took the base. If the base is unreadable, it gives up this period's job before it throws, so
+   * that the error is reported once per period instead of at every tick.
+   */
+  async #readTakerOrGiveUp(base: string, job: Job): Promise<string> {
     try {
       return await this.#options.takerOf(base);
     } catch (thrown) {
@@ -103,9 +106,12 @@ export class CheckpointMaintenance {
 
 /** The newest base, unless it was already verified today. */
 export function baseToDrill(notes: readonly CheckpointNote[], nowMs: number): string | undefined {
-  const base = notes.find(({ level }) => level === "base")?.manifest;
-  const verified = notes.find(({ level }) => level === "verified");
-  if (base === undefined || partsOfId(base) === undefined) return undefined;
-  const isToday = verified !== undefined && Math.floor(verified.atMs / DAY_MS) === Math.floor(nowMs / DAY_MS);
-  return verified?.manifest === base && isToday ? undefined : base;
+  // An announcement's `level` says what it announces, and its `manifest` is the checkpoint's id.
+  const baseId = notes.find(({ level }) => level === "base")?.manifest;
+  const isValidId = baseId !== undefined && partsOfId(baseId) !== undefined;
+  if (!isValidId) return undefined;
+  const lastPassedDrill = notes.find(({ level }) => level === "verified");
+  if (lastPassedDrill === undefined) return baseId;
+  const passedToday = Math.floor(lastPassedDrill.atMs / DAY_MS) === Math.floor(nowMs / DAY_MS);
+  return passedToday && lastPassedDrill.manifest === baseId ? undefined : baseId;
 }

@@ -4,7 +4,8 @@
  *
  * 1. `check`: write a test object to the new store.
  * 2. `pause`: notice the marker with which the command has closed the old store, and finish the writes in progress.
- * 3. `switch`: once the command has copied the checkpoints, record the new store in a local file, and open it.
+ * 3. `switch`: once the command has copied the checkpoints, open the new store. A local file, the move note, records
+ *    the new store, and overrides the agent's configuration until that names the new store too.
  *
  * The new URL is only ever taken from an operator's request. The agent also insists that its old store is marked as
  * moved, because it would otherwise miss a restore that is started there.
@@ -43,6 +44,7 @@ export class AgentStore implements CheckpointStorePort {
   readonly createOnly: CreateOnlyWatch;
   /** A move updates this object in place, so read its fields for each use. */
   readonly location: { store: string; keyFile: string | undefined };
+  /** The same object as `objects`. It forwards each request to the current store, so callers can keep it. */
   readonly #switching: SwitchingStore;
   readonly #config: Config;
   readonly #log: Logger;
@@ -53,11 +55,11 @@ export class AgentStore implements CheckpointStorePort {
     this.#config = config;
     this.#log = log;
     this.location = { ...location };
-    this.objects = this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
-    this.watch = new StoreWatch(
-      { keepKey: async () => this.#queueReopen().then(async () => this.objects.keepKey()) },
-      log,
-    );
+    // The store and its watch refer to each other, but neither callback runs during construction.
+    this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
+    this.objects = this.#switching;
+    const reopenAndKeepKey = async () => this.#queueReopen().then(async () => this.objects.keepKey());
+    this.watch = new StoreWatch({ keepKey: reopenAndKeepKey }, log);
     this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
 
@@ -124,7 +126,9 @@ export class AgentStore implements CheckpointStorePort {
     }
     if (step === "check") return { probe: await this.#probe(store, ring) };
     // If this agent already uses the new store, the step is a repetition, and there is nothing to do.
-    if (this.location.store !== store) await (step === "pause" ? this.#pause() : this.#switch(store, ring));
+    if (this.location.store === store) return {};
+    if (step === "pause") await this.#pause();
+    else await this.#switch(store, ring);
     return {};
   }
 
@@ -143,19 +147,29 @@ export class AgentStore implements CheckpointStorePort {
    * progress.
    */
   async #pause(): Promise<void> {
-    // `keepKey` lists the folder with the move marker, so it is expected to fail. Success means that there is no
-    // marker.
-    const refusal = await this.objects.keepKey().then(() => this.#notMovedError(), asAppError);
-    if (refusal.code !== "object-store-moved") throw refusal;
+    if (!(await this.#discoverMoveMarker())) throw this.#notMovedError();
     this.watch.checkSoon();
     await this.#switching.settle();
   }
 
+  /** Returns whether the store is marked as moved. `keepKey` is used because it lists the folder with the marker. */
+  async #discoverMoveMarker(): Promise<boolean> {
+    try {
+      await this.objects.keepKey();
+      return false;
+    } catch (thrown) {
+      const error = asAppError(thrown);
+      if (error.code === "object-store-moved") return true;
+      throw error;
+    }
+  }
+
+  /** Switches only if the command has closed the old store, and has recorded in the new one that its copy is done. */
   async #switch(store: string, ring: KeyRing | undefined): Promise<void> {
     const former = this.location.store;
     if ((await readMoveMarker(openObjectStore(former, FAIL_FAST))) === undefined) throw this.#notMovedError();
-    const arrival = await readIncomingMove(openObjectStore(store, FAIL_FAST));
-    if (arrival.state !== "done") throw unfinishedMove({ url: store }, arrival);
+    const copyProgress = await readIncomingMove(openObjectStore(store, FAIL_FAST));
+    if (copyProgress.state !== "done") throw unfinishedMove({ url: store }, copyProgress);
     await this.#probe(store, ring);
     await noteMove(this.#config, store, ring);
     await this.#queueReopen();

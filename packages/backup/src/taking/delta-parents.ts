@@ -27,15 +27,16 @@ const PARENT_WITHIN_MS = 86_400_000;
 export class DeltaParents {
   readonly #options: CheckpointWriterOptions;
   /** Caches the last parent's manifest for the next delta. */
-  #parent: Manifest | undefined;
+  #cachedParent: Manifest | undefined;
 
   constructor(options: CheckpointWriterOptions) {
     this.#options = options;
   }
 
   /**
-   * Returns the newest checkpoint of this generation with this level or a longer one. Undefined means that a base is
-   * needed: there is no such checkpoint, it is unreadable, or replicas have diverged since the last base.
+   * Returns the parent for a delta of this level. Undefined means that a base is needed instead, because there is no
+   * readable parent, or because two replicas have had the same transactions but different rows since the last base
+   * (they "diverged"). That base may then have the wrong rows.
    */
   async find(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, database, divergence, onVanished } = this.#options;
@@ -45,10 +46,10 @@ export class DeltaParents {
     if (hasDivergedSinceBase) return undefined;
     const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));
     if (id === undefined) return undefined;
-    if (this.#parent?.id === id) return this.#parent;
-    this.#parent = await tryReadManifest(objects, database.cluster.name, id);
-    if (this.#parent === undefined) onVanished(id);
-    return this.#parent;
+    if (this.#cachedParent?.id === id) return this.#cachedParent;
+    this.#cachedParent = await tryReadManifest(objects, database.cluster.name, id);
+    if (this.#cachedParent === undefined) onVanished(id);
+    return this.#cachedParent;
   }
 
   newestBaseId(nowMs: number): string | undefined {
@@ -62,7 +63,7 @@ export class DeltaParents {
   async existsInStore({ id }: Manifest): Promise<boolean> {
     const { objects, database, onVanished } = this.#options;
     if ((await objects.head(manifestKey(database.cluster.name, id))) !== undefined) return true;
-    this.#parent = undefined;
+    this.#cachedParent = undefined;
     onVanished(id);
     return false;
   }
@@ -89,6 +90,8 @@ export class DeltaParents {
     if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
     // `LEVELS` runs from the longest interval (the base) to the shortest.
     const isLongEnough = LEVELS.indexOf(parts.level) <= LEVELS.indexOf(level);
-    return parts.generation === this.#options.database.cluster.generation && isLongEnough;
+    // Each restore by an operator starts a new generation, which does not build on earlier checkpoints.
+    const isSinceLastRestore = parts.generation === this.#options.database.cluster.generation;
+    return isSinceLastRestore && isLongEnough;
   }
 }

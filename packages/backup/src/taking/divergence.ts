@@ -13,9 +13,9 @@ import type { StoreClock } from "../store-clock.js";
 export class Divergence {
   readonly #nowMs: () => number;
   /** The peers whose rows currently differ from this agent's. */
-  readonly #peers = new Set<NodeId>();
-  /** When a divergence last began or ended, or a merge last changed rows. */
-  #lastDivergenceMs = -Infinity;
+  readonly #divergedPeers = new Set<NodeId>();
+  /** When a divergence last began or ended, or rows were last copied from a peer. Deltas need a later base. */
+  #needsBaseAfterMs = -Infinity;
 
   /** `nowMs` is the object store's time. */
   constructor(nowMs: () => number) {
@@ -25,42 +25,46 @@ export class Divergence {
   onEvent(event: AgentEvent): void {
     if (event.kind === "divergence") this.#onDiverged(event.peer);
     if (event.kind === "agreed") this.#onAgreedOrGone(event.peer);
-    if (event.kind === "member" && !isUpFor("presence", event.member.state)) this.#onAgreedOrGone(event.member.nodeId);
-    // A replica merges a peer's rows to repair a divergence, or to replace transactions that are lost (`restituted`).
-    // Both change rows without a new transaction, so no delta would contain the change.
-    const isRepairMerge = event.kind === "merge" && event.reason === "differing";
-    if (isRepairMerge || event.kind === "restituted") this.#lastDivergenceMs = this.#nowMs();
+    if (event.kind === "member") {
+      const isGone = !isUpFor("presence", event.member.state);
+      if (isGone) this.#onAgreedOrGone(event.member.nodeId);
+    }
+    // In two cases, a replica copies rows directly from a peer. A delta consists of transactions, and the copy creates
+    // none, so only a new base can back up those rows.
+    const copiedToRepairDivergence = event.kind === "merge" && event.reason === "differing";
+    const copiedToReplaceLostTransactions = event.kind === "restituted";
+    if (copiedToRepairDivergence || copiedToReplaceLostTransactions) this.#needsBaseAfterMs = this.#nowMs();
   }
 
   #onDiverged(peer: NodeId): void {
-    this.#peers.add(peer);
-    this.#lastDivergenceMs = this.#nowMs();
+    this.#divergedPeers.add(peer);
+    this.#needsBaseAfterMs = this.#nowMs();
   }
 
   #onAgreedOrGone(peer: NodeId): void {
-    const hadDiverged = this.#peers.delete(peer);
-    if (hadDiverged) this.#lastDivergenceMs = this.#nowMs();
+    const hadDiverged = this.#divergedPeers.delete(peer);
+    if (hadDiverged) this.#needsBaseAfterMs = this.#nowMs();
   }
 
   /** Throws `divergence` while a live peer has different rows. */
   refuse(): void {
-    const [peer] = this.#peers;
+    const [peer] = this.#divergedPeers;
     if (peer === undefined) return;
     throw new AppError(
       "divergence",
       `no checkpoint is taken: member ${peer} has the same versions but different rows`,
       {
         hint: "Run `patina verify`, which names the replica that differs, and then `patina verify --repair`.",
-        details: { peers: [...this.#peers] },
+        details: { peers: [...this.#divergedPeers] },
       },
     );
   }
 
   /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */
   isSound(baseTakenAtMs: number): boolean {
-    // If the clock was set back, move the divergence to the present. Otherwise no new base would count as later.
-    if (isFutureDated(this.#lastDivergenceMs, this.#nowMs())) this.#lastDivergenceMs = this.#nowMs();
-    return baseTakenAtMs > this.#lastDivergenceMs;
+    // If the clock was set back, move the limit to the present. Otherwise no new base would count as later.
+    if (isFutureDated(this.#needsBaseAfterMs, this.#nowMs())) this.#needsBaseAfterMs = this.#nowMs();
+    return baseTakenAtMs > this.#needsBaseAfterMs;
   }
 }
 

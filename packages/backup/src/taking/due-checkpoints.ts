@@ -2,9 +2,9 @@
  * Takes a cluster's checkpoints when they are due and it is this member's turn. A base is a full checkpoint, and `d0`,
  * `d1` and `d2` are deltas every ten seconds, five minutes and hour.
  *
- * There is no leader. All members compute the same order for a period, and each waits for those ahead of it, and then
- * checks whether the work is still due. For the larger checkpoints, a member also writes a claim to the object store,
- * so that only one takes them.
+ * There is no leader. For each period, such as one hour for `d2`, all members compute the same ranking. If that is
+ * iad-2, iad-1, then iad-2 acts at once, while iad-1 waits for one turn and acts only if the checkpoint is still due.
+ * For every level but `d0`, a member also writes a claim (an expiring lock) to the object store, so that only one acts.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import {
@@ -44,15 +44,15 @@ const NEVER_TRIED = -1;
 export class DueCheckpoints {
   readonly #options: DueCheckpointsOptions;
   readonly #config: ScheduleConfig;
-  readonly #levels: DueLevels;
+  readonly #schedule: DueLevels;
   readonly #closing = new AbortController();
   /** The `d0` period of the last attempt of each kind. A member tries only once per period, whatever the outcome. */
-  readonly #tried = { delta: NEVER_TRIED, base: NEVER_TRIED };
+  readonly #lastAttemptPeriod = { delta: NEVER_TRIED, base: NEVER_TRIED };
 
   constructor(options: DueCheckpointsOptions) {
     this.#options = options;
     this.#config = options.config ?? DEFAULT_SCHEDULE;
-    this.#levels = new DueLevels(options, this.#config);
+    this.#schedule = new DueLevels(options, this.#config);
   }
 
   close(): void {
@@ -61,41 +61,46 @@ export class DueCheckpoints {
 
   /** Takes a delta if one is due. Store errors are thrown. */
   async takeDelta(): Promise<void> {
-    const due = await this.#levels.dueDelta();
+    const due = await this.#schedule.dueDelta();
     if (due === undefined) return;
     if (!(await this.#beginAttempt("delta"))) return;
     if (!(await this.#waitForTurn(due))) return;
     // A member that was ahead in the order may have taken the checkpoint during the wait.
-    if (!isSame(due, await this.#levels.dueDelta()) || this.#closing.signal.aborted) return;
+    if (!isSame(due, await this.#schedule.dueDelta()) || this.#closing.signal.aborted) return;
     // A `d0` is cheaper than a claim, so it needs none. If another member has claimed a longer delta, take a `d0`
     // instead, so that the backup continues even if that member dies.
-    const isMine = due.level === "d0" || (await this.#claim(due, CLAIM_TTL_MS));
-    const baseMs = this.#levels.newestBaseMs();
-    // The result is a manifest, or a text that says why no delta was taken. "base" means that a new base is needed.
-    const manifestOrReason = await this.#options.taking.delta(isMine ? due.level : "d0");
-    this.#levels.onDeltaAttempted({ baseMs, needsNewBase: manifestOrReason === "base" });
-    if (typeof manifestOrReason !== "string") await this.#options.onTaken(manifestOrReason);
+    const mayTakeDueLevel = due.level === "d0" || (await this.#claim(due, CLAIM_TTL_MS));
+    await this.#writeDelta(mayTakeDueLevel ? due.level : "d0");
+  }
+
+  /** If the delta cannot build on the newest base, this tells the schedule, which then makes a new base urgent. */
+  async #writeDelta(level: Due["level"]): Promise<void> {
+    const baseMs = this.#schedule.newestBaseMs();
+    const manifestOrReason = await this.#options.taking.delta(level);
+    this.#schedule.onDeltaAttempted({ baseMs, needsNewBase: manifestOrReason === "base" });
+    const wasTaken = typeof manifestOrReason !== "string";
+    if (wasTaken) await this.#options.onTaken(manifestOrReason);
   }
 
   /** Takes a base if one is due. Throws store errors, and `not-ready` while this replica is incomplete. */
   async takeBase(): Promise<void> {
     const { taking, onTaken } = this.#options;
-    const due = await this.#levels.dueBase();
+    const due = await this.#schedule.dueBase();
     // If this member is already taking a base at an operator's request, that base will do.
     if (due === undefined || taking.isTakingBase) return;
     if (!(await this.#beginAttempt("base"))) return;
     // A base is urgent if no delta can be built on the newest one. Members then do not wait for their turns.
-    const isUrgent = this.#levels.isBaseUrgent;
+    const isUrgent = this.#schedule.isBaseUrgent;
     if (!isUrgent && !(await this.#waitForTurn(due))) return;
-    if (!isSame(due, await this.#levels.dueBase()) || this.#closing.signal.aborted) return;
+    if (!isSame(due, await this.#schedule.dueBase()) || this.#closing.signal.aborted) return;
     if (await this.#claim(due, isUrgent ? URGENT_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
   }
 
   /** Records an attempt. Returns false if there has already been one of this kind in the current `d0` period. */
   async #beginAttempt(kind: "delta" | "base"): Promise<boolean> {
-    const period = await this.#levels.periodOf("d0");
-    if (this.#tried[kind] === period) return false;
-    this.#tried[kind] = period;
+    const period = await this.#schedule.periodOf("d0");
+    if (this.#lastAttemptPeriod[kind] === period) return false;
+    this.#lastAttemptPeriod[kind] = period;
     return true;
   }
 

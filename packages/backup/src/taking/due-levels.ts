@@ -26,7 +26,7 @@ export class DueLevels {
    * urgently.
    */
   #unusableBaseMs: number | undefined;
-  /** Since when the next base has been due. The wait starts afresh once there is another previous base. */
+  /** Since when the next base has been due. `previousBaseMs` tells this wait from that for an earlier base. */
   #awaitedBase: { readonly previousBaseMs: number; readonly dueSinceMs: number } | undefined;
 
   constructor(options: DueLevelsOptions, config: ScheduleConfig) {
@@ -35,20 +35,26 @@ export class DueLevels {
   }
 
   async dueDelta(): Promise<Due | undefined> {
-    const due = await this.#due();
+    const due = await this.#dueBySchedule();
     if (due?.level !== "base") return due;
-    const nowMs = await this.#options.clock.nowMs();
-    if (this.#awaitedBase?.previousBaseMs !== this.newestBaseMs())
-      this.#awaitedBase = { previousBaseMs: this.newestBaseMs(), dueSinceMs: nowMs };
-    const isOverdue = nowMs - this.#awaitedBase.dueSinceMs > this.#config.periodMs.d2;
-    return this.#due(isOverdue ? ["d2", "d1", "d0"] : ["d0"]);
+    // A base is due, and is taken separately. Deltas continue in the meantime.
+    const baseLateMs = this.#trackWaitForBase(await this.#options.clock.nowMs());
+    const isBaseAnHourLate = baseLateMs > this.#config.periodMs.d2;
+    return this.#dueBySchedule(isBaseAnHourLate ? ["d2", "d1", "d0"] : ["d0"]);
+  }
+
+  /** Starts timing the wait when a base is first seen to be due, and returns how long the wait has lasted. */
+  #trackWaitForBase(nowMs: number): number {
+    const previousBaseMs = this.newestBaseMs();
+    if (this.#awaitedBase?.previousBaseMs !== previousBaseMs) this.#awaitedBase = { previousBaseMs, dueSinceMs: nowMs };
+    return nowMs - this.#awaitedBase.dueSinceMs;
   }
 
   async dueBase(): Promise<Due | undefined> {
-    const due = await this.#due();
+    const due = await this.#dueBySchedule();
     if (due?.level === "base") return due;
-    // A member claims a checkpoint by its level and period. The regular base has already used today's period, so an
-    // urgent base takes the number of the current five-minute period.
+    // Before taking a checkpoint, a member locks the pair of level and period in the store. Today's regular base has
+    // already used today's number, so an urgent base uses the number of the current five-minute period instead.
     return this.isBaseUrgent ? { level: "base", period: await this.periodOf("d1") } : undefined;
   }
 
@@ -62,24 +68,26 @@ export class DueLevels {
   }
 
   newestBaseMs(): number {
-    return this.#newest().get("base") ?? 0;
+    return this.#newestMsByLevel().get("base") ?? 0;
   }
 
   async periodOf(level: Level): Promise<number> {
     return Math.floor((await this.#options.clock.nowMs()) / this.#config.periodMs[level]);
   }
 
-  async #due(levels?: readonly Level[]): Promise<Due | undefined> {
-    return dueAt(await this.#options.clock.nowMs(), this.#newest(), this.#config, levels);
+  async #dueBySchedule(levels?: readonly Level[]): Promise<Due | undefined> {
+    return dueAt(await this.#options.clock.nowMs(), this.#newestMsByLevel(), this.#config, levels);
   }
 
-  /** Returns when the newest announced checkpoint of each level was taken in this generation. */
-  #newest(): Map<Level, number> {
+  /** Returns when the newest announced checkpoint of each level was taken, since an operator's last restore. */
+  #newestMsByLevel(): Map<Level, number> {
     const { generation } = this.#options.database.cluster;
     const newest = new Map<Level, number>();
     for (const { level, manifest, atMs } of this.#options.database.checkpoints.list()) {
-      const known = LEVELS.find((each) => each === level);
-      if (known !== undefined && partsOfId(manifest)?.generation === generation) newest.set(known, atMs);
+      const checkpointLevel = LEVELS.find((each) => each === level);
+      if (checkpointLevel === undefined) continue; // The list also announces test restores.
+      const isSinceLastRestore = partsOfId(manifest)?.generation === generation;
+      if (isSinceLastRestore) newest.set(checkpointLevel, atMs);
     }
     return newest;
   }

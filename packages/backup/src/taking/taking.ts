@@ -36,18 +36,18 @@ export type NoDeltaReason = "unchanged" | "behind" | "base";
 
 export class CheckpointWriter {
   readonly #options: CheckpointWriterOptions;
-  readonly #bases = new SharedRuns(async () => this.#takeBase());
-  readonly #skipped: SkippedBase;
+  readonly #baseRuns = new SharedRuns(async () => this.#takeBase());
+  readonly #skippedBase: SkippedBase;
   readonly #parents: DeltaParents;
 
   constructor(options: CheckpointWriterOptions) {
     this.#options = options;
-    this.#skipped = new SkippedBase(options.objects);
+    this.#skippedBase = new SkippedBase(options.objects);
     this.#parents = new DeltaParents(options);
   }
 
   get isTakingBase(): boolean {
-    return this.#bases.isRunning;
+    return this.#baseRuns.isRunning;
   }
 
   /**
@@ -56,7 +56,7 @@ export class CheckpointWriter {
    */
   async base(): Promise<Manifest> {
     this.#options.divergence.refuse();
-    return this.#bases.run();
+    return this.#baseRuns.run();
   }
 
   async #takeBase(): Promise<Manifest> {
@@ -87,14 +87,17 @@ export class CheckpointWriter {
     const nowMs = await objects.now();
     const parent = await this.#parents.find(level, nowMs);
     if (parent === undefined) return "base";
-    const onNewBase = await this.#deltaOnSkippedBase(parent, level, path, nowMs);
+    const onNewBase = await this.#takeDeltaOnSkippedBase(parent, level, path, nowMs);
     if (onNewBase !== undefined) return onNewBase;
     const delta = await deltas.takeDelta(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
-    // Any other failure means that the parent is too old: the delta would be too long, or would miss deletions whose
-    // tombstones have been purged. A five-minute delta then builds on the newest checkpoint instead. An hourly delta
-    // needs a new base, or chains would grow to thousands of short deltas.
-    if (delta.kind !== "delta") return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : "base";
+    // The delta would be too long, or would miss deletions whose tombstones have been purged.
+    const isParentTooOld = delta.kind !== "delta";
+    if (isParentTooOld) {
+      // A `d1` can be replaced by a `d0`, whose parent is more recent. A `d0` already has the most recent parent, and
+      // replacing each `d2` would let chains grow to thousands of short deltas, so both need a new base.
+      return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : "base";
+    }
     const hasSameRows = delta.facts.digest === parent.digest;
     // Even while nothing changes, a delta is taken every `heartbeatMs`.
     const isHeartbeatDue = nowMs - parent.takenAtMs >= heartbeatMs;
@@ -104,11 +107,12 @@ export class CheckpointWriter {
   }
 
   /**
-   * A delta that is taken while a base is uploading builds on the previous base, and so would all later deltas. If
-   * `parent` has skipped the newest base in this way, takes a delta on that base, and otherwise returns undefined. The
-   * delta is a `d2`, so that later deltas of every level build on it.
+   * Moves the chain of deltas over to a new base. Suppose that Tuesday's base uploads from 00:00 to 00:02. A delta at
+   * 00:01 still builds on Monday's base. That delta is newer than Tuesday's base, so later deltas would follow it, and
+   * skip Tuesday's base. If `parent` is such a delta, this takes a delta directly on the new base, as a `d2`, so that
+   * later deltas of every level build on it. Returns undefined if that is unnecessary or impossible.
    */
-  async #deltaOnSkippedBase(
+  async #takeDeltaOnSkippedBase(
     parent: Manifest,
     level: Level,
     path: string,
@@ -116,14 +120,14 @@ export class CheckpointWriter {
   ): Promise<Manifest | undefined> {
     const { objects, deltas } = this.#options;
     const id = this.#parents.newestBaseId(nowMs);
-    if (id === undefined || !(await this.#skipped.isSkipped(id, parent, level))) return undefined;
+    if (id === undefined || !(await this.#skippedBase.isSkipped(id, parent, level))) return undefined;
     const base = await tryReadManifest(objects, parent.cluster, id);
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#uploadDelta(path, delta.facts, "d2", base);
-    // If this replica is merely behind the base, the next delta tries again. Otherwise the base is lost, or tombstones
-    // have been purged since it was taken. Another base might do no better, so the old chain continues, and `settle`
-    // stops further attempts on this base at this level.
-    if (delta?.kind !== "behind") this.#skipped.settle(id, level);
+    // A replica that merely lacks some of the base's transactions will catch up. Otherwise the base is lost, or
+    // tombstones have been purged since it was taken. Another base might do no better, so the old chain continues.
+    const isWorthRetrying = delta?.kind === "behind";
+    if (!isWorthRetrying) this.#skippedBase.settle(id, level); // Stops further attempts on this base at this level.
     await rm(path, { force: true });
     return undefined;
   }
@@ -133,8 +137,8 @@ export class CheckpointWriter {
     const parent = await this.#parents.find("d0", nowMs);
     if (parent === undefined) return "base";
     const delta = await this.#options.deltas.takeDelta(parent.holdings, path);
-    const isFit = delta.kind === "delta" && (await this.#parents.existsInStore(parent));
-    return isFit ? this.#uploadDelta(path, delta.facts, "d0", parent) : "base";
+    const canUpload = delta.kind === "delta" && (await this.#parents.existsInStore(parent));
+    return canUpload ? this.#uploadDelta(path, delta.facts, "d0", parent) : "base";
   }
 
   get #taker(): Taker {

@@ -62,7 +62,8 @@ const BY_CODE: Readonly<Record<StoreCode, StoreFailure> & Partial<Record<ErrorCo
  */
 export function failureOf(thrown: unknown): StoreFailure | undefined {
   if (!(thrown instanceof AppError)) return undefined;
-  return STORE_FAILURES.find((it) => it === thrown.details["failure"]) ?? BY_CODE[thrown.code];
+  const override = STORE_FAILURES.find((kind) => kind === thrown.details["failure"]);
+  return override ?? BY_CODE[thrown.code];
 }
 
 export function isOutage(thrown: unknown): boolean {
@@ -86,10 +87,12 @@ export function isWrongStore(thrown: unknown): boolean {
 
 /**
  * Whether the failure can be fixed without changing the agent's files, so that a starting agent should wait rather than
- * exit. For example, someone can repair the server or its permissions, revert a move, or retrieve an archived object.
+ * exit. For example, someone can repair the server or its permissions.
  */
 export function isWorthWaitingFor(thrown: unknown): boolean {
   if (!(thrown instanceof AppError)) return false;
-  if (thrown.code === "object-store-moved" || thrown.code === "object-store-archived") return true;
-  return isOutage(thrown) || (failureOf(thrown) === "refusal" && !isWrongStore(thrown));
+  if (thrown.code === "object-store-moved") return true; // The move of the backups to another store can be reverted.
+  if (thrown.code === "object-store-archived") return true; // The object can be retrieved from the archive.
+  const isRefusedByServer = failureOf(thrown) === "refusal" && !isWrongStore(thrown);
+  return isOutage(thrown) || isRefusedByServer;
 }

@@ -1,8 +1,14 @@
 /**
  * Implements the client's failover: it sends a request to one agent after another, until one responds or the call's
- * deadline passes. A read can always be retried at the next agent. A write is retried only if it certainly did not run,
- * so that it is never applied twice. A "denial" is an error, such as a rejected token, that another agent might not
- * give. A failed agent is "demoted", which moves it to the end of the order for later calls.
+ * deadline passes. What follows a failure depends on its kind:
+ *
+ * - The agent is down or overloaded. It is _demoted_ (later calls ask it last), and the next agent is asked.
+ * - The agent _denies_ the request, for example by rejecting its token. The next agent may accept it, and is asked.
+ * - The request itself is wrong, as with invalid SQL. The error is thrown.
+ * - A write may have run, as after a timeout. The error is always thrown, so that the write is never applied twice.
+ *
+ * Reads and writes of rows stay with the agent that works. Lookups of an app return to the _preferred_ agents, those
+ * that the user listed earlier, once they recover, because each agent sorts its results by distance from itself.
  */
 import type { Agents, Ask } from "./agents.js";
 import {
@@ -47,7 +53,7 @@ export interface Call<T> extends Ask {
   readonly isNoWorse?: (tried: T, present: T) => boolean;
   /** The HTTP statuses from 300 up that count as results rather than errors. */
   readonly accept?: readonly number[];
-  /** Recognises a response with such a status as a result, even if its body has an error code. */
+  /** Like `accept`, but sees the whole response, and also overrules an error such as `not-ready` in its body. */
   readonly isAnswer?: (answer: Answer) => boolean;
   /**
    * Whether to try the next agent after this error. By default, that happens after any retryable error or denial. Only
@@ -75,8 +81,8 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   for (const url of isLookup ? agents.preference.urls : agents.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
-    // The negation also rejects a deadline that is NaN.
-    if (!(leftMs > 1))
+    const hasTimeLeft = leftMs > 1; // Also false for a deadline that is NaN.
+    if (!hasTimeLeft)
       throw bestError ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
@@ -85,16 +91,11 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
+    if (request.isWrite === true && mayHaveRun) abandonWrite(caller, url, request, error);
+
     const isAborted = signal?.aborted === true; // An aborted call says nothing about the agent.
     const isDenied = usesDefaultFailover(request) && isDenial(error);
-    const mayHaveWritten = request.isWrite === true && mayHaveRun;
-    const hasAgentFailed = error.retryable || error.status >= 500;
-    if (mayHaveWritten) {
-      // No other agent may be asked, so even a denial, such as a proxy's error, demotes this address at once.
-      if (!isAborted && (hasAgentFailed || isDenied)) agents.demote(url);
-      throw writeError(error);
-    }
-    if (!isAborted && hasAgentFailed) agents.demote(url);
+    if (!isAborted && isAgentFailure(error)) agents.demote(url);
     else if (isDenied) denyingUrls.push(url);
     signal?.throwIfAborted();
     const triesNextAgent = request.goesOn?.(error) ?? (error.retryable || isDenied);
@@ -102,6 +103,18 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
     bestError = moreInformative(bestError, error);
   }
   throw bestError ?? noAgent();
+}
+
+/** Throws for a write that may have run. No other agent may be asked, so even a denial demotes this address at once. */
+function abandonWrite<T>({ agents, signal }: Caller, url: string, request: Call<T>, error: PatinaError): never {
+  const isAborted = signal?.aborted === true;
+  const isDenied = usesDefaultFailover(request) && isDenial(error);
+  if (!isAborted && (isAgentFailure(error) || isDenied)) agents.demote(url);
+  throw writeError(error);
+}
+
+function isAgentFailure(error: PatinaError): boolean {
+  return error.retryable || error.status >= 500;
 }
 
 /** Asks one agent, and leaves the order of the agents as it is. */

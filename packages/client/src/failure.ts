@@ -1,8 +1,12 @@
 /**
- * Classifies the client's failed requests, so that `call` can decide whether to try another agent. The key question is
- * whether the request may have run, because a write must not be applied twice. It cannot have run if it was never sent,
- * or if the agent rejected it up front. Such a rejection is a "refusal" if the agent cannot serve requests right now,
- * and a "denial" if it does not accept this client.
+ * Classifies the client's failed requests, so that it can decide whether to try another agent. The key question is
+ * whether the request may have run, because a write must not be applied twice. It cannot have run in three cases:
+ *
+ * - It was never sent, for example because no connection could be opened.
+ * - It got a _refusal_: the agent cannot serve anyone right now, for example because it is starting.
+ * - It got a _denial_ from an agent: the agent does not accept this client, for example because of its token.
+ *
+ * An error with the code `http` stands for a response that came from something other than an agent, such as a proxy.
  */
 import { errorOf, PatinaError } from "./patina-error.js";
 
@@ -36,10 +40,7 @@ export function isRefusal({ code }: PatinaError): boolean {
   return REFUSALS.includes(code);
 }
 
-/**
- * Whether this address rejects the request, although another might accept it. The code `http` means that the response
- * came from something other than an agent, such as a proxy.
- */
+/** Whether the agent or proxy at this address rejects the request, although another address might accept it. */
 export function isDenial({ code, status, retryable }: PatinaError): boolean {
   // An agent responds like this to a route that it does not serve.
   const lacksRoute = status === 404 && code === "bad-request";
@@ -89,7 +90,7 @@ export function unanswered(url: string, thrown: unknown): Failure {
   const cause = causeOf(thrown);
   const reason = reasonOf(cause);
   return {
-    error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: remedyOf(cause), cause }),
+    error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: setupHint(cause), cause }),
     mayHaveRun: !(thrown instanceof NotSent || isUnsent(cause)),
   };
 }
@@ -99,7 +100,7 @@ export function unanswered(url: string, thrown: unknown): Failure {
  * untrusted certificate.
  */
 export function isSetUpWrongly(thrown: unknown): boolean {
-  return remedyOf(causeOf(thrown)) !== undefined;
+  return setupHint(causeOf(thrown)) !== undefined;
 }
 
 export function noAgent(): PatinaError {
@@ -133,7 +134,7 @@ function reasonOf(cause: unknown): string {
 }
 
 /** Returns a hint for an untrusted certificate or an invalid URL, and undefined for any other error. */
-function remedyOf(cause: unknown): string | undefined {
+function setupHint(cause: unknown): string | undefined {
   if (!(cause instanceof Error)) return undefined;
   const { code = "", message } = cause as Error & { code?: unknown };
   if (UNTRUSTED.test(String(code)))
@@ -146,6 +147,6 @@ function isUnsent(cause: unknown): boolean {
   if (!(cause instanceof Error)) return false;
   const { syscall, code = "", message } = cause as Error & { syscall?: string; code?: string };
   const isUnconnected = syscall === "connect" || syscall === "getaddrinfo" || UNSENT.test(code) || UNSENT.test(message);
-  // The errors that have a remedy, a wrong URL or certificate, also occur before anything is sent.
-  return isUnconnected || remedyOf(cause) !== undefined;
+  const hasBadUrlOrCertificate = setupHint(cause) !== undefined;
+  return isUnconnected || hasBadUrlOrCertificate;
 }

@@ -1,11 +1,16 @@
 /**
- * Compares two agents' endpoint lists for an app, so that the client can decide whether to switch agents. `present` is
- * the list from the agent in use, and `tried` is from a candidate. Lists are compared by their age and by their "gaps",
- * such as missing or stale regions. The client must neither switch to an agent that is stale or partitioned, nor keep a
- * watch at one when a better agent is available.
+ * Compares two agents' endpoint lists for an app, so that the client can decide whether to switch agents. For example,
+ * the agent in use has lost contact with the region fra, while a candidate agent still lists the machines there.
+ *
+ * Lists are compared first by their _gaps_, and then by their age. A gap is a string for something that a list lacks:
+ * the name of a missing or stale region, such as "fra", or one of the three constants below.
  */
 import type { EndpointList, PlacedRegion, Placement } from "./placement.js";
 
+/**
+ * Either the state of a watch, which has `regions` with the freshness (`grade`) of each, or a response of `/endpoints`,
+ * which does not. `missing` names the regions for which the agent has no data.
+ */
 export type Listing = Partial<
   Pick<Placement, "complete" | "endpoints" | "missing" | "regions"> & Pick<EndpointList, "ageMs">
 >;
@@ -19,10 +24,10 @@ export const YOUNGER_BY_MS = 10_000;
 const INCOMPLETE = "incomplete list";
 const NO_LIST = "no list";
 /**
- * An agent that does not know which regions are missing, for example without a router, reports a placeholder in
- * parentheses. All placeholders count as this one gap.
+ * An agent may not know which regions it is missing, for example if it cannot reach the global index of apps. It then
+ * reports a placeholder in parentheses instead of a region's name. All placeholders count as this one gap.
  */
-const UNNAMED = "unnamed regions";
+const UNKNOWN_REGIONS = "unnamed regions";
 
 export function isCurrent({ grade }: PlacedRegion): boolean {
   return grade !== "stale" && grade !== "expired";
@@ -31,60 +36,69 @@ export function isCurrent({ grade }: PlacedRegion): boolean {
 /** Lists what a response lacks: the names of missing and stale regions, and the special gaps above. */
 export function gapsOf({ complete, endpoints, missing = [], regions = [] }: Listing): string[] {
   const stale = regions.filter(({ grade }) => grade === "stale");
-  return [
-    ...[...missing, ...stale].map(({ region }) => (region.startsWith("(") ? UNNAMED : region)),
-    ...(complete === false ? [INCOMPLETE] : []),
-    ...(endpoints === undefined ? [NO_LIST] : []),
-  ];
+  const gaps = [...missing, ...stale].map(({ region }) => (region.startsWith("(") ? UNKNOWN_REGIONS : region));
+  if (complete === false) gaps.push(INCOMPLETE);
+  if (endpoints === undefined) gaps.push(NO_LIST);
+  return gaps;
 }
 
 /**
- * Whether `tried` has no gap that `present` does not have too. Requiring no gaps at all would not work, because every
+ * Whether `candidate` has no gap that `inUse` does not have too. Requiring no gaps at all would not work, because every
  * list is incomplete while a region is lost.
  */
-export function isNoWorse(tried: Listing, present: Listing): boolean {
-  return gapsOf(tried).every((gap) => hasGap(present, gap));
+export function isNoWorse(candidate: Listing, inUse: Listing): boolean {
+  return gapsOf(candidate).every((gap) => hasGap(inUse, gap));
 }
 
 /** Whether the list has this gap. A list with unnamed missing regions may lack any region that it does not include. */
 function hasGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   if (gaps.includes(gap)) return true;
-  if (gap === NO_LIST || !gaps.includes(UNNAMED)) return false;
+  if (gap === NO_LIST || !gaps.includes(UNKNOWN_REGIONS)) return false;
   return list.regions?.every(({ region }) => region !== gap) === true;
 }
 
 /**
- * Rates the candidate's `/endpoints` response against the current one. `present` also has the regions from its watch.
+ * Rates the candidate's `/endpoints` response against the list in use. "same" means that a switch would gain nothing.
  * `hasNear` says whether the client passed `near`; without it, each agent orders the regions from its own location.
  */
-export function compare(tried: Listing, present: Listing, hasNear: boolean): "better" | "same" | "worse" {
-  if (tried.endpoints === undefined) return "worse";
-  if (present.endpoints === undefined) return "better";
-  if (!isNoWorse(tried, present)) return "worse";
-  const youngerByMs = present.ageMs === undefined ? 0 : present.ageMs - (tried.ageMs ?? 0);
-  // Only the gaps that `/endpoints` reports count here, because the candidate's response has no `regions` to compare.
-  const hasFewerGaps = !isNoWorse({ ...present, regions: [] }, tried);
+export function compare(candidate: Listing, inUse: Listing, hasNear: boolean): "better" | "same" | "worse" {
+  if (candidate.endpoints === undefined) return "worse";
+  if (inUse.endpoints === undefined) return "better";
+  const addsGap = !isNoWorse(candidate, inUse);
+  if (addsGap) return "worse";
+
+  const youngerByMs = inUse.ageMs === undefined ? 0 : inUse.ageMs - (candidate.ageMs ?? 0);
   const isClearlyOlder = youngerByMs < -YOUNGER_BY_MS / 2;
-  if (isClearlyOlder && !hasFewerGaps) return "worse";
-  if (!hasNear && drawsTrafficAway(tried, present)) return "same";
-  if (hasFewerGaps) return "better";
-  if (youngerByMs <= YOUNGER_BY_MS) return "same";
-  // The candidate's list would also look younger if it had simply never heard of the outdated regions.
-  const hasSameRegions = present.endpoints.every(({ region }) => hasMachinesIn(tried, region));
-  return hasSameRegions ? "better" : "same";
+  const isAtMostSlightlyYounger = youngerByMs <= YOUNGER_BY_MS;
+  const isMoreComplete = closesGap(candidate, inUse);
+
+  if (isClearlyOlder && !isMoreComplete) return "worse";
+  if (!hasNear && drawsTrafficAway(candidate, inUse)) return "same";
+  if (isMoreComplete) return "better";
+  if (isAtMostSlightlyYounger) return "same";
+  // The candidate is much younger, but would also look so if it had simply never heard of the outdated regions.
+  const coversAllRegions = inUse.endpoints.every(({ region }) => hasMachinesIn(candidate, region));
+  return coversAllRegions ? "better" : "same";
+}
+
+/** Whether the list in use has a gap that the candidate does not have. */
+function closesGap(candidate: Listing, inUse: Listing): boolean {
+  // The candidate's response has no `regions`, and so cannot show stale ones. To be fair, ignore them on both sides.
+  const comparableGaps = gapsOf({ ...inUse, regions: [] });
+  return comparableGaps.some((gap) => !hasGap(candidate, gap));
 }
 
 /**
  * Whether switching would draw traffic away from nearby machines that are healthy and up to date. For example, a client
  * in iad that switched to an agent in fra would get the machines of fra first.
  */
-function drawsTrafficAway(tried: Listing, present: Listing): boolean {
-  const nearest = present.endpoints?.[0];
+function drawsTrafficAway(candidate: Listing, inUse: Listing): boolean {
+  const nearest = inUse.endpoints?.[0];
   if (nearest?.health !== "passing") return false;
-  const isUpToDate = present.regions?.some((it) => it.region === nearest.region && isCurrent(it)) === true;
-  if (!isUpToDate || !hasMachinesIn(tried, nearest.region)) return false;
-  return tried.endpoints?.[0]?.region !== nearest.region;
+  const isUpToDate = inUse.regions?.some((it) => it.region === nearest.region && isCurrent(it)) === true;
+  if (!isUpToDate || !hasMachinesIn(candidate, nearest.region)) return false;
+  return candidate.endpoints?.[0]?.region !== nearest.region;
 }
 
 function hasMachinesIn({ endpoints }: Listing, region: string): boolean {

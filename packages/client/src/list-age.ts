@@ -1,7 +1,10 @@
 /**
- * Tracks how far out of date the endpoint list of `followApp` can be. The agent reports the list's age in the watch
- * stream, and the client adds the network delay and the time that has passed since. The result is an upper bound that
- * does not need synchronised clocks, and it keeps growing while no agent confirms the list.
+ * Tracks how far out of date a client's cached endpoint list can be, without relying on synchronised clocks. The list
+ * comes from a watch, a long HTTP response in which an agent sends lines of JSON. Its age is the sum of three times:
+ *
+ * 1. The age that the agent reports in an `AgeLine`, such as 200 ms.
+ * 2. The time that this line spent in the network, such as 50 ms, which `Transit` estimates.
+ * 3. The time since the line arrived, which `ListAge` adds. A second later, the list is at most 1250 ms old.
  */
 import type { Placement } from "./placement.js";
 
@@ -14,8 +17,8 @@ export interface AgeLine {
 }
 
 /**
- * The age to assume for agents of 0.4.0, which do not report the delay of their upstream connections in a watch. They
- * close a connection whose response is overdue by this long.
+ * Agents of release 0.4.0 do not report how late their own data sources are. They disconnect from a source whose
+ * response is overdue by this long, so this is the most delay that can go unreported.
  */
 export const UNREPORTED_MS = 10_000;
 /** Two hosts' clocks are assumed to differ in speed by less than this. */
@@ -46,7 +49,8 @@ export class ListAge {
  * Estimates the age of a list for which the agent has sent no `AgeLine`. Its regions' ages were reported `sinceMs` ago.
  */
 export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>, sinceMs: number): number {
-  // An age of 0 means that the region is live. A region known only from the index adds no machines to the list.
+  // Two kinds of region do not age the list: one with age 0, whose changes arrive live, and one known only from the
+  // global index, which says where an app runs but has no machines.
   const agedRegions = (regions ?? []).filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   return UNREPORTED_MS + Math.max(0, ...agedRegions.map(({ ageMs }) => ageMs + sinceMs));
 }
@@ -61,7 +65,7 @@ export class Transit {
    * The earliest time, on the client's clock, at which the agent can have received the request (when its `openMs` was
    * 0).
    */
-  #originMs: number;
+  #watchOpenedAtMs: number;
   /** The time that the request and the first line spent in transit together. No line's delay is taken to be shorter. */
   #roundTripMs: number | undefined;
   /** The `openMs` of the previous line. */
@@ -69,21 +73,28 @@ export class Transit {
 
   /** `askedMs` is when the client sent the request. */
   constructor(askedMs: number) {
-    this.#originMs = askedMs;
+    this.#watchOpenedAtMs = askedMs;
   }
 
   /** Returns an upper bound for the time in transit of a line that arrived at `nowMs`. */
   delayMs({ openMs }: AgeLine, nowMs: number): number {
-    // The origin would be this if the line had arrived instantly. It exceeds the real origin by the line's delay.
-    const apparentOriginMs = nowMs - openMs;
-    this.#roundTripMs ??= Math.max(0, apparentOriginMs - this.#originMs);
-    // If the agent's clock runs slow, the lines of a long watch seem ever more delayed. The origin therefore advances
-    // as fast as clocks can drift, but never so far that this line's delay would be less than the round trip.
-    const driftedOriginMs = this.#originMs + (openMs - this.#previousOpenMs) * DRIFT_MAX;
-    const latestOriginMs = apparentOriginMs - this.#roundTripMs;
-    this.#originMs = Math.min(driftedOriginMs, latestOriginMs);
+    // Had the line arrived instantly, the watch would have opened at this time (1300 in the example). The line's delay
+    // is the amount by which this exceeds `#watchOpenedAtMs` (1000).
+    const openedIfInstantMs = nowMs - openMs;
+    this.#roundTripMs ??= Math.max(0, openedIfInstantMs - this.#watchOpenedAtMs);
+    this.#correctForClockDrift(openMs, openedIfInstantMs - this.#roundTripMs);
+    return openedIfInstantMs - this.#watchOpenedAtMs;
+  }
+
+  /**
+   * If the agent's clock loses 1 ms per second, every line would seem 3.6 s late after an hour. To cancel that, this
+   * moves the opening time forward by the most that the clocks can have drifted since the previous line. It stops at
+   * `latestOpenedAtMs`, beyond which the current line's delay would be shorter than the first round trip.
+   */
+  #correctForClockDrift(openMs: number, latestOpenedAtMs: number): void {
+    const possibleDriftMs = (openMs - this.#previousOpenMs) * DRIFT_MAX;
+    this.#watchOpenedAtMs = Math.min(this.#watchOpenedAtMs + possibleDriftMs, latestOpenedAtMs);
     this.#previousOpenMs = openMs;
-    return apparentOriginMs - this.#originMs;
   }
 }
 

@@ -93,7 +93,8 @@ const INTERNALS = new WeakMap<object, { readonly reader: Reader; readonly option
 
 /**
  * Creates a client. `urls` are either agents of one region, which also give access to its rows, or routers. List the
- * nearest first. If an agent does not respond, the next one is asked.
+ * nearest first. Routers are the global agents that index which regions run each app.
+ * If an agent does not respond, the next one is asked.
  */
 export function connect<Tables extends Schema = AnyTables>(
   urls: string | readonly string[],
@@ -150,6 +151,7 @@ function createClient<Tables extends Schema>(agents: Agents, options: CallOption
     const hint = "Pass milliseconds, or Infinity.";
     throw new PatinaError("bad-request", `timeoutMs cannot be ${timeoutMs}`, { status: 400, hint });
   }
+  // Despite its name, a `Reader` holds the agents and settings for every kind of call, including writes.
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   // Runs a call that is aborted by either the client's signal or its own.
   const withSignal = async <T>(
@@ -160,12 +162,13 @@ function createClient<Tables extends Schema>(agents: Agents, options: CallOption
     return work({ ...reader, signal: linked.signal }).finally(() => linked.release());
   };
   const patina: Client<Tables> = {
-    resolve: async (app, wanted = {}) => withSignal(wanted.signal, async (caller) => resolve(caller, app, wanted)),
-    endpoints: async (app, wanted = {}) => withSignal(wanted.signal, async (caller) => endpoints(caller, app, wanted)),
-    watch: (app, wanted = {}) => endable(reader, (follower) => watch(follower, app, wanted), wanted.signal),
+    resolve: async (app, wanted = {}) => withSignal(wanted.signal, async (scoped) => resolve(scoped, app, wanted)),
+    endpoints: async (app, wanted = {}) => withSignal(wanted.signal, async (scoped) => endpoints(scoped, app, wanted)),
+    // `endable` lets the application close a stream even while the stream is waiting for its next event.
+    watch: (app, wanted = {}) => endable(reader, (scoped) => watch(scoped, app, wanted), wanted.signal),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
     live: (sql, ...values) =>
-      endable(reader, (follower) => live({ ...follower, acceptBehind }, statementOf(sql, values))),
+      endable(reader, (scoped) => live({ ...scoped, acceptBehind }, statementOf(sql, values))),
     execute: async (sql, ...values) => {
       await call(reader, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
     },
@@ -175,6 +178,7 @@ function createClient<Tables extends Schema>(agents: Agents, options: CallOption
   return patina;
 }
 
+/** Common to all writes: they must not run twice, and their response body is ignored. */
 const WRITE = { isWrite: true, read: (): void => undefined } as const;
 
 function createTable<Row>(reader: Reader, path: string): Table<Row> {

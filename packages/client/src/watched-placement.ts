@@ -1,7 +1,9 @@
 /**
- * Holds what a watch has received so far: the app's placement (its regions and endpoint list), and the token from which
- * to resume. `watching.ts` passes it each batch of events. It throws, which makes the watch try the next agent, if the
- * agent's release is too old, or if the agent has no endpoint list and another agent may have one.
+ * Holds what a watch of an app has received so far. An agent first sends a snapshot of the app's _placement_ (its
+ * regions and endpoint list), and then an event for each change, with a token from which the watch can resume.
+ *
+ * Throwing from `apply` makes the watch reconnect to the next agent. That happens if the agent's release is too old, or
+ * if it has no endpoint list, for example because it cannot reach the app's regions, while another agent may have one.
  */
 import { isAgeLine } from "./list-age.js";
 import { PatinaError } from "./patina-error.js";
@@ -20,7 +22,7 @@ export class WatchedPlacement {
   arrivedMs = 0;
   /** The position from which the next connection resumes. If it is undefined, the agent starts with a snapshot. */
   resumeToken: string | undefined;
-  readonly #follower: Follower;
+  readonly #clientSettings: Follower;
   readonly #app: string;
   /** Searches for a better agent in the background, and needs each new placement to compare with. */
   readonly #scout: Scout;
@@ -28,52 +30,69 @@ export class WatchedPlacement {
   readonly #agentsWithoutList = new Set<string>();
 
   constructor(follower: Follower, app: string, scout: Scout) {
-    this.#follower = follower;
+    this.#clientSettings = follower;
     this.#app = app;
     this.#scout = scout;
   }
 
-  /** Returns the placement after each event that says where the app is. */
+  /** Applies a batch of events from the agent at `url`, and returns the successive placements for the application. */
   apply(events: readonly unknown[], url: string): Placement[] {
-    const placements: Placement[] = [];
-    const previous = this.latest;
-    let latestToken = this.resumeToken;
+    const { latest: previous, resumeToken: previousToken } = this;
     this.resumeToken = undefined; // After an error below, the watch starts over with a snapshot.
-    for (const event of events as readonly WatchEvent[]) {
-      if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // These lines do not change the placement.
-      // An old worker reports only its own region, in a format in which `region` is a name instead of an object.
-      if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
-      this.latest = placementAfter(this.latest, event);
-      latestToken = "token" in event ? event.token : undefined;
-      if (this.latest !== undefined && !isUnknown(event)) placements.push(this.latest);
-    }
-    const lastKnown = placements.at(-1);
-    // Only old agents omit `complete`.
-    if (lastKnown !== undefined && lastKnown.complete === undefined) {
+    const { placements, token } = this.#updateLatest(events as readonly WatchEvent[], previousToken, url);
+
+    const lastUsable = placements.at(-1);
+    const isFromOldRelease = lastUsable !== undefined && lastUsable.complete === undefined;
+    if (isFromOldRelease) {
       this.latest = undefined;
       throw agentTooOld(url);
     }
+
     const { latest } = this;
-    const hasNewPlacement = latest !== previous && latest !== undefined;
-    if (hasNewPlacement) {
-      this.senderUrl = url;
-      this.arrivedMs = performance.now();
-      // The loop has added `latest` to `placements`, unless its event said that the app's location is unknown.
-      const isLatestKnown = latest === lastKnown;
-      if (isLatestKnown && latest.endpoints !== undefined) this.#agentsWithoutList.clear();
-      else this.#throwIfAgentsUntried(url);
-      this.#scout.note(latest);
+    if (latest !== undefined && latest !== previous) {
+      const hasUsableList = latest === lastUsable && latest.endpoints !== undefined;
+      this.#recordArrival(latest, url, hasUsableList);
     }
-    this.resumeToken = latestToken;
+    this.resumeToken = token;
     return placements;
+  }
+
+  /**
+   * Applies each event to `latest`, and returns the last event's resume token and the usable placements. A placement is
+   * usable unless the agent says that it could not find out where the app runs.
+   */
+  #updateLatest(
+    events: readonly WatchEvent[],
+    previousToken: string | undefined,
+    url: string,
+  ): { placements: Placement[]; token: string | undefined } {
+    const placements: Placement[] = [];
+    let token = previousToken;
+    for (const event of events) {
+      if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // A keep-alive, or a report of the list's age.
+      // An old agent reports only its own region, in a format in which `region` is a name instead of an object.
+      if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
+      this.latest = placementAfter(this.latest, event);
+      token = "token" in event ? event.token : undefined;
+      if (this.latest !== undefined && !isLocationUnknown(event)) placements.push(this.latest);
+    }
+    return { placements, token };
+  }
+
+  #recordArrival(placement: Placement, url: string, hasUsableList: boolean): void {
+    this.senderUrl = url;
+    this.arrivedMs = performance.now();
+    if (hasUsableList) this.#agentsWithoutList.clear();
+    else this.#failOverUnlessAllTried(url);
+    this.#scout.note(placement);
   }
 
   /**
    * Notes that this agent has no endpoint list, and throws so that the next agent is tried. At the last agent, or at
    * one that was tried before, the watch stays connected and waits for a list.
    */
-  #throwIfAgentsUntried(url: string): void {
-    const { agents, onRetry = warnOfRetries } = this.#follower;
+  #failOverUnlessAllTried(url: string): void {
+    const { agents, onRetry = warnOfRetries } = this.#clientSettings;
     if (this.#agentsWithoutList.has(url)) return;
     this.#agentsWithoutList.add(url);
     if (this.#agentsWithoutList.size < agents.urls.length) throw appUnknown(this.#app);
@@ -82,7 +101,7 @@ export class WatchedPlacement {
 }
 
 /** No region could say where the app is, so the caller keeps its last list. */
-function isUnknown(event: WatchEvent): boolean {
+function isLocationUnknown(event: WatchEvent): boolean {
   return "snapshot" in event && event.snapshot.missing !== undefined;
 }
 

@@ -1,11 +1,13 @@
 /**
  * Implements the client's `watch`, which yields an app's placement (its regions and endpoint list) after each change.
- * `follow` keeps a connection to some agent open, and passes each batch of events to `Watch.read`, which:
+ * The imported `follow` keeps a connection to some agent open. For each connection it calls `Watch.next` for the
+ * request, `onOpen` with the response's headers, and then `read` with each batch of events. `read` has three steps:
  *
- * 1. buffers the events until the agent has sent an "age line", which says how far out of date the list can be (only
- *    `followApp` asks for such lines);
- * 2. applies the events to the placement;
- * 3. withholds the result if a failover has led to an agent with older data, which would bring deleted machines back.
+ * 1. It buffers the events until the agent has sent an _age line_, which says how far out of date the list can be. Only
+ *    `followApp`, the client's cache of an app's endpoints, asks for such lines. Other watches skip this step.
+ * 2. It applies the events to the placement.
+ * 3. It withholds the result if a failover has led to older data. For example, agent A reports that a machine was
+ *    deleted, and fails. The list of agent B, which has been partitioned for a minute, would bring that machine back.
  */
 import type { Ask } from "./agents.js";
 import { callAt } from "./calls.js";
@@ -47,16 +49,16 @@ class Watch implements Stream<Placement> {
   /** When the request for the current connection was sent. */
   #askedMs = 0;
   /** Set while the agent sends age lines. `transit` estimates their network delay, and `waiting` is the buffer. */
-  #ageTracking: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
+  #ageLineBuffer: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
 
   constructor(follower: Follower, app: string, options: WatchOptions, age: ListAge | undefined) {
     this.#app = app;
     this.#age = age;
     const selection = selectionOf(options);
-    const trialRequest = { path: pathOf(app, "watch", { everywhere: "true", ...selection }) };
-    this.#query = { everywhere: "true", ...selection, ages: age && "true" };
+    const scoutRequest = { path: pathOf(app, "watch", { everywhere: "true", ...selection }) };
+    this.#query = { everywhere: "true", ...selection, ages: age === undefined ? undefined : "true" };
     this.scout = new Scout({
-      openWatch: async (caller, url) => listIn(await firstEventAt(caller, url, trialRequest)),
+      openWatch: async (caller, url) => listIn(await firstEventAt(caller, url, scoutRequest)),
       getEndpoints: async (caller, url) => callAt(caller, url, listCall(app, "endpoints", selection), TRIAL_WITHIN_MS),
       hasNear: options.near !== undefined,
     });
@@ -69,12 +71,12 @@ class Watch implements Stream<Placement> {
   }
 
   onOpen(headers: Headers): void {
-    this.#ageTracking = headers.has("patina-ages") ? { transit: new Transit(this.#askedMs), waiting: [] } : undefined;
+    this.#ageLineBuffer = headers.has("patina-ages") ? { transit: new Transit(this.#askedMs), waiting: [] } : undefined;
   }
 
   read(events: readonly unknown[], url: string): Placement[] {
-    if (this.#ageTracking === undefined) return this.#applyAndFilter(events, url, undefined);
-    const { transit, waiting } = this.#ageTracking;
+    if (this.#ageLineBuffer === undefined) return this.#applyAndFilter(events, url, undefined);
+    const { transit, waiting } = this.#ageLineBuffer;
     waiting.push(...events);
     // Take the events up to the last age line. Later ones stay in the buffer.
     const ready = waiting.splice(0, waiting.findLastIndex(isAgeLine) + 1);
@@ -87,18 +89,28 @@ class Watch implements Stream<Placement> {
   /** Applies the events, and returns the placements to yield. `ageMs` is undefined if the agent has reported no age. */
   #applyAndFilter(events: readonly unknown[], url: string, ageMs: number | undefined): Placement[] {
     const placements = this.#received.apply(events, url);
+    return this.#withholdIfOutdated(placements, url, ageMs);
+  }
+
+  /**
+   * Returns nothing if the latest list must be withheld, and otherwise records its age. This also runs for a keep-alive
+   * without new `placements`, by which an agent confirms that the list it sent earlier is still current.
+   */
+  #withholdIfOutdated(placements: Placement[], url: string, ageMs: number | undefined): Placement[] {
     const { latest, senderUrl, arrivedMs } = this.#received;
     const nowMs = performance.now();
     if (latest?.endpoints === undefined) return placements; // There is no endpoint list to compare or to date.
-    // Any batch, even a keep-alive, confirms the list that its agent has sent. After a failover, there may be none yet.
     const isListFromPreviousAgent = senderUrl !== url;
-    if (isListFromPreviousAgent) return [];
-    const wasYielded = latest === this.#olderLists.lastAccepted;
-    if (!this.#olderLists.tryAccept(latest, url, arrivedMs, nowMs)) return [];
-    // A list that was withheld is yielded now, even if these events have not changed it.
-    if (placements.length === 0 && !wasYielded) placements.push(latest);
+    if (isListFromPreviousAgent) return []; // After a failover, the new agent cannot confirm a list that it never sent.
+
+    const previouslyYielded = this.#olderLists.lastAccepted;
+    const isRecentEnough = this.#olderLists.tryAccept(latest, url, arrivedMs, nowMs);
+    if (!isRecentEnough) return [];
+
     this.#age?.set(ageMs ?? estimatedAgeMs(latest, nowMs - arrivedMs));
-    return placements;
+    // The filter can accept an older list after a wait, because its agent may be the only one left.
+    const wasWithheldUntilNow = placements.length === 0 && latest !== previouslyYielded;
+    return wasWithheldUntilNow ? [latest] : placements;
   }
 }
 

@@ -1,7 +1,13 @@
 /**
- * Derives entries of the Consul compatibility table (`boundary.ts`) from the tables that the parsers really use, so
- * that the two cannot disagree. Each entry is `carried` (supported), `harmless` (ignored without affecting lookups) or
- * `unsupported`. For example, the parsers refuse the field `udp`, so `UDP` is listed as unsupported, with their reason.
+ * Generates entries of the table that tells users which Consul features Patina supports (`boundary.ts`). They are
+ * derived from the rules of the parsers, so that the two cannot disagree. The two sides use different words:
+ *
+ *   the parser's rule for a field              the entry in the table
+ *   `followed` or `of-kind`: it is honoured    `carried`, which means supported
+ *   `reported`: it is ignored with a warning   `unsupported`, or `harmless` if no lookup is affected
+ *   `refused`: the definition is rejected      `unsupported`
+ *
+ * For example, the parsers refuse the field `udp`, so `UDP` is listed as unsupported, with their reason.
  */
 import { type Fields, plainKey } from "./fields.js";
 import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
@@ -29,20 +35,25 @@ const PATINA_ONLY_FIELD = "weight";
 
 /** `fields` says how a parser handles each field of a service or check definition, by its name in lower case. */
 export function fieldEntries(fields: Fields): Entries {
-  const spelt = (key: string): string =>
+  const consulSpelling = (key: string): string =>
     SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
   const consulFields = Object.entries(fields).filter(([key]) => key !== PATINA_ONLY_FIELD);
-  return Object.fromEntries(consulFields.map(([key, handling]) => [spelt(key), fieldEntry(key, handling)]));
+  return Object.fromEntries(consulFields.map(([key, handling]) => [consulSpelling(key), fieldEntry(key, handling)]));
 }
 
 function fieldEntry(key: string, handling: Fields[string]): Entry {
-  // A `followed` field is always honoured, and an `of-kind` field only in one kind of check.
-  if (handling.kind === "followed") return carried(key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "");
+  if (handling.kind === "followed") {
+    // Of the fields that are always honoured, only `Weights` comes with a note.
+    const note = key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "";
+    return carried(note);
+  }
   if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
-  // A definition can come from a file or from an HTTP request. A `reported` field is ignored with a warning, but
-  // `only` can limit that to some sources. If requests are not among them, the field works in a request.
-  if (handling.kind === "reported" && handling.only?.includes("request") === false)
-    return carried(`only in a request, since ${handling.why}`);
+  if (handling.kind === "reported") {
+    // For example, `DeregisterCriticalServiceAfter` is ignored only in files, and works in an HTTP request.
+    const { only: ignoredOnlyIn } = handling;
+    const worksInRequests = ignoredOnlyIn !== undefined && !ignoredOnlyIn.includes("request");
+    if (worksInRequests) return carried(`only in a request, since ${handling.why}`);
+  }
   const treatment = HARMLESS_FIELDS.includes(key) ? harmless(handling.why) : unsupported(handling.why);
   return { ...treatment, reaction: handling.kind };
 }

@@ -1,7 +1,10 @@
 /**
- * Parses and validates a health check definition in Consul's format, and fills in the defaults. The registrar uses this
- * for API requests, service files and container labels. A definition's `dialect` says where it came from, and so
- * whether Consul's or Patina's defaults apply. Fields that Patina ignores are returned as warnings in `unfollowed`.
+ * Parses and validates a health check in Consul's format, such as `{"HTTP": "/health", "Interval": "5s"}`, and fills in
+ * the defaults. Fields that Patina ignores are returned as warnings in `unfollowed`.
+ *
+ * The `dialect` says where the definition came from. An API `request` or a `consul-file` gets Consul's defaults.
+ * Patina's own service files and container labels (`patina`) get defaults that probe more often, but tolerate two
+ * failures. Consul ignores case and underscores in field names, so `checkFields` turns `CheckID` into `checkid`.
  */
 import { type CheckFields, checkFields, type CheckStatus } from "./check-schema.js";
 import { CHECK_FIELDS, type Dialect, SEPARATE_CHECK_FIELDS, ignoredFieldWarnings } from "./fields.js";
@@ -115,12 +118,14 @@ function checkFrom(fields: CheckFields, id: string, dialect: Dialect): Check {
     isTlsVerified: !fields.tlsskipverify,
     tlsName: fields.tlsservername,
     initial: fields.status,
+    // Wherever `||` is used, a value of 0 also selects the default.
     successesToPass: fields.successbeforepassing || 1,
     failuresToWarn: fields.failuresbeforewarning || failuresToFail,
     failuresToFail,
     // In Patina's dialect, a check that starts as healthy keeps that status until its failures reach the threshold.
     isFirstResultFinal: dialect !== "patina" || startsCritical,
     outputCharsMax: Math.min(fields.outputmaxsize || OUTPUT_CHARS_MAX, OUTPUT_CHARS_MAX),
+    // A service from a file or a container stays registered for as long as that file or container exists.
     removeAfterMs: dialect === "request" ? atLeastAMinute(fields.deregistercriticalserviceafter) : undefined,
   };
 }

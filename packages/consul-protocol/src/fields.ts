@@ -127,25 +127,36 @@ export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect:
   const namesInUse = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
   // A field can appear in several spellings, such as `CheckID` and `check_id`, of which the last one counts.
   const lastSpellings = new Map(namesInUse.map((name) => [plainKey(name), name]));
-  return namesInUse.flatMap((name) => {
-    const text = JSON.stringify(document[name]) ?? "null";
-    const last = lastSpellings.get(plainKey(name)) ?? name;
-    if (last !== name) return [`${quoted(name)} is ignored: ${quoted(last)} is the same field, and the last counts`];
-    if (NO_EFFECT_VALUES.includes(text)) return [];
-    const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
-    if (handling === undefined) return [`${quoted(name)} is ignored: there is no such field`];
-    if (handling.kind === "refused")
-      throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
-    // A check's kind is given by the field of that name, so `method`, for example, needs the field `http`.
-    if (handling.kind === "of-kind") {
-      const isThatKind = lastSpellings.has(handling.check);
-      return isThatKind ? [] : [`${quoted(name)} is ignored: only a check with "${handling.check}" has it`];
+
+  /** Returns undefined if the field needs no warning. */
+  function whyIgnored(name: string, valueJson: string): string | undefined {
+    const key = plainKey(name);
+    const lastSpelling = lastSpellings.get(key) ?? name;
+    if (lastSpelling !== name) return `${quoted(lastSpelling)} is the same field, and the last counts`;
+    if (NO_EFFECT_VALUES.includes(valueJson)) return undefined;
+    const handling = Object.hasOwn(fields, key) ? fields[key] : undefined;
+    if (handling === undefined) return "there is no such field";
+    switch (handling.kind) {
+      case "followed":
+        return undefined;
+      case "refused":
+        throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
+      case "of-kind": {
+        // For example, `method` needs an HTTP check, which is a definition that has the field `http`.
+        const hasRequiredField = lastSpellings.has(handling.check);
+        return hasRequiredField ? undefined : `only a check with "${handling.check}" has it`;
+      }
+      case "reported": {
+        const hasUsualValue = handling.usual?.test(valueJson) === true;
+        const isHonouredInDialect = handling.only !== undefined && !handling.only.includes(dialect);
+        return hasUsualValue || isHonouredInDialect ? undefined : handling.why;
+      }
     }
-    if (handling.kind === "followed") return [];
-    const hasUsualValue = handling.usual?.test(text) === true;
-    const isHonouredInDialect = handling.only !== undefined && !handling.only.includes(dialect);
-    if (hasUsualValue || isHonouredInDialect) return [];
-    return [`${quoted(name)} is ignored: ${handling.why}`];
+  }
+
+  return namesInUse.flatMap((name) => {
+    const reason = whyIgnored(name, JSON.stringify(document[name]) ?? "null");
+    return reason === undefined ? [] : [`${quoted(name)} is ignored: ${reason}`];
   });
 }
 

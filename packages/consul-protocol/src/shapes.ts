@@ -1,6 +1,7 @@
 /**
- * Builds the JSON objects for nodes, services and checks that both the agent and the registrar return to Consul's
- * clients. Some clients crash on a missing field, so the objects also include fields that mean nothing in Patina.
+ * Builds the JSON objects for nodes, services and checks in Patina's Consul-compatible API. What Consul calls a
+ * service's name is Patina's `app`. Some clients crash on a missing field, so the objects also include fields that mean
+ * nothing in Patina, such as a check's `ExposedPort`.
  */
 import { hash32 } from "@patina/base";
 import { isIpv4, isIpv6, isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
@@ -26,9 +27,10 @@ export function nodeId(region: string, name: string): string {
  * Nomad keeps re-registering a service for as long as they differ from what it sent.
  */
 export function registered(
-  { id, app, tags, meta, host, port = 0, warningWeight = WEIGHTS.usual, asRegistered }: Omit<Service, "checks">,
-  weight = weightOf({ tags: JSON.stringify(tags) }),
+  service: Omit<Service, "checks">,
+  weight = weightOf({ tags: JSON.stringify(service.tags) }), // `weightOf` takes a database row, whose tags are JSON.
 ) {
+  const { id, app, tags, meta, host, port = 0, warningWeight = WEIGHTS.usual, asRegistered } = service;
   return {
     ID: id,
     Service: app,

@@ -1,7 +1,8 @@
 /**
- * Reads a service's weight, which sets its share of its region's traffic, from a service definition. The weight can be
- * given in several ways, and is stored in the machine's row as a reserved tag. Earlier releases ignored weights, so an
- * invalid one only produces a warning, and never gets the service rejected.
+ * Reads a service's weight, which sets its share of its region's traffic, from a service definition. For example,
+ * `"weight": 5` and Consul's `"Weights": {"Passing": 5}` are both stored as the tag `patina.weight=5`, which users can
+ * also write directly. The default weight, `WEIGHTS.usual`, is 1. Earlier releases ignored weights, so an invalid one
+ * only produces a warning, and never gets the service rejected.
  */
 import { WEIGHT_TAG, WEIGHTS } from "@patina/endpoints";
 import { isRecord, plainKeys } from "./fields.js";
@@ -32,14 +33,14 @@ export function weightTags(weight: number | undefined): string[] {
 export function resolveWeight(tags: readonly string[], weightField: unknown, weights: unknown): ResolvedWeight {
   const { passing, warning, unfollowed } = consulWeights(weights);
   const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
-  // The candidates are in order of precedence, and their keys name them in the warnings.
-  const candidates = Object.entries({
-    '"weight"': weightField,
-    '"weights.passing"': passing,
-    [`the tag ${WEIGHT_TAG}`]: tag,
-  });
+  const sourcesByPrecedence = [
+    { name: '"weight"', value: weightField },
+    { name: '"weights.passing"', value: passing },
+    { name: `the tag ${WEIGHT_TAG}`, value: tag },
+  ];
   let weight: number | undefined;
-  for (const [name, value] of candidates.filter(([, it]) => it !== undefined)) {
+  for (const { name, value } of sourcesByPrecedence) {
+    if (value === undefined) continue;
     const parsedWeight = readWeight(value);
     if (parsedWeight === undefined) unfollowed.push(`${name} is ignored: ${WEIGHT_ADVICE}`);
     else if (weight === undefined) weight = parsedWeight;

@@ -154,8 +154,8 @@ export class AgentDriver {
   }
 
   /**
-   * While this is set, the agent waits to join like a new member. A tier sets it when it learns from outside, such as
-   * from a router, that the cluster has members which this agent has not met.
+   * While this is set, the agent waits to join like a new member. Set it when an outside source, such as the global
+   * index, reveals that the cluster has members which this agent has not met.
    */
   setMustJoin(mustJoin: boolean): void {
     this.#enqueue({ kind: "doubted", isDoubted: mustJoin });
@@ -317,24 +317,32 @@ export class AgentDriver {
     return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
   }
 
-  /**
-   * Passes a timer to the agent. Two periodic timers need special care: `marks`, which measures replication lag, and
-   * `sync`, which starts a round of comparing versions with a peer.
-   */
   #onTimer(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
-    // Measuring lag writes nothing, so it can skip the queue while other work has exclusive access to the database.
-    // Otherwise the agent would not notice that its replica is becoming stale during that time.
-    const wouldDelayLagCheck = timer.kind === "marks" && this.#inputQueue.isHeld;
-    if (wouldDelayLagCheck && !this.#agent.defersWrites) return this.#handle(input);
-    if (timer.kind !== "sync") return this.#enqueue(input);
-    // If the round would flush the log to disk, a background thread does that first, so that this one does not block.
-    this.#inputQueue.enqueue(() => {
-      const now = systemNow();
-      const needsDiskFlush = !this.#isStopped && this.#agent.syncsAt(now);
-      if (needsDiskFlush) void this.#flusher?.flushBefore(() => this.#handle(input), this.#inputQueue);
-      else this.#handle(input, now);
-    });
+    if (timer.kind === "marks") this.#measureReplicationLag(input);
+    else if (timer.kind === "sync") this.#inputQueue.enqueue(() => this.#startAntiEntropyRound(input));
+    else this.#enqueue(input);
+  }
+
+  /**
+   * Measuring lag writes nothing, so it can skip the queue while other work has exclusive access to the database.
+   * Otherwise the agent would not notice that its replica is becoming stale during that time.
+   */
+  #measureReplicationLag(timerInput: Input): void {
+    const skipsQueue = this.#inputQueue.isHeld && !this.#agent.defersWrites;
+    if (skipsQueue) this.#handle(timerInput);
+    else this.#enqueue(timerInput);
+  }
+
+  /**
+   * Lets the agent compare its changes with a peer's. If that would flush SQLite's write-ahead log to disk, a
+   * background thread flushes it first, so that the main thread does not block.
+   */
+  #startAntiEntropyRound(timerInput: Input): void {
+    const now = systemNow();
+    const needsDiskFlush = !this.#isStopped && this.#agent.syncsAt(now);
+    if (needsDiskFlush) void this.#flusher?.flushBefore(() => this.#handle(timerInput), this.#inputQueue);
+    else this.#handle(timerInput, now);
   }
 
   /** Records the input in shared memory, so that the watchdog can report it if this step blocks the thread. */

@@ -12,7 +12,7 @@
  *
  * Two groups of components are optional. Without an object store for checkpoints, there is no `agentStore` (which
  * tracks the store in use), no `objects` (its client) and no `backups`. A plaintext cluster has no `security` (the
- * certificates and keys loaded at the start) and no `watch`.
+ * certificates and keys loaded at the start) and no `liveSecurity`.
  */
 import type { DataDir } from "@patina/data-dir";
 import type { LiveQueriesHost } from "@patina/queries";
@@ -58,24 +58,25 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
   const maintenance = openMaintenance({ dataDir, driver, closing });
-  // `watch` reloads the certificates and keys when their files change, so later components get it as their `security`.
-  const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
-  closing.add(() => watch?.close());
-  if (watch !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, watch, log);
-  time.run({ driver, dataDir, objects, credentials: () => watch?.credentials, onFatal });
-  const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, security: watch });
+  // Unlike `security`, this reloads the certificates and keys when their files change.
+  const liveSecurity = security && watchSecurity({ config, role: tier.role, driver, security, log });
+  closing.add(() => liveSecurity?.close());
+  if (liveSecurity !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, liveSecurity, log);
+  time.run({ driver, dataDir, objects, credentials: () => liveSecurity?.credentials, onFatal });
+  const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, security: liveSecurity });
   const schemas = new SchemaWatch(database, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
-  const backupParts = { ...restoreCheck, objects, location: agentStore?.location };
-  const backups = startCheckpoints({ ...options, ...backupParts, watch, database, driver, dataDir, log });
+  const backupParts = { ...restoreCheck, objects, location: agentStore?.location, watch: liveSecurity };
+  const backups = startCheckpoints({ ...options, ...backupParts, database, driver, dataDir, log });
   closing.add(() => backups?.close());
   if (backups !== undefined) metrics.watchCheckpoints(() => backups.status.measure());
-  const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
+  const node = dataDir.identity.nodeId;
+  const access = await Access.open({ config, node, driver, security: liveSecurity, metrics, log });
   closing.add(() => access.close());
-  agentStore?.start(dataDir.identity.nodeId, () => aliveIn(driver.members()));
+  agentStore?.start(node, () => aliveIn(driver.members()));
   const findings = watchFindings(config, driver, backups, log, agentStore);
-  const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
-  watchComponents({ findings, access, listeners, security: watch, time, metrics }, schemas);
+  const listeners = new Listeners({ config, guard: access.guard, security: liveSecurity, metrics, log, closing });
+  watchComponents({ findings, access, listeners, security: liveSecurity, time, metrics }, schemas);
   watchDisk({ dataDir, database, findings, closing }, onFatal);
   closing.add(() => findings.close());
   return {
@@ -97,7 +98,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     metrics,
     version,
     apiUrl,
-    security: watch,
+    security: liveSecurity,
     access,
     events: openEvents({ config, dataDir, driver, log }, restoreCheck.restored),
     listeners,

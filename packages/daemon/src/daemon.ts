@@ -1,8 +1,10 @@
 /**
- * `Daemon` is one running agent, with everything that the two tiers (regional agents and routers) have in common: the
- * database, replication, checkpoints, access control and the HTTP API. A tier calls `Daemon.start`, adds its own
- * tables, routes and optional features, and then calls `serve`. The components are created in `assemble.ts`; this class
- * is the interface through which tiers and features use them.
+ * `Daemon` is one running agent. Patina has two kinds of agent, called _tiers_: regional agents hold a region's service
+ * instances, and routers index which regions run each app. This class has what both need: the database, replication,
+ * checkpoints (backups), access control and the HTTP API.
+ *
+ * A tier calls `Daemon.start`, adds its own tables, routes and optional features, and then calls `serve`. Most methods
+ * only give it access to one of the components that `assemble.ts` has created.
  */
 import type { AgentPort, ExtraHandlers } from "@patina/api";
 import type { Now, Write, WriteOutcome } from "@patina/base";
@@ -142,8 +144,8 @@ export class Daemon {
   }
 
   /**
-   * Registers a finding. While `text` returns a message, the finding appears in `/readyz`, `patina status`, the
-   * dashboard and the metrics.
+   * Registers a _finding_, a health warning for operators. While `text` returns a message, the finding appears in
+   * `/readyz`, `patina status`, the dashboard and the metrics.
    */
   watchFinding(fault: FindingName, text: FindingText, afterSeconds?: number): void {
     this.#parts.findings.watch(fault, text, afterSeconds);

@@ -24,10 +24,7 @@ type Explain = (thrown: unknown, earlier: unknown) => AppError;
 
 export class Retries {
   readonly #limits: S3Limits;
-  /**
-   * Whether a request has succeeded, and no outage has outlasted `outageMs` since. Only then is an outage worth waiting
-   * for.
-   */
+  /** Whether an outage is worth waiting out. Any success sets this, and an outage longer than `outageMs` clears it. */
   #expectsRecovery = false;
 
   constructor(limits: S3Limits) {
@@ -50,14 +47,12 @@ export class Retries {
         const isOneOff = isOneOffFailure(thrown); // For example, a write conflict or bytes corrupted in transit.
         if (!isOneOff && !isOutage(error)) throw error;
         const hasAttemptsLeft = count < this.#attemptsMaxAfter(thrown);
-        outageDeadline ??= AbortSignal.timeout(this.#limits.outageMs);
-        if (isOneOff) {
-          if (!hasAttemptsLeft) throw error;
-        } else {
-          // If an outage lasts too long, later requests, such as those that clean up, must not wait for it again.
-          if (outageDeadline.aborted) this.#expectsRecovery = false;
-          if (!hasAttemptsLeft && !this.#expectsRecovery) throw error;
-        }
+        outageDeadline ??= AbortSignal.timeout(this.#limits.outageMs); // Counts from the first failure.
+        // If an outage lasts too long, later requests, such as those that clean up, must not wait for it again.
+        const isOutageTooLong = !isOneOff && outageDeadline.aborted;
+        if (isOutageTooLong) this.#expectsRecovery = false;
+        const isWaitingOutOutage = !isOneOff && this.#expectsRecovery;
+        if (!hasAttemptsLeft && !isWaitingOutOutage) throw error;
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
     }

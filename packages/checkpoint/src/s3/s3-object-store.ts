@@ -46,8 +46,8 @@ export interface S3Options {
   /** This host's clock. It is used to state the clock difference when the server rejects a request's time. */
   readonly wallMs?: (() => number) | undefined;
   /**
-   * Generates an id for each write. Without ids, two writers of the same bytes may both count as the creator after a
-   * lost response.
+   * Generates a random id for each write. If a response is lost and the retry finds that the object exists, the id
+   * tells whose write created it. Without ids, two writers of the same bytes may both count as the creator.
    */
   readonly entropy?: ((bytes: number) => Uint8Array) | undefined;
   /** Whether a key may still be written if the server turns out to ignore If-None-Match. By default, no key may. */
@@ -128,6 +128,7 @@ export class S3ObjectStore implements ObjectStore {
     await this.#request("delete", key, (signal) => this.#bucket.delete(key, signal));
   }
 
+  /** Reads the server's clock, by making a cheap request only for the Date header of its response. */
   async now(): Promise<number> {
     let nowMs = 0;
     const send: Send = async (request) =>
@@ -138,13 +139,15 @@ export class S3ObjectStore implements ObjectStore {
         nowMs = this.#serverMs;
         return reply;
       });
-    // Every response has a Date header. A HEAD costs a twelfth of a LIST, but needs an extra LIST if the object is
-    // missing, so it is used only once the test of If-None-Match has left its object, `CREATE_ONLY_PROBE`.
-    if (this.createOnly?.hasRun === true) await this.#bucket.head(CREATE_ONLY_PROBE, send);
+    // A HEAD costs a twelfth of a LIST, but needs an extra LIST if the object is missing. The only object known to
+    // exist is the probe that the test of If-None-Match leaves behind.
+    const hasProbeObject = this.createOnly?.hasRun === true;
+    if (hasProbeObject) await this.#bucket.head(CREATE_ONLY_PROBE, send);
     else await send(async (signal) => this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal));
     return nowMs;
   }
 
+  /** The name for an object that is addressed by its hash. Only an encrypted store disguises the hash. */
   contentName(sha256: string): string {
     return sha256;
   }

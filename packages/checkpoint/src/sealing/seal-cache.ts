@@ -1,12 +1,14 @@
 /**
- * Loads and caches the key of a signed or encrypted object store, for `SealedObjectStore`. Three things are involved:
+ * Loads and caches the secret key that signs or encrypts the backups in an object store. It is obtained in three steps:
  *
- * - The store's key protects the objects. A seal is the pair of functions that protect and open objects with it.
- * - Key records are small objects in the store, each of which holds the store's key in encrypted form.
- * - The ring is the content of the operator's key file, and decrypts the records. A rotation gives it a new key.
+ * 1. The operator's _key file_ (a `KeyRing`) is read from this host's disk.
+ * 2. The key file decrypts a _key record_, one of several small objects in the store. Each holds the _store's key_.
+ * 3. The store's key is turned into a _seal_, the pair of functions that protect and open objects.
  *
- * The store may be emptied or replaced while an agent runs, and objects that were sealed with a key which the store no
- * longer has would be unreadable. Each write therefore first checks that the key's record still exists. If it does
+ * A key rotation changes the key file and the records, but never the store's key.
+ *
+ * Suppose that someone empties the bucket while an agent runs. The records are gone, so no new process could read what
+ * the agent seals with its cached key. Each write therefore first checks that the key's record still exists. If it does
  * not, the cache looks for another record, and failing that, writes the cached key back.
  */
 import { must } from "@patina/base";
@@ -43,14 +45,14 @@ export class SealCache {
   readonly #store: ObjectStore;
   readonly #options: SealingOptions;
   #cachedKey: CachedKey | undefined;
-  #rememberedRing: KeyRing | undefined;
+  #lastGoodKeyFile: KeyRing | undefined;
   /** Whether the key was written back to the store since `maintainRecords` last ran, which reports that as a repair. */
   #hasUnreportedRepair = false;
 
   constructor(store: ObjectStore, sealing: SealingOptions) {
     this.#store = store;
     this.#options = sealing;
-    this.#rememberedRing = sealing.ring;
+    this.#lastGoodKeyFile = sealing.ring;
   }
 
   /**
@@ -58,7 +60,7 @@ export class SealCache {
    * (signed or encrypted) and `names` (the secret from which object names are derived) are fixed.
    */
   get ring(): KeyRing {
-    return must(this.#rememberedRing, "a key file that was read");
+    return must(this.#lastGoodKeyFile, "a key file that was read");
   }
 
   /** Returns undefined while the store is empty. It never creates a key, so readers need no write permission. */
@@ -108,7 +110,7 @@ export class SealCache {
    * undefined if the store is empty.
    */
   async maintainRecords(): Promise<KeptKey | undefined> {
-    await this.forReading();
+    await this.forReading(); // Fills the cache, unless the store is empty.
     const cached = this.#cachedKey;
     if (cached === undefined) return undefined;
     const ring = await this.#rereadKeyFile();
@@ -123,8 +125,8 @@ export class SealCache {
   }
 
   /** Whether the record from which the cached key was read is still in the store, unchanged. */
-  async #isRecordUnchanged({ object, bytes }: CachedKey): Promise<boolean> {
-    const stored = await this.#store.get(object);
+  async #isRecordUnchanged({ object: recordPath, bytes }: CachedKey): Promise<boolean> {
+    const stored = await this.#store.get(recordPath);
     return stored !== undefined && Buffer.compare(stored, bytes) === 0;
   }
 
@@ -136,9 +138,11 @@ export class SealCache {
    * replaced ours, and a key record there would lock that fleet out.
    */
   async #writeKeyBack({ seal, key }: CachedKey, ring: KeyRing, failed: KeySearch["failed"]): Promise<StoreKey> {
-    const samples = await samplesOf(this.#store, await this.#store.list("v1/"));
-    const opened = await Promise.all(samples.map(async (it) => seal.open(it.key, it.stored)));
-    if (samples.length > 0 && opened.every((bytes) => bytes === undefined))
+    const backupObjects = await this.#store.list("v1/");
+    const samples = await samplesOf(this.#store, backupObjects);
+    const opened = await Promise.all(samples.map(async ({ key: path, stored }) => seal.open(path, stored)));
+    const holdsForeignData = samples.length > 0 && opened.every((bytes) => bytes === undefined);
+    if (holdsForeignData)
       throw failed.length > 0 ? noUsableRecordError(this.#store, failed, ring) : unsealedStore(this.#store);
     const recorded = await recordStoreKey(this.#store, ring, this.#options.entropy, key, failed);
     this.#hasUnreportedRepair = true;
@@ -151,15 +155,12 @@ export class SealCache {
    */
   async #rereadKeyFile(): Promise<KeyRing> {
     const ringInFile = await this.#options.rereadRing?.().catch((thrown: unknown) => {
-      if (this.#rememberedRing === undefined) throw thrown;
+      if (this.#lastGoodKeyFile === undefined) throw thrown;
       return undefined;
     });
     if (ringInFile === undefined) return this.ring;
     const hasOpenedStore = this.#cachedKey !== undefined;
-    if (!hasOpenedStore) this.#rememberedRing = ringInFile;
-    // A rotation changes neither the secret `names` nor the mode, so these identify the store.
-    const isForSameStore = ringInFile.names === this.ring.names && ringInFile.mode === this.ring.mode;
-    if (isForSameStore) this.#rememberedRing = ringInFile;
+    if (!hasOpenedStore || areForSameStore(ringInFile, this.ring)) this.#lastGoodKeyFile = ringInFile;
     return this.ring;
   }
 
@@ -171,7 +172,12 @@ export class SealCache {
   }
 }
 
-/** Whether the store has records for a key that the key file lacks, as after a rotation. */
+/** A rotation changes neither a key file's mode nor its secret string for naming objects, so they identify a store. */
+function areForSameStore({ mode, names: namingSecret }: KeyRing, other: KeyRing): boolean {
+  return namingSecret === other.names && mode === other.mode;
+}
+
+/** `failed` are the key records that did not open. After a rotation, they need a key that an old key file lacks. */
 function needsOtherKeyFile(failed: KeySearch["failed"]): boolean {
   return failed.some(({ reading }) => reading.kind === "unknown-key");
 }

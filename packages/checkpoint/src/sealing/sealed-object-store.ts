@@ -2,6 +2,8 @@
  * Wraps an object store, and seals (signs or encrypts) its objects. Without the key, a person with access to the bucket
  * can neither forge a checkpoint nor read an encrypted one. The rest of the package is unaware of the sealing.
  *
+ * A checkpoint is a backup. It consists of _chunks_ of data, which are named by their hashes, and a _manifest_.
+ *
  * - In a signed store, metadata records such as manifests carry a signature. Data chunks need none, because a manifest
  *   names their hashes.
  * - In an encrypted store, all objects are encrypted, and a chunk is named by an HMAC of its hash.
@@ -52,8 +54,8 @@ export class SealedObjectStore implements ObjectStore {
     const reloadedSeal = await this.#sealCache.reload();
     const bytesAfterReload = await reloadedSeal?.open(key, stored);
     if (bytesAfterReload !== undefined) return bytesAfterReload;
-    // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
-    // forgery.
+    // A chunk is requested only because an authentic manifest lists it, so a bad chunk counts as damage. Nothing
+    // vouches for any other object, such as a manifest, so it may be a forgery.
     const isChunk = CONTENT_NAMED.test(key);
     if (isChunk) throw damageError(damaged(key, "data encrypted with this store's key", "other bytes"));
     throw new AppError("checkpoint-forged", `${key} in ${this.url} was not written with this store's key`, {
@@ -93,6 +95,7 @@ export class SealedObjectStore implements ObjectStore {
     return createHmac("sha256", Buffer.from(namingSecret, "hex")).update(sha256).digest("hex");
   }
 
+  /** Repairs the encrypted copies of the secret key, which the store keeps under the reserved prefix `SEALING`. */
   async keepKey(): Promise<KeptKey | undefined> {
     return this.#sealCache.maintainRecords();
   }

@@ -88,7 +88,7 @@ export class Access implements AccessPort {
     this.revocations = new Revocations(driver.database);
     const rules: TokenRules = {
       cluster,
-      // A grant is the signature of an operator's certificate on a token.
+      // Whether a token with the `operate` permission is valid only if an operator's certificate has signed it.
       needsGrants: config.api.signed_operators,
       authoritiesOf: (name) => (name === cluster ? this.#ownAuthorities() : authorities.of(name)),
       isRevoked: (id) => this.revocations.has(id),
@@ -111,6 +111,7 @@ export class Access implements AccessPort {
       liveMemberCount: () => driver.members().filter(({ state }) => isUpFor("work", state)).length,
     });
 
+    // These keep the stores and the connections up to date in the background.
     this.#updateExpiryWarningsRegularly();
     this.#disconnectRevokedHosts();
     this.#reloadWhenTableChanges();
@@ -137,7 +138,7 @@ export class Access implements AccessPort {
     return this.guard.unfit;
   }
 
-  /** The text of the finding `open-api`: other clusters' CAs cannot be read, or the API is open to the network. */
+  /** A warning (`open-api`) for `patina status`: other clusters' CAs are unreadable, or anyone can call the API. */
   get fault(): string | undefined {
     const { access = "open", address, local } = this.#parts.config.api;
     if (this.#otherClustersCas.fault !== undefined)
@@ -224,8 +225,9 @@ export class Access implements AccessPort {
   }
 
   /**
-   * Writes again any revocation whose row has disappeared. A revoked host no longer receives changes, so it also writes
-   * its own revocation once a peer has rejected it as revoked (`isShutOut`).
+   * Writes the revocations that this agent knows of, but that its table lacks. There are two cases:
+   * - A row has disappeared, although revocations are permanent.
+   * - This host itself was revoked. Peers no longer replicate to it, so it learns that only when one rejects it.
    */
   #saveMissingRevocationsRegularly(): void {
     const { driver, log } = this.#parts;

@@ -29,6 +29,7 @@ import type { JoinTokens } from "./join-tokens.js";
 import type { Tokens } from "./tokens.js";
 import { expiringInUse, isWorthRecording, tokenValidity, useKey, type UseRecord } from "./use-records.js";
 
+/** Two kinds of record in the table of tokens. One notes a credential's use, and the other a postponed expiry. */
 const { use: USE, extension: EXTENSION } = ACCESS_RECORDS;
 /** The warnings are recomputed after this time, even if the table of tokens has not changed. */
 const FRESH_MS = 30_000;
@@ -58,7 +59,7 @@ export class ExpiryWatch {
   /** The credentials that requests have used since the last round, by id. */
   readonly #recentlyUsed = new Map<string, UsedCredential>();
   /** The stored use records, keyed by `CREDENTIAL_ID:EXPIRY_MS`. */
-  #uses: ReadonlyMap<string, UseRecord> = new Map();
+  #storedUses: ReadonlyMap<string, UseRecord> = new Map();
   #obsoleteRecordDeletions: readonly RowWrite[] = [];
   #expiring: readonly ExpiringCredential[] = [];
   #lastReloadMs = NEVER;
@@ -107,12 +108,12 @@ export class ExpiryWatch {
   #reload(nowMs: number): void {
     const { database, joinTokens } = this.#parts;
     this.#lastReloadMs = nowMs;
-    this.#uses = recordsById(database, USE);
+    this.#storedUses = recordsById(database, USE);
     // A join token with a `defect`, such as a replaced CA, is invalid whatever its expiry.
     const expiringJoinTokens = joinTokens.list().filter((it) => it.defect === undefined && isNearExpiry(it, nowMs));
     this.#expiring = [
       ...expiringJoinTokens.map(({ id, fromMs, endMs }) => ({ kind: "join token" as const, id, fromMs, endMs })),
-      ...expiringInUse([...this.#uses.values()], this.#parts, nowMs),
+      ...expiringInUse([...this.#storedUses.values()], this.#parts, nowMs),
     ];
     this.#obsoleteRecordDeletions = this.#findObsoleteRecords();
   }
@@ -123,7 +124,7 @@ export class ExpiryWatch {
     // Warnings continue for up to `WARN_BEFORE_MS` after an expiry, so records are kept for that long.
     const obsoleteBeforeMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
     const deletions: RowWrite[] = [];
-    for (const [key, { endMs }] of this.#uses) {
+    for (const [key, { endMs }] of this.#storedUses) {
       if (endMs < obsoleteBeforeMs) deletions.push(recordDeletion(USE, [key]));
     }
     // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
@@ -142,10 +143,11 @@ export class ExpiryWatch {
     for (const [id, used] of this.#recentlyUsed) {
       if (rows.length >= ROWS_AT_ONCE_MAX) break;
       this.#recentlyUsed.delete(id);
+      // A certificate carries its own validity period. A token's must be looked up, since a token can be extended.
       const validity = used.kind === "token" ? tokenValidity(this.#parts.tokens, id) : used;
       if (validity === undefined) continue;
       const use = { ...validity, kind: used.kind, id, at: nowMs };
-      if (isWorthRecording(use, this.#uses)) rows.push(recordRow(USE, [useKey(use)], use));
+      if (isWorthRecording(use, this.#storedUses)) rows.push(recordRow(USE, [useKey(use)], use));
     }
     return rows;
   }

@@ -2,6 +2,9 @@
  * Maintains a token's _issuers_: the credential that created it, and that credential's own issuers. Revoking any
  * issuer revokes the token, unless the token is _transferred_. For example, Ann created a proxy's token, and has left.
  * Bob revokes her certificate but asks to keep the token, so his credential replaces hers among its issuers.
+ *
+ * A cluster can also require that tokens with the `operate` permission are signed with an operator's certificate
+ * (`needsGrant`). Ann's signature becomes worthless, so Bob must then send his own with the transfer.
  */
 import {
   checkToken,
@@ -36,7 +39,8 @@ export function transferRow(token: StoredToken, transfer: Transfer, rules: Token
   const origin = originAfterTransfer(token, transfer, rules);
   const before = checkToken(token, rules);
   const after = checkToken({ ...token, origin }, rules);
-  const dependsOnRevoked = after.ids.includes(revokedId);
+  const { ids: requiredCredentials } = after; // Revoking any of these would invalidate the transferred token.
+  const dependsOnRevoked = requiredCredentials.includes(revokedId);
   // `defect` returns any reason, other than its expiry, why the token is invalid.
   const isAsValidAsBefore = (): boolean => after.endMs >= before.endMs && after.defect() === before.defect();
   if (!dependsOnRevoked && isAsValidAsBefore()) return originRow(token.id, origin);
@@ -53,8 +57,7 @@ function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: Toke
   const remainingIssuers = issuers.filter((issuer) => issuer !== revokedId);
   const newIssuers = [...new Set([...remainingIssuers, ...callerIds])];
   const unsigned = { by, at, issuers: limitIssuers(newIssuers) };
-  // A fleet can require `operate` tokens to be signed. Any other token loses its signatures, because earlier releases
-  // check only the creator's signature, and would reject the token once the creator's certificate is revoked.
+  // Drop signatures that are not required. Earlier releases check only Ann's, and would reject the token because of it.
   if (!needsGrant(token, rules)) return unsigned;
   // `grant` is the creator's signature (Ann's), and `keeper` is that of the operator who takes over (Bob's).
   const keeper = signed && {

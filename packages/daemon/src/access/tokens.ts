@@ -5,7 +5,7 @@
  *
  * A token's `right` is its permission. A cluster can require that a token with the permission `operate` has a _grant_,
  * the signature of an operator's certificate. Issuers and revocations use _credential ids_, which can also name a
- * certificate or a host; `tokenId` converts the id of a token to that form.
+ * certificate or a host; `credentialIdOf` converts the id of a token to that form.
  */
 import {
   type Caller,
@@ -21,7 +21,7 @@ import {
 } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
-import { grantedBy, tokenId } from "@patina/security";
+import { grantedBy, tokenId as credentialIdOf } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs, newBytes } from "@patina/system";
 import type { Revocations } from "./revocations.js";
@@ -107,14 +107,17 @@ export class Tokens implements TokensPort {
    */
   async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
     const token = this.find(id);
-    if (token === undefined)
-      return this.#parts.isJoinToken(id) ? this.revokeCredential(tokenId(id), caller) : undefined;
+    if (token === undefined) {
+      // Join tokens, with which new hosts enrol, are not among the tokens that `find` returns.
+      return this.#parts.isJoinToken(id) ? this.revokeCredential(credentialIdOf(id), caller) : undefined;
+    }
     // Only an operator's token can have created other tokens. Some of those may not have been replicated to this agent
     // yet, so deleting rows is not enough, and a permanent revocation is recorded.
     if (token.right === "operate" && !keepsIssued) {
-      const revokedTokens = await this.revokeCredential(tokenId(id), caller);
+      const revokedTokens = await this.revokeCredential(credentialIdOf(id), caller);
       return revokedTokens.filter((it) => it.id !== id);
     }
+    // Deleting the rows invalidates only this token. Without a recorded revocation, any that it issued stay valid.
     await this.#parts.commit(tokenDeletions(this.#parts.database, token));
     return [];
   }
@@ -136,13 +139,13 @@ export class Tokens implements TokensPort {
   /**
    * Revokes a credential of any kind, and returns the tokens that are revoked with it. The rows of those tokens are
    * deleted too, because agents of earlier releases do not know revocation records. The tokens in `kept` are
-   * transferred to the caller in the same transaction, so that no agent rejects them in between.
+   * transferred: the caller becomes their issuer, in the same transaction, so that no agent rejects them in between.
    */
   async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
     const { database, revocations, commit, rules, host } = this.#parts;
     const keepRequests = new Map(kept.map((it) => [it.id, it]));
     const isToBeKept = (token: StoredToken): boolean => {
-      const isRevokedItself = tokenId(token.id) === id;
+      const isRevokedItself = credentialIdOf(token.id) === id;
       return keepRequests.has(token.id) && !isRevokedItself;
     };
     // `ids` has a token's own credential id and those of its issuers.

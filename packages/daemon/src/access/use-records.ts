@@ -24,8 +24,11 @@ export function useKey({ id, endMs }: UseRecord): string {
  */
 export function isWorthRecording(use: UseRecord, storedByKey: ReadonlyMap<string, UseRecord>): boolean {
   const stored = storedByKey.get(useKey(use));
-  if (stored !== undefined) return isLate(use) && !isLate(stored);
-  return isLate(use) || [...storedByKey.values()].some((older) => replacesCertificate(use, older));
+  const hasLateRecord = stored !== undefined && isLate(stored);
+  if (hasLateRecord) return false;
+  if (isLate(use)) return true;
+  const isNewCredential = stored === undefined;
+  return isNewCredential && [...storedByKey.values()].some((older) => replacesCertificate(use, older));
 }
 
 /** Returns the recorded credentials that need a warning. A certificate is listed under its name. */
@@ -60,9 +63,11 @@ export function tokenValidity(
   if (token === undefined) return undefined;
   const { endMs, defect } = tokens.check(token);
   const { name, origin, extension } = token;
-  // The period starts at the extension if that is in effect, and otherwise at the token's creation.
-  const fromMs = extension?.expiresMs === endMs ? extension.at : (origin?.at ?? 0);
-  return defect() === undefined ? { name, fromMs, endMs } : undefined;
+  const createdMs = origin?.at ?? 0;
+  // If an operator's extension has set the current expiry, the period starts when that extension was made.
+  const fromMs = extension?.expiresMs === endMs ? extension.at : createdMs;
+  const isValidApartFromExpiry = defect() === undefined;
+  return isValidApartFromExpiry ? { name, fromMs, endMs } : undefined;
 }
 
 function isLate(use: UseRecord): boolean {

@@ -63,7 +63,7 @@ export class DiskWatch {
   }
 
   async #check(): Promise<void> {
-    const { dataDir, database, onFatal } = this.#options;
+    const { dataDir } = this.#options;
     // A disk without a known fault gets only an occasional cheap check. The test write follows if that check fails.
     if (this.fault === undefined) {
       this.#healthySeconds++;
@@ -73,12 +73,16 @@ export class DiskWatch {
     }
     this.#probeError = await whyUnwritable(dataDir.path);
     if (this.#isClosed) return;
-    const countsTowardsRestart = this.#probeError === undefined && database.disk.trouble === "doubtful";
-    this.#passedProbes = countsTowardsRestart ? this.#passedProbes + 1 : 0;
-    if (this.#probeError !== undefined) return;
-    // The probe has succeeded, so retry any unsaved files, and resume writes if the disk was merely full.
-    dataDir.saveAgain();
-    database.resume();
+    if (this.#probeError === undefined) this.#recoverAfterPassedProbe();
+    else this.#passedProbes = 0;
+  }
+
+  #recoverAfterPassedProbe(): void {
+    const { dataDir, database, onFatal } = this.#options;
+    const needsRestart = database.disk.trouble === "doubtful";
+    this.#passedProbes = needsRestart ? this.#passedProbes + 1 : 0;
+    dataDir.saveAgain(); // Retries any files that could not be saved.
+    database.resume(); // Resumes writes only if the disk was merely full.
     if (this.#passedProbes === PROBES_BEFORE_RESTART) onFatal(recoveredError(dataDir.path));
   }
 }

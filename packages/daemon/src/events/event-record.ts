@@ -40,14 +40,14 @@ type WriteMode = "keep-success" | "replace-success";
 
 export class EventRecord implements EventsPort {
   readonly #driver: Pick<AgentDriver, "database" | "write">;
-  readonly #agent: string;
+  readonly #agentName: string;
   readonly #log: Pick<Logger, "warn">;
   readonly #totals = new RunningTotals();
   readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.database.read(sql, params);
 
   constructor(driver: Pick<AgentDriver, "database" | "write">, agent: string, log: Pick<Logger, "warn">) {
     this.#driver = driver;
-    this.#agent = agent;
+    this.#agentName = agent;
     this.#log = log;
   }
 
@@ -90,7 +90,10 @@ export class EventRecord implements EventsPort {
     await this.#tryWrite(this.#newStart(actor, recorded), { outcome: "done", detail });
   }
 
-  /** Adds rows to the caller's running total for this action, and updates the total's event. */
+  /**
+   * Records a repeated action as one event with a running total of the table rows that it has affected. For example,
+   * calls with 100 and then 50 rows leave one event that says "150 rows".
+   */
   async count(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
     const newEvent = (): EventStart => ({ ...this.#newStart(actor, recorded), key: newDbId() });
     const total = this.#totals.findOrStart(actor, recorded, systemNow().monotonicMs, newEvent);
@@ -103,7 +106,7 @@ export class EventRecord implements EventsPort {
    * throws.
    */
   async keep(start: Omit<EventStart, "agent">, detail: string): Promise<void> {
-    await this.#tryWrite({ ...start, agent: this.#agent }, { outcome: "done", detail });
+    await this.#tryWrite({ ...start, agent: this.#agentName }, { outcome: "done", detail });
   }
 
   /** Builds the start of an event. `operation` is a query string such as `id=7f3a&user=ann&reason=upgrade`. */
@@ -114,7 +117,7 @@ export class EventRecord implements EventsPort {
     const [id, user, reason] = ["id", "user", "reason"].map((name) => operationFields.get(name) ?? undefined);
     // The hash includes the caller's name, so that no caller can finish or replace another caller's event.
     const key = id === undefined ? newDbId() : this.#reuseUnlessTooOld(hashOf([by, id, action, subject]), atMs);
-    return { key, atMs, action, subject, by, user, from, agent: this.#agent, reason };
+    return { key, atMs, action, subject, by, user, from, agent: this.#agentName, reason };
   }
 
   /** Returns the key that an operation's requests share, or a new random key if their event has become too old. */

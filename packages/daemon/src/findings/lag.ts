@@ -47,6 +47,7 @@ export function stalledFault(connectivity: Connectivity): string | undefined {
   const likelyCause = (node: NodeId): keyof typeof CAUSES => {
     const member = members.find(({ nodeId }) => nodeId === node);
     if (member === undefined || member.state === "dead") return "nothing";
+    // A TCP handshake needs only small packets, so it can succeed on a path that drops the large ones with changes.
     if (reachable.includes(node) || accepts(member.address)) return "onlySmallPackets";
     return unheard.includes(node) ? "nothing" : "onlyDatagrams";
   };
@@ -54,10 +55,10 @@ export function stalledFault(connectivity: Connectivity): string | undefined {
     const nodes = freshness.stalled.filter((node) => likelyCause(node) === cause);
     return nodes.length === 0 ? [] : `From ${listMembers(nodes, connectivity)}, ${text}`;
   });
-  // `late` has the time since which each member's changes have been missing. `staleSinceMs` is set if the replica as a
-  // whole counts as stale.
-  const sinceMs = Math.min(...freshness.stalled.map((node) => freshness.late.get(node) ?? now.monotonicMs));
-  const what = freshness.staleSinceMs === undefined ? "the rows that they write" : "this agent's answers";
+  const { late: missingSinceMsByNode } = freshness;
+  const sinceMs = Math.min(...freshness.stalled.map((node) => missingSinceMsByNode.get(node) ?? now.monotonicMs));
+  const isWholeReplicaStale = freshness.staleSinceMs !== undefined;
+  const what = isWholeReplicaStale ? "this agent's answers" : "the rows that they write";
   return `replication from some members has made no progress, so ${what} may be up to ${secondsSince(sinceMs, now)} s old. ${sentences.join(". ")}`;
 }
 
@@ -87,7 +88,10 @@ export function whyCutOff({ self, freshness, members, reachable, now }: Connecti
 }
 
 export interface AgentStart {
-  /** The number of this start: the time in milliseconds, or the last number plus one if the clock was ahead before. */
+  /**
+   * The _start number_, by which members tell a node's newer process from an older one. It is the start time in
+   * milliseconds, but must always grow, so it stays in the future after a start with a clock that was ahead.
+   */
   readonly boot: number;
   /** Seeds are configured, so other members should exist. */
   readonly hasSeeds: boolean;

@@ -18,7 +18,7 @@ export class LogFlusher {
    * Becomes false permanently after a failure, because a later successful sync does not prove that earlier pages are on
    * disk.
    */
-  #isUsable = true;
+  #canTrustSync = true;
   /** The database's `writeMark` when the last successful sync began. */
   #flushedPosition: number | undefined;
 
@@ -28,13 +28,16 @@ export class LogFlusher {
   }
 
   /**
-   * Runs `step` once the log is on disk. Other steps keep running during a first sync. If they have written anything, a
-   * second sync follows, during which they wait. If the waiting steps fill the queue, `step` runs without delay.
+   * Runs `step` once the log is on disk. `queue` runs the agent's other work, such as writes.
+   *
+   * 1. The log is synced while the queue keeps running, so the log may grow meanwhile.
+   * 2. The queue is paused, and anything new is synced too. If the paused queue fills up, this wait is cut short.
+   * 3. `step` runs, and the queue resumes.
    */
   async flushBefore(step: () => void, queue: InputQueue): Promise<void> {
     await this.#flush();
     await queue.runExclusively(async (queueFull) => {
-      const needsSecondSync = this.#isUsable && this.#flushedPosition !== this.#database.writeMark;
+      const needsSecondSync = this.#canTrustSync && this.#flushedPosition !== this.#database.writeMark;
       if (needsSecondSync) await untilFull(this.#flush(), queueFull);
       step();
     });
@@ -42,21 +45,21 @@ export class LogFlusher {
 
   /** Must be called before the database is closed. */
   async close(): Promise<void> {
-    this.#isUsable = false;
+    this.#canTrustSync = false;
     await (await this.#file)?.close().catch(() => undefined);
   }
 
   async #flush(): Promise<void> {
     try {
       const file = await this.#file;
-      if (file === undefined) this.#isUsable = false;
-      if (file === undefined || !this.#isUsable) return;
+      if (file === undefined) this.#canTrustSync = false;
+      if (file === undefined || !this.#canTrustSync) return;
       const position = this.#database.writeMark;
       await file.datasync();
       this.#flushedPosition = position;
       this.#database.noteFlushed(position);
     } catch {
-      this.#isUsable = false;
+      this.#canTrustSync = false;
     }
   }
 }

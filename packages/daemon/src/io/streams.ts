@@ -59,7 +59,7 @@ export interface StreamEvents extends GossipAnswers {
 
 export class Streams {
   readonly #listener: Server | SecureServer;
-  readonly #upgrades = new WebSocketServer({ noServer: true, ...FRAME_OPTIONS });
+  readonly #webSocketServer = new WebSocketServer({ noServer: true, ...FRAME_OPTIONS });
   readonly #memberTls: MemberTls | undefined;
   readonly #events: StreamEvents;
   readonly #sockets = new Map<string, WebSocket>();
@@ -205,20 +205,21 @@ export class Streams {
 
   /** Authenticates an incoming connection, and upgrades it to a stream. In plaintext, any connection is accepted. */
   #accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const admitted = this.#memberTls?.authenticate(socket) ?? { node: undefined };
-    if ("refused" in admitted) {
-      this.#events.onRefused(addressOf(request.socket), admitted.refused);
+    // The result has either the peer's `node` (unknown in plaintext), or the reason why it is `refused`.
+    const verdict = this.#memberTls?.authenticate(socket) ?? { node: undefined };
+    if ("refused" in verdict) {
+      this.#events.onRefused(addressOf(request.socket), verdict.refused);
       socket.on("error", () => undefined); // The client may be gone before it reads the answer.
-      const status = admitted.refused === "revoked" ? `${REVOKED} Gone` : "403 Forbidden";
+      const status = verdict.refused === "revoked" ? `${REVOKED} Gone` : "403 Forbidden";
       socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`, () => socket.destroy());
       return;
     }
-    this.#upgrades.handleUpgrade(request, socket, head, (accepted) => {
+    this.#webSocketServer.handleUpgrade(request, socket, head, (accepted) => {
       const stream = `in-${++this.#incomingCount}`;
       this.#pinger.add(accepted, request.socket);
-      this.#register(stream, accepted, () => admitted.node);
+      this.#register(stream, accepted, () => verdict.node);
       this.#noteCertificate(accepted, socket);
-      this.#events.onOpened(stream, "in", admitted.node);
+      this.#events.onOpened(stream, "in", verdict.node);
     });
   }
 
@@ -237,7 +238,7 @@ export class Streams {
     this.#sockets.set(stream, socket);
     let reason = "closed";
     let isPortClosed = false;
-    // Does not fire for an accepted stream, which is already open.
+    // "open" and "upgrade" fire only for outgoing streams. For incoming ones, `#accept` does the same work itself.
     socket.on("open", () => this.#events.onOpened(stream, "out", authenticatedNode()));
     socket.on("upgrade", (response) => this.#pinger.add(socket, response.socket));
     socket.on("message", (data: RawData) => this.#events.onFrame(stream, data as Buffer));
@@ -255,8 +256,8 @@ export class Streams {
 }
 
 function nodeInPeerCertificate(memberTls: MemberTls, socket: TLSSocket | undefined): NodeId | undefined {
-  const admitted = socket === undefined ? undefined : memberTls.authenticate(socket);
-  return admitted !== undefined && "node" in admitted ? admitted.node : undefined;
+  const verdict = socket === undefined ? undefined : memberTls.authenticate(socket);
+  return verdict !== undefined && "node" in verdict ? verdict.node : undefined;
 }
 
 function addressOf({ remoteAddress, remotePort }: Socket): string {

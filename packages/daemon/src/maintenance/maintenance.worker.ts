@@ -48,9 +48,9 @@ async function perform(request: MaintenanceRequest): Promise<unknown> {
       return writeBack();
     case "start-over":
       unpin();
-      return startOver(db, request.truncates ? "TRUNCATE" : "RESTART");
+      return restartLog(db, request.truncates ? "TRUNCATE" : "RESTART");
     case "start-over-other":
-      return startOverOther(request.path);
+      return restartLogOfOtherFile(request.path);
     case "scrub": {
       const { scrub } = await import("@patina/database"); // Loaded on demand, since most agents only write the log back.
       return { findings: scrub(db) };
@@ -92,16 +92,17 @@ function catchUpWithWriters(): number {
  */
 function writeBackUpTo(pages: number): boolean {
   for (let waitedMs = 0; waitedMs < TURN_WAIT_MS; waitedMs += READER_PAUSE_MS) {
-    const { log, checkpointed } = pinAndWriteBack();
-    if (checkpointed >= Math.min(pages, log)) return true;
+    const { log: pagesInLog, checkpointed: pagesCopied } = pinAndWriteBack();
+    if (pagesCopied >= Math.min(pages, pagesInLog)) return true;
     Atomics.wait(pause, 0, 0, READER_PAUSE_MS);
   }
   return false;
 }
 
 /**
- * Renews the pin, and writes back as many pages as possible. The pin is renewed only while pages are pending, because a
- * read that begins after a complete write-back does not use the log, and would pin nothing.
+ * Writes back as many pages as possible. SQLite copies no pages that are newer than an open read, including our own
+ * pin, so the pin is first moved to the end of the log. If no pages are pending, the old pin stays, because a read that
+ * begins after a complete write-back does not use the log, and would pin nothing.
  */
 function pinAndWriteBack(): LogState {
   const before = checkpoint(db, "NOOP"); // Only reads the page counts.
@@ -121,7 +122,7 @@ function unpin(): void {
  * reuses the file from its start, whereas `TRUNCATE` empties it. On the reference host, a commit is synced in 0.17 ms
  * in a reused file, and in 0.28 ms when the file has to grow.
  */
-function startOver(connection: Database, mode: "RESTART" | "TRUNCATE"): void {
+function restartLog(connection: Database, mode: "RESTART" | "TRUNCATE"): void {
   const dummyWrite = (): unknown =>
     connection.pragma(`user_version = ${Number(connection.pragma("user_version", { simple: true }))}`);
   connection.pragma(`busy_timeout = ${TURN_WAIT_MS}`);
@@ -134,10 +135,10 @@ function startOver(connection: Database, mode: "RESTART" | "TRUNCATE"): void {
 }
 
 /** Restarts the log of another SQLite file, whose writer has paused, so that this writer never has to sync either. */
-function startOverOther(otherPath: string): void {
+function restartLogOfOtherFile(otherPath: string): void {
   const other = new Database(otherPath, { fileMustExist: true });
   try {
-    startOver(other, "RESTART");
+    restartLog(other, "RESTART");
   } finally {
     other.close();
   }

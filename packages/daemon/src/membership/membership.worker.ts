@@ -44,9 +44,10 @@ const silentSeeds = new SilentSeeds({
   resolve: (seed, use) => datagrams?.resolve(seed, use),
   onOwn: (seed) => postToMain({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
 });
+/** Delays timers until waiting datagrams are read, so that a probe does not time out with its reply in the socket. */
 const backlog = new SocketBacklog();
 let isWatchdogActive = true;
-let postedStatus = "";
+let lastPostedStatusJson = "";
 
 port.on("message", onCommand);
 await start();
@@ -122,7 +123,9 @@ function onTimer(timer: MembershipTimer): void {
 }
 
 function checkMainThread(): void {
-  const { lagMs, isWedged } = watchdog.round(systemNow().monotonicMs, blackBox.silentMs);
+  const nowMs = systemNow().monotonicMs;
+  const { silentMs: sinceHeartbeatMs } = blackBox;
+  const { lagMs, isWedged } = watchdog.round(nowMs, sinceHeartbeatMs);
   step({ kind: "lag", lagMs });
   postStatusIfChanged();
   if (!isWedged) return;
@@ -149,8 +152,8 @@ function postStatusIfChanged(): void {
     unheard: membership.unheard(),
   };
   const text = JSON.stringify(status);
-  if (text === postedStatus) return;
-  postedStatus = text;
+  if (text === lastPostedStatusJson) return;
+  lastPostedStatusJson = text;
   postToMain({ kind: "status", ...status });
 }
 

@@ -1,7 +1,10 @@
 /**
- * Compares an agent's schema files with the schema that its database really uses, and writes the findings that `patina
- * status` shows if they differ. They can differ, for example, after an operator has edited the files without running
- * `patina schema apply`. Each message includes the commands that resolve the difference.
+ * Writes the messages that `patina status` shows if an agent's SQL schema files differ from the schema that its
+ * database really uses. Each message includes the commands that resolve the difference.
+ *
+ * At first, each agent adopts its own files at startup, or Patina's built-in schema if it has none. Once an operator
+ * has run `patina schema apply`, the whole cluster uses the applied schema instead. A column that is then added only to
+ * a file, for example, has no effect, and the operator needs to be told so.
  */
 import { remedyIn, shellWord, someOf } from "@patina/health";
 import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/database";

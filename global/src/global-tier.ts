@@ -1,13 +1,10 @@
 /**
- * Assembles a router (a global agent) on top of the daemon, and shuts it down in order. An app reaches a client thus:
+ * Starts and stops a router, the server that tells clients where an app runs across all regions. The `Daemon` supplies
+ * its replicated database and HTTP server, and this file wires up the rest. Suppose that `web` starts in `iad`:
  *
- * 1. Its region publishes it to the index, which the routers replicate. `PublisherAuth` checks that the publication
- *    really comes from that region. Its variable is `borders`, as publishers are called in the configuration.
- * 2. `Rib` copies the index into the map (`rib.fib`), an in-memory table of which regions run each app. It sets invalid
- *    rows aside in a quarantine, and `RepairRequests` reports them to their regions.
- * 3. `RouterDriver` looks the app up in the map, and fetches its machines from those regions.
- *
- * "Switches" are an operator's emergency settings, which turn off features or parts of the index at this router.
+ * 1. `iad` publishes a row for `web` to the index, a table that the routers replicate among themselves.
+ * 2. Each router copies that row into its in-memory index, or quarantines the row if it is invalid.
+ * 3. When a client looks up `web`, the router finds `iad` in memory, and fetches the app's instances from there.
  */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
@@ -39,6 +36,31 @@ import { watchRegions } from "./regions/region-watch.js";
 
 import * as features from "./features.js";
 
+interface IndexComponents {
+  /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
+  readonly memoryIndex: Rib;
+  /** The saved quarantine, and the "switches" with which an operator turns off features or parts of the index. */
+  readonly files: RibFiles;
+  /** Fills `memoryIndex` from the database. */
+  readonly reloads: Reloads;
+  /** Asks a region to correct a wrong row. */
+  readonly repairRequests: RepairRequests;
+  readonly metrics: RouterMetrics;
+}
+
+interface Components extends IndexComponents {
+  readonly daemon: Daemon;
+  /** Checks that published rows really come from their region. The settings call publishers `borders`. */
+  readonly publisherAuth: PublisherAuth;
+}
+
+interface Lookups {
+  /** Fetches apps' instances from their regions, and caches them. */
+  readonly routerDriver: RouterDriver;
+  /** Streams an app's changes to subscribed clients. */
+  readonly watches: Watches;
+}
+
 export class GlobalTier {
   readonly #closing = new CleanupStack();
   #reloads: Reloads | undefined;
@@ -63,76 +85,107 @@ export class GlobalTier {
   }
 
   async #start(daemon: Daemon, config: GlobalConfig): Promise<void> {
-    const { log } = daemon;
+    const index = this.#openIndex(daemon, config);
+    const publisherAuth = await openPublisherAuth(daemon, config);
+    this.#closing.add(() => publisherAuth.close());
+    const components = { ...index, daemon, publisherAuth };
+    watchSkippedItems(components);
+    const lookups = this.#startLookups(components, config);
 
-    // 1. The map, with its files and the check of publishers.
-    const files = new RibFiles(config.node_dir, log);
-    this.#closing.add(async () => files.close());
-    const rib = openRib(daemon, files, (wrongRow) => repairRequests.tell(wrongRow));
-    const repairRequests = new RepairRequests((region) => rib.regions.get(region)?.apis ?? [], log);
-    this.#closing.add(() => repairRequests.close());
-    const metrics = new RouterMetrics(daemon.metrics.registry, {
-      apps: () => rib.fib.size,
-      quarantined: () => rib.quarantine.size,
-    });
-    const reloads = new Reloads(rib);
-    this.#reloads = reloads;
-    const borders = await openPublisherAuth(daemon, config);
-    this.#closing.add(() => borders.close());
-    watchSkippedItems(daemon, { rib, borders, files });
-
-    // 2. Lookups and watches.
-    const { keep, address_column: addressColumn, only, spill: spills } = config.endpoints;
-    const rules = { addressColumn, only, spills };
-    const isOff = (feature: Feature) => (): boolean => files.switches.features.includes(feature);
-    const routerDriver: RouterDriver = new RouterDriver({
-      map: () => currentMap(daemon, rib, reloads, borders),
-      switches: () => files.switches,
-      onWrongRow: (wrongRow) => repairRequests.tell(wrongRow),
-      onUpdate: watchView(daemon.metrics.registry, {
-        followed: () => routerDriver.router.view.size,
-        watchers: () => watches.watchers,
-      }),
-      metrics,
-      config: { ...defaultRouterConfig, silentKeepMs: keep * 1000, endpointRules: rules },
-    });
-    const { router } = routerDriver;
-    this.#closing.add(() => router.close());
-    watchRegions(daemon, { rib, borders, metrics, routerDriver });
-    const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
-    this.#closing.add(() => watches.close());
-    rib.follow((app) => router.source.onRoutes(app));
-
-    // 3. Load the map in steps, because loading a large map at once would block the main thread for longer than the
-    // watchdog allows. `Reloads` itself makes the process exit after an error, so the rejection is ignored here.
+    // The index is loaded in the background, in steps, so that the watchdog does not find the main thread blocked.
+    // `Reloads` itself makes the process exit after an error, so the rejection is ignored here.
+    const { memoryIndex, files, reloads } = index;
     reloads.reload().catch(() => undefined);
     files.onSwitched(() => reloads.reload());
 
-    // 4. The API.
-    const routes = new Hono();
-    addIndexRoutes(routes, { daemon, rib, borders, metrics });
-    addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib, reloads });
-    addRevokedHostsRoute(routes, daemon);
-    addRetireRoute(routes, { daemon, rib, borders });
-    const direct = addRouterRoutes(routes, { daemon, rib, routerDriver, reloads, borders });
-    addMapRoutes(routes, { rib, reloads, files }, daemon.events);
-    addQueryRoutes(routes, { rib, router, isOff: isOff("query") });
-    serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
-    const context = featureContext({ daemon, routes, rib, files, reloads, borders, routerDriver });
-    const sockets = webSocketRoutes(watches, routerDriver);
-    const checkSigned = publicationCheck({ borders, metrics });
-    await daemon.serve(context, Object.values(features), { sockets, direct, checkSigned });
+    const { context, serveOptions } = buildApi(components, lookups);
+    await daemon.serve(context, Object.values(features), serveOptions);
     // The stack closes in reverse order, so the daemon stops serving before the components above are closed.
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
-    this.#closing.add(recordOwnName(daemon));
-    introduceToExistingRegions(daemon, config.borders.existing_regions, borders, rib);
+    const stopRecordingName = recordOwnName(daemon);
+    this.#closing.add(stopRecordingName);
+    // Regions that ran before the fleet had routers do not know the routers' addresses yet.
+    introduceToExistingRegions(daemon, config.borders.existing_regions, publisherAuth, memoryIndex);
+  }
+
+  #openIndex(daemon: Daemon, config: GlobalConfig): IndexComponents {
+    const files = new RibFiles(config.node_dir, daemon.log);
+    this.#closing.add(async () => files.close());
+    // These two need each other: the index finds invalid rows, and also has the URLs to which they are reported.
+    // Neither callback runs during construction.
+    const memoryIndex: Rib = openMemoryIndex(daemon, files, (wrongRow) => repairRequests.tell(wrongRow));
+    const repairRequests = new RepairRequests((region) => memoryIndex.regions.get(region)?.apis ?? [], daemon.log);
+    this.#closing.add(() => repairRequests.close());
+    const metrics = new RouterMetrics(daemon.metrics.registry, {
+      apps: () => memoryIndex.fib.size,
+      quarantined: () => memoryIndex.quarantine.size,
+    });
+    const reloads = new Reloads(memoryIndex);
+    this.#reloads = reloads;
+    return { memoryIndex, files, reloads, repairRequests, metrics };
+  }
+
+  #startLookups(components: Components, config: GlobalConfig): Lookups {
+    const { daemon, memoryIndex, publisherAuth, files, repairRequests, metrics } = components;
+    const { keep: keepSeconds, address_column: addressColumn, only, spill: spills } = config.endpoints;
+    const endpointRules = { addressColumn, only, spills };
+    // These gauges are read when metrics are scraped, by which time the two objects below exist.
+    const countAppUpdate = watchView(daemon.metrics.registry, {
+      followed: () => routerDriver.router.view.size,
+      watchers: () => watches.watchers,
+    });
+    const routerDriver: RouterDriver = new RouterDriver({
+      map: () => indexForLookup(components),
+      switches: () => files.switches,
+      onWrongRow: (wrongRow) => repairRequests.tell(wrongRow),
+      onUpdate: countAppUpdate,
+      metrics,
+      config: { ...defaultRouterConfig, silentKeepMs: keepSeconds * 1000, endpointRules },
+    });
+    const { router } = routerDriver;
+    this.#closing.add(() => router.close());
+    watchRegions(daemon, { rib: memoryIndex, borders: publisherAuth, metrics, routerDriver });
+
+    const { view: cachedApps } = router;
+    const isOff = (): boolean => isSwitchedOff(files, "watch");
+    const watches: Watches = new Watches({ view: cachedApps, rules: endpointRules, isOff });
+    this.#closing.add(() => watches.close());
+    // Tell the lookup side whenever an app's index rows change.
+    memoryIndex.follow((changedApp) => router.source.onRoutes(changedApp));
+    return { routerDriver, watches };
   }
 }
 
-/** Creates the map, which is empty until it is loaded. */
-function openRib(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests["tell"]): Rib {
-  const rib = new Rib({
+function buildApi(components: Components, { routerDriver, watches }: Lookups) {
+  const { daemon, memoryIndex, publisherAuth, files, reloads, metrics } = components;
+  const shared = { daemon, rib: memoryIndex, borders: publisherAuth };
+  const routes = new Hono();
+  addIndexRoutes(routes, { ...shared, metrics });
+  addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib: memoryIndex, reloads });
+  addRevokedHostsRoute(routes, daemon);
+  addRetireRoute(routes, shared);
+  const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, reloads });
+  addMapRoutes(routes, { rib: memoryIndex, reloads, files }, daemon.events);
+  addQueryRoutes(routes, { rib: memoryIndex, router: routerDriver.router, isOff: () => isSwitchedOff(files, "query") });
+  serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
+  return {
+    context: featureContext({ ...shared, routes, files, reloads, routerDriver }),
+    serveOptions: {
+      sockets: webSocketRoutes(watches, routerDriver),
+      direct: lookupFastPath,
+      checkSigned: publicationCheck({ borders: publisherAuth, metrics }),
+    },
+  };
+}
+
+function isSwitchedOff(files: RibFiles, feature: Feature): boolean {
+  return files.switches.features.includes(feature);
+}
+
+/** Creates the in-memory index, which is empty until it is loaded, and subscribes it to the database's changes. */
+function openMemoryIndex(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests["tell"]): Rib {
+  const memoryIndex = new Rib({
     rows: new IndexRows(daemon.database),
     journal: files.journal,
     quarantine: files.quarantine,
@@ -146,9 +199,9 @@ function openRib(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests
     },
   });
   daemon.onEvent((event) => {
-    if (event.kind === "changed") rib.onChanged(event.rows);
+    if (event.kind === "changed") memoryIndex.onChanged(event.rows);
   });
-  return rib;
+  return memoryIndex;
 }
 
 async function openPublisherAuth(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<PublisherAuth> {
@@ -165,24 +218,22 @@ async function openPublisherAuth(daemon: Daemon, { borders, gossip }: GlobalConf
  * Reports the invalid CA files, switches and index rows that this router is skipping so that the valid ones keep
  * working.
  */
-function watchSkippedItems(
-  daemon: Daemon,
-  { rib, borders, files }: { readonly rib: Rib; readonly borders: PublisherAuth; readonly files: RibFiles },
-): void {
-  daemon.watchFinding("unusable-authorities", () => borders.fault);
+function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Components): void {
+  daemon.watchFinding("unusable-authorities", () => publisherAuth.fault);
   daemon.watchFinding("unusable-switches", () => files.complaint);
   daemon.watchFinding("quarantined-rows", () => {
-    const { size } = rib.quarantine;
+    const { size } = memoryIndex.quarantine;
     if (size === 0) return undefined;
     return `lookups are ignoring ${size} invalid rows of the index: \`patina quarantine list\` shows the reasons`;
   });
 }
 
-/** The map, and how far a lookup can rely on it right now. */
-function currentMap(daemon: Daemon, { fib, regions }: Rib, reloads: Reloads, borders: PublisherAuth): RouterMap {
+/** The in-memory index, and how far a lookup can rely on it right now. */
+function indexForLookup({ daemon, memoryIndex, reloads, publisherAuth }: Components): RouterMap {
+  const { fib, regions } = memoryIndex;
   // The index may lack changes if another router's writes are overdue, or if this router cannot save them.
   const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
-  return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
+  return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: publisherAuth.regions, isStale };
 }
 
 function webSocketRoutes(watches: Watches, { router }: RouterDriver) {

@@ -1,8 +1,11 @@
 /**
- * The routes with which a region's publisher audits its rows in the global index, which lists the regions of each app.
- * A region's apps are divided into "parts" by a hash of their names. The publisher fetches a checksum for each part,
- * and then reads only the parts that differ from its own data; a third route lists all rows. A "withdrawn" row is the
- * tombstone of an app that has left the region.
+ * Lets a region check that the routers' index lists its apps correctly, without downloading every row. The region's
+ * apps are hashed by name into buckets, which the API calls "parts". For example, `iad` fetches the checksums of 8
+ * parts, finds that only part 5 differs from its own data, and reads that part. A third route lists all rows.
+ *
+ * A live row, or "placement", says that an app runs in the region. A "withdrawn" row is the tombstone of an app that
+ * has left. Both carry the region's `generation`, which rises when the region is restored, and `high_water`, the latest
+ * timestamp of the app's data. The database stores these two as `epoch` and `hlc`.
  */
 import { serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -27,42 +30,62 @@ type IndexPage = GivenAnswer<typeof API.listPlacements>;
 /** The lowest rowid that fits into a cursor, which has at most 18 digits. */
 const BEFORE_ALL_ROWS = 1n - 10n ** 18n;
 
-export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): void {
+export function addAuditRoutes(app: Hono, { index, rib: memoryIndex, reloads }: AuditParts): void {
   serve(app, API.sumPlacements, (c) => {
     const region = c.req.query("region") ?? "";
     const count = parsePartCount(c);
     reloads.assertLoaded();
-    return { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, count) };
+    const appCount = memoryIndex.fib.appsIn(region);
+    return { rows: appCount, sums: memoryIndex.sumsOf(region, count) };
   });
-  serve(app, API.listPlacementParts, async (c) => partsPage(c, index));
-  serve(app, API.listPlacements, async (c) => placementsPage(c, index));
+  serve(app, API.listPlacementParts, async (c) => pageOfWantedParts(c, index));
+  serve(app, API.listPlacements, async (c) => pageOfAllRows(c, index));
+}
+
+/** Limits both a page's size and the work of finding its rows, since most scanned rows may be in unwanted parts. */
+class PageBudget {
+  #scannedRows = 0;
+  #sentBytes = 0;
+
+  countScannedRow(): void {
+    this.#scannedRows++;
+  }
+
+  countSentRow(row: object): void {
+    this.#sentBytes += Buffer.byteLength(JSON.stringify(row));
+  }
+
+  get isSpent(): boolean {
+    return this.#sentBytes >= INDEX.partBytesPerPage || this.#scannedRows >= INDEX.scannedPerPageMax;
+  }
 }
 
 /**
  * Reads one page of the wanted parts. Withdrawn rows come first, so that an app which is published again meanwhile
- * still appears among the live rows.
+ * still appears among the live rows. The cursor `next` says where to resume: `withdrawn:web` after that app's
+ * tombstone, and `row:120` after that live row. Between batches, `slices.next()` lets other requests run.
  */
-async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
+async function pageOfWantedParts(c: Context, index: IndexRows): Promise<IndexPage> {
   const slices = new Slices();
   const region = c.req.query("region") ?? "";
   const isWanted = parseWantedParts(c);
   const { app: afterApp, row: afterRowid } = parseCursor(c);
-  const { scannedPerStep, scannedPerPageMax, partBytesPerPage } = INDEX;
-  const page = { withdrawn: [] as ReturnType<typeof withdrawnRowJson>[], rows: [] as ReturnType<typeof liveRowJson>[] };
-  let bytes = 0;
-  let scanned = 0;
-  // Counts one scanned row, and its bytes if it is sent. Returns true if the page must end here.
-  const countRowAndCheckFull = (sent?: object): boolean => {
-    if (sent !== undefined) bytes += Buffer.byteLength(JSON.stringify(sent));
-    return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
-  };
+  const { scannedPerStep } = INDEX;
+  const withdrawn: ReturnType<typeof withdrawnRowJson>[] = [];
+  const rows: ReturnType<typeof liveRowJson>[] = [];
+  const budget = new PageBudget();
+
   // A cursor with a rowid means that all withdrawn rows have been sent.
   const withdrawnBatches = afterRowid === undefined ? index.withdrawn(region, scannedPerStep, afterApp) : [];
   for (const batch of withdrawnBatches) {
     for (const each of batch) {
-      const sent = isWanted(each.app) ? withdrawnRowJson(each) : undefined;
-      if (sent !== undefined) page.withdrawn.push(sent);
-      if (countRowAndCheckFull(sent)) return { ...page, next: `withdrawn:${each.app}` };
+      budget.countScannedRow();
+      if (isWanted(each.app)) {
+        const row = withdrawnRowJson(each);
+        withdrawn.push(row);
+        budget.countSentRow(row);
+      }
+      if (budget.isSpent) return { withdrawn, rows, next: `withdrawn:${each.app}` };
     }
     await slices.next();
   }
@@ -71,17 +94,21 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   for (;;) {
     const names = index.namesOf(region, after, scannedPerStep);
     for (const [rowid, name] of names) {
-      const sent = isWanted(name) ? liveRowJson(index.placementAt(rowid)) : undefined;
-      if (sent !== undefined) page.rows.push(sent);
-      if (countRowAndCheckFull(sent)) return { ...page, next: `row:${rowid}` };
+      budget.countScannedRow();
+      if (isWanted(name)) {
+        const row = liveRowJson(index.placementAt(rowid));
+        rows.push(row);
+        budget.countSentRow(row);
+      }
+      if (budget.isSpent) return { withdrawn, rows, next: `row:${rowid}` };
       after = rowid;
     }
-    if (names.length < scannedPerStep) return { ...page, next: null };
+    if (names.length < scannedPerStep) return { withdrawn, rows, next: null };
     await slices.next();
   }
 }
 
-async function placementsPage(c: Context, index: IndexRows): Promise<IndexPage> {
+async function pageOfAllRows(c: Context, index: IndexRows): Promise<IndexPage> {
   const region = c.req.query("region") ?? "";
   const after = c.req.query("after");
   // Withdrawn rows are not paged here, and all come with the first page.

@@ -1,7 +1,9 @@
 /**
  * The routes with which regions write to the global index, the routers' list of which apps run where. One agent of each
  * region, its publisher, sends a regular heartbeat, and a row for each app that appears, disappears or changes its
- * class (`serving` or `standby`). A row's `high_water` is the latest timestamp of the app's data.
+ * class (`serving` or `standby`). A row's `high_water` is the latest timestamp of the app's data. Each request also
+ * names the region's `generation`, a number that rises when the region is restored from a backup. This lets the router
+ * reject an agent that still has the data from before the restore.
  *
  * The router checks each request's signature, and the region, number and timestamps of its rows. If a check fails, the
  * whole request is rejected, and counted in the metrics under its error code. A single malformed row is only skipped
@@ -38,7 +40,7 @@ export interface IndexParts {
 }
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
-  const { daemon, metrics } = parts;
+  const { daemon, metrics, borders: publisherAuth } = parts;
   const admission = new Admission();
   /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
@@ -46,7 +48,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
 
   serve(app, API.publish, (c) =>
     countingRejections(metrics, async () => {
-      const sender = await parts.borders.authenticate(c);
+      const sender = await publisherAuth.authenticate(c);
       const { region, generation, rows: sent } = await bodyOf(c, API.publish);
       const { rows, refused } = validateRows(sent);
       const stamps = rows.map(({ high_water }) => BigInt(high_water));
@@ -65,7 +67,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
 
   serve(app, API.heartbeat, (c) =>
     countingRejections(metrics, async () => {
-      const sender = await parts.borders.authenticate(c);
+      const sender = await publisherAuth.authenticate(c);
       const region = regionIn(c);
       const beat = await bodyOf(c, API.heartbeat);
       const stamps = [BigInt(beat.high_water)];
@@ -74,6 +76,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       // The signature's time was acceptable, so another host has confirmed this router's clock.
       if (sender !== undefined) daemon.confirmTime();
       const { high_water: highWater, location, ...rest } = beat;
+      // `apis` lists the URLs of the region's agents. An unusable entry is dropped, and the heartbeat still counts.
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
       const validated = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
       const write = heartbeatWrite(region, validated, sentMs, systemNow().wallMs);
@@ -114,7 +117,7 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
 
 /** Throws if the admission rules reject the publication. `sender` is the region that signed it. */
 function assertAdmitted(
-  { daemon, rib }: IndexParts,
+  { daemon, rib: memoryIndex }: IndexParts,
   admission: Admission,
   sender: string | undefined,
   publication: Publication,
@@ -122,10 +125,12 @@ function assertAdmitted(
   const { region, sentMs } = publication;
   // Only a heartbeat has `sentMs`, and has to be newer than the previous one. App rows are ordered by their own
   // timestamps.
-  const [row] = sentMs === undefined ? [] : new IndexRows(daemon.database).regions(region);
-  const heartbeat = row && lastHeartbeat(row);
-  const known = { generation: rib.regions.get(region)?.generation ?? 0, rows: rib.fib.appsIn(region), heartbeat };
-  const refusal = admission.judge(sender, publication, known, systemNow());
+  const isHeartbeat = sentMs !== undefined;
+  const previousHeartbeatRow = isHeartbeat ? new IndexRows(daemon.database).regions(region)[0] : undefined;
+  const heartbeat = previousHeartbeatRow && lastHeartbeat(previousHeartbeatRow);
+  const generation = memoryIndex.regions.get(region)?.generation ?? 0;
+  const appCount = memoryIndex.fib.appsIn(region);
+  const refusal = admission.judge(sender, publication, { generation, rows: appCount, heartbeat }, systemNow());
   if (refusal === undefined) return;
   const hint = HINTS[refusal.code];
   throw new AppError(refusal.code, refusal.reason, hint === undefined ? {} : { hint });

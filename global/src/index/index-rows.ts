@@ -3,6 +3,9 @@
  * one heartbeat row per region. The router builds its in-memory map from these rows, and publishers read them to audit
  * their regions. There can be millions of rows, so they are read in pages. Values are returned unvalidated, so that the
  * map can quarantine a damaged row.
+ *
+ * Paging must get past damaged rows too. A page ends at an app's name, which may be invalid UTF-8 or even a blob, so a
+ * `PageEnd` holds the name's raw bytes, and whether SQLite stores them as text.
  */
 import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
@@ -26,8 +29,8 @@ export interface WithdrawnRow {
 }
 
 /**
- * The columns of a row's timestamp. In a placement, `epoch` is the region's generation, and `hlc` is the latest
- * timestamp of the app's rows in that region.
+ * The columns that decide which of two writes is newer. In a placement, `epoch` rises when the region is restored from
+ * a backup, and `hlc` is the latest timestamp of the app's rows there. `origin` identifies the writer's database.
  */
 const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin)`;
 const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
@@ -71,6 +74,7 @@ export class IndexRows implements RibRows {
     const pageSql = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
     // A damaged row may have a blob as its app's name, which the fast query cannot return. Blobs sort after all text,
     // so a page that ends in text has none.
+    // Both queries return the same rows, and `pageSql` is also the fallback if the fast one returns undefined.
     const fastRows = next.isText ? readPlacementsFast(this.#database, range, params, this.#regionNames) : undefined;
     return { rows: fastRows ?? this.#database.read(pageSql, params).map(this.#toPlacement), next };
   }
@@ -83,7 +87,7 @@ export class IndexRows implements RibRows {
     const slices = new Slices();
     const rows: StoredPlacement[] = [];
     let from: Bound = { sql: `app ${after === undefined ? ">=" : ">"} ?`, params: [after ?? ""] };
-    for (; rows.length < rowsMax; await slices.next()) {
+    while (rows.length < rowsMax) {
       const end = this.#findPageEnd(from, SCANNED_PER_STEP);
       if (end === undefined) break;
       const to = bound("<=", end);
@@ -92,6 +96,7 @@ export class IndexRows implements RibRows {
       const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
       rows.push(...this.#database.read(pageSql, params).map(this.#toPlacement));
       from = bound(">", end);
+      await slices.next();
     }
     return rows;
   }
@@ -112,16 +117,17 @@ export class IndexRows implements RibRows {
   *withdrawn(region: string, rowsMax: number, afterApp?: string): Generator<readonly WithdrawnRow[], void, undefined> {
     const keySuffix = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
-    for (let isLast = false; !isLast;) {
+    for (;;) {
       // A negative position makes `substr` take the end of the key.
       const rows = this.#database.read(WITHDRAWN, [after, BigInt(-keySuffix.length), keySuffix, BigInt(rowsMax)]);
       yield rows.flatMap(([key, epoch = null, hlc = null]) => {
         if (!(key instanceof Uint8Array)) return [];
         const [app, keyRegion] = decodeKey(key, key.length);
+        // SQL has compared only the key's last bytes, so confirm the match on the decoded key.
         return keyRegion === region ? [{ app: String(app), epoch, hlc }] : [];
       });
       after = rows.at(-1)?.[0] ?? after;
-      isLast = rows.length < rowsMax;
+      if (rows.length < rowsMax) return;
     }
   }
 
@@ -141,7 +147,10 @@ export class IndexRows implements RibRows {
     const last = `coalesce((${endOfFullPage}), (${endOfTable}))`;
     // The name is read as raw bytes with its type, because a damaged name may be a blob or invalid UTF-8.
     const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${last} AS app)`;
-    const [[isText, name = null] = []] = this.#database.read(lastApp, [...from.params, ...from.params]);
+    const paramsOfBothSubqueries = [...from.params, ...from.params];
+    const [row] = this.#database.read(lastApp, paramsOfBothSubqueries);
+    const isText = row?.[0];
+    const name = row?.[1] ?? null;
     return name === null ? undefined : { name, isText: isText === 1n };
   }
 

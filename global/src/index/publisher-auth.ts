@@ -16,13 +16,18 @@ import { DirectoryWatch } from "./directory-watch.js";
  * publisher's request.
  */
 const RELOAD_AFTER_REQUEST_MS = 2000;
-/** The most problems that the finding lists. */
+/** The key of a problem that concerns the whole CA directory. No region has this name. */
+const WHOLE_DIRECTORY = "";
+/** The most problems that the warning in `patina status` lists. */
 const LISTED_MAX = 5;
 
 export interface PublisherAuthOptions {
   /** The directory with the regions' CA certificates. */
   readonly authorities: string | undefined;
-  /** The names in `borders.existing_regions`. In plaintext mode, nothing else tells the router to wait for them. */
+  /**
+   * The regions in the setting `borders.existing_regions`. The CA files normally tell the router which regions to
+   * expect data from. Plaintext mode has no such files, and uses this list instead.
+   */
   readonly existing?: readonly string[];
   /** True if the routers run in plaintext mode, where publishers need no certificates either. */
   readonly isInsecure: boolean;
@@ -40,7 +45,7 @@ export interface VerifiedSender {
 export class PublisherAuth {
   readonly #options: PublisherAuthOptions;
   #authorities: Authorities = new Map();
-  /** Problems already reported, by region; the empty name stands for the directory itself. */
+  /** Problems already reported, by region or under `WHOLE_DIRECTORY`. */
   #problems: ReadonlyMap<string, string> = new Map();
   #watch: DirectoryWatch | undefined;
   #onRead = (): void => undefined;
@@ -59,7 +64,7 @@ export class PublisherAuth {
     if (dir !== undefined) {
       auth.#watch = new DirectoryWatch(dir, async () => auth.#reload(dir));
       try {
-        auth.#apply(await readAuthorities(dir));
+        auth.#useAuthorities(await readAuthorities(dir));
       } catch (thrown) {
         auth.close();
         throw thrown;
@@ -70,12 +75,12 @@ export class PublisherAuth {
     return auth;
   }
 
-  /** The regions that may publish. */
+  /** The regions that are expected to publish. In plaintext mode, others are accepted too. */
   get regions(): readonly string[] {
     return this.#allowsAnyone ? (this.#options.existing ?? []) : [...this.#authorities.keys()];
   }
 
-  /** The text of the finding `unusable-authorities`, or undefined if all CA files are valid. */
+  /** The warning for `patina status`, or undefined if all CA files are valid. */
   get fault(): string | undefined {
     if (this.#problems.size === 0) return undefined;
     const listed = [...this.#problems.values()].slice(0, LISTED_MAX).join("; ");
@@ -132,16 +137,16 @@ export class PublisherAuth {
   /** Reloads the CAs. If a file is unreadable, the CAs that were loaded from it earlier stay in use. */
   async #reload(dir: string): Promise<void> {
     try {
-      this.#apply(await readAuthorities(dir, this.#authorities));
+      this.#useAuthorities(await readAuthorities(dir, this.#authorities));
     } catch (thrown) {
       const problem = messageOf(thrown);
-      if (problem !== this.#problems.get("")) {
+      if (problem !== this.#problems.get(WHOLE_DIRECTORY)) {
         this.#options.log.warn(
           { problem },
           "cannot read the regions' authorities: the agent keeps using the loaded ones",
         );
       }
-      this.#problems = new Map([...this.#problems, ["", problem]]);
+      this.#problems = new Map([...this.#problems, [WHOLE_DIRECTORY, problem]]);
     }
   }
 
@@ -149,7 +154,7 @@ export class PublisherAuth {
    * Switches to the newly read CAs, and logs each new problem once. A region with no loaded CA cannot publish until its
    * file is corrected.
    */
-  #apply({ authorities, problems }: ReadAuthorities): void {
+  #useAuthorities({ authorities, problems }: ReadAuthorities): void {
     const { log } = this.#options;
     for (const [region, problem] of problems) {
       if (problem === this.#problems.get(region)) continue;
@@ -159,8 +164,9 @@ export class PublisherAuth {
     }
     for (const [region, before] of this.#authorities) {
       const after = authorities.get(region) ?? [];
-      // Operators wait for this line before they renew the region's certificates.
-      if (String(after) !== String(before))
+      const hasPemTextChanged = String(after) !== String(before);
+      // Operators wait for this log line before they renew the region's certificates.
+      if (hasPemTextChanged)
         log.info({ region, authorities: after.length }, "a region's authorities were replaced");
     }
     this.#authorities = authorities;

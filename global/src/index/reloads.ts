@@ -1,6 +1,6 @@
 /**
  * Rebuilds a router's map, its in-memory table of which regions run each app, from the index in the database. This
- * happens at startup, and when an operator changes the router's switches or retries quarantined rows. The work is done
+ * happens at startup, and when an operator turns rows off or on, or retries rows that were rejected. The work is done
  * in short steps, so that the router keeps serving requests. If a reload is requested while one is running, that reload
  * starts over.
  */
@@ -9,14 +9,15 @@ import type { Rib } from "@patina/placement";
 import { Slices } from "@patina/system";
 
 export class Reloads {
-  readonly #rib: Rib;
+  readonly #map: Rib;
   #running: Promise<void> | undefined;
-  #requestCount = 0;
+  /** Set by each request, and cleared when a pass over all rows begins. */
+  #needsNewPass = false;
   #isClosed = false;
   #isLoaded = false;
 
-  constructor(rib: Rib) {
-    this.#rib = rib;
+  constructor(map: Rib) {
+    this.#map = map;
   }
 
   /** False until the first run has read all rows. Until then an app that is missing from the map may still exist. */
@@ -34,15 +35,16 @@ export class Reloads {
 
   /** Requests a reload, and resolves once every row has been read after this call. An error makes the process exit. */
   reload(): Promise<void> {
-    this.#requestCount++;
+    this.#needsNewPass = true;
     this.#running ??= this.#exitOnError(this.#run());
     return this.#running;
   }
 
   async #exitOnError(run: Promise<void>): Promise<void> {
     return run.catch((thrown: unknown) => {
-      // A router notes each row in a journal while applying it, so that it can quarantine that row after a crash. Raise
-      // an uncaught exception at once, before another row replaces the failed one in the journal.
+      // Crash on purpose. The router records on disk which row it is applying, so that the next process can skip a row
+      // that made it fail. It must exit before the next row overwrites that record. A caller could swallow the
+      // rejection below, but nobody can catch an exception in a microtask.
       queueMicrotask(() => {
         throw thrown;
       });
@@ -57,17 +59,16 @@ export class Reloads {
 
   async #run(): Promise<void> {
     const slices = new Slices();
-    let handledCount = 0;
     try {
-      while (handledCount !== this.#requestCount) {
-        handledCount = this.#requestCount;
-        await slices.next();
+      while (this.#needsNewPass) {
+        this.#needsNewPass = false;
+        await slices.next(); // Lets the event loop serve requests.
         if (this.#isClosed) return;
         // Each iteration applies one more batch of rows to the map.
-        for (const _ of this.#rib.reloading()) {
+        for (const _ of this.#map.reloading()) {
           await slices.next();
           if (this.#isClosed) return;
-          if (handledCount !== this.#requestCount) break;
+          if (this.#needsNewPass) break;
         }
       }
       this.#isLoaded = true;

@@ -1,8 +1,10 @@
 /**
- * Keeps a router's quarantine in `map-quarantine.json`, so that it survives a restart. The quarantine lists the invalid
- * index rows that are kept out of the router's in-memory map, each with its last valid state (`lastGood`). It also
- * lists "suspects", the rows that appear to have crashed the process. `RibFiles` loads it at startup, and calls
- * `saveSoon` after each change.
+ * Remembers across restarts which rows of the global index (the list of which apps run where) a router must not use.
+ * `map-quarantine.json` has two lists:
+ *
+ * - `rows` are invalid rows, each with its last valid value (`lastGood`). If the row for `web` in `iad` is damaged, the
+ *   router keeps answering from that value, which the database no longer has.
+ * - `suspects` identify the rows that the router was loading when it crashed, so that they cannot cause a crash loop.
  */
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
@@ -12,13 +14,14 @@ import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { JsonStateFile, stateFileText } from "./json-state-file.js";
 
-const route = z.object({
+/** The value of a row which says that an app runs in a region. */
+const appRowValue = z.object({
   region: z.string(),
   class: z.enum(["serving", "standby"]),
   generation: z.number(),
   highWater: z.string().transform(BigInt),
 });
-const regionState = z.object({
+const heartbeatRowValue = z.object({
   region: z.string(),
   generation: z.number(),
   heartbeatMs: z.number(),
@@ -34,7 +37,7 @@ const quarantinedRow = z.object({
   state: z.string(),
   origin: z.string(),
   sinceMs: z.number(),
-  lastGood: z.union([route, regionState]).optional(),
+  lastGood: z.union([appRowValue, heartbeatRowValue]).optional(),
 });
 /** The entries are validated individually later, so that one bad entry does not invalidate the whole file. */
 const quarantineFile = z.object({ rows: z.array(z.unknown()), suspects: z.array(z.unknown()) });
@@ -52,21 +55,22 @@ const SAVE_AGAIN_AFTER_MS = 30_000;
 export class SavedQuarantine {
   readonly quarantine: Quarantine;
   readonly #log: Logger;
+  /** Reads and writes the file synchronously, which is done only at startup. */
   readonly #quarantineFile: JsonStateFile<QuarantineFile>;
   /**
    * Writes the quarantine file in the background while the router is serving, so that no response waits for the disk.
    */
-  readonly #quarantineWriter: BackgroundFile;
+  readonly #backgroundWriter: BackgroundFile;
   #saveTimer: NodeJS.Timeout | undefined;
 
-  /** `interrupted` names the rows that the previous process was applying when it exited. */
-  constructor(dir: string, interrupted: readonly string[], log: Logger) {
+  /** `rowsAtCrash` names the rows that the previous process was applying when it exited. */
+  constructor(dir: string, rowsAtCrash: readonly string[], log: Logger) {
     this.#log = log;
     this.#quarantineFile = new JsonStateFile<QuarantineFile>(join(dir, "map-quarantine.json"), quarantineFile);
-    this.#quarantineWriter = new BackgroundFile(this.#quarantineFile.path, (failure) => {
+    this.#backgroundWriter = new BackgroundFile(this.#quarantineFile.path, (failure) => {
       if (failure !== undefined) this.#saveAgainLater(failure);
     });
-    this.quarantine = this.#load(interrupted);
+    this.quarantine = this.#load(rowsAtCrash);
   }
 
   saveSoon(): void {
@@ -80,7 +84,7 @@ export class SavedQuarantine {
 
   /** Waits for the last write. Call `flush` first. */
   async close(): Promise<void> {
-    await this.#quarantineWriter.settled();
+    await this.#backgroundWriter.settled();
     // A failure of the last write has scheduled a retry.
     clearTimeout(this.#saveTimer);
   }
@@ -88,23 +92,24 @@ export class SavedQuarantine {
   #saveNow(): void {
     clearTimeout(this.#saveTimer);
     this.#saveTimer = undefined;
-    this.#quarantineWriter.write(stateFileText(toFile(this.quarantine.list(), this.quarantine.suspects())));
+    this.#backgroundWriter.write(stateFileText(toFile(this.quarantine.list(), this.quarantine.suspects())));
   }
 
   /**
    * Loads the quarantine. If the previous process crashed while applying the rows of a single app, those rows become
    * suspects. If it was applying several apps, the culprit is not known yet.
    */
-  #load(interrupted: readonly string[]): Quarantine {
+  #load(rowsAtCrash: readonly string[]): Quarantine {
     const { rows, suspects } = this.#readValidEntries();
-    if (interrupted.length > 0)
+    if (rowsAtCrash.length > 0)
       this.#log.error(
-        { rows: interrupted.slice(0, 10).map((entry) => entry.slice(0, 1000)) },
+        { rows: rowsAtCrash.slice(0, 10).map((entry) => entry.slice(0, 1000)) },
         "the process ended while it applied rows",
       );
-    const newSuspects = suspectsIn(interrupted);
-    const quarantine = new Quarantine(rows, [...suspects, ...newSuspects]);
-    if (newSuspects.length > 0) this.#saveBeforeServing(toFile(rows, [...suspects, ...newSuspects]));
+    const newSuspects = suspectsIn(rowsAtCrash);
+    const allSuspects = [...suspects, ...newSuspects];
+    const quarantine = new Quarantine(rows, allSuspects);
+    if (newSuspects.length > 0) this.#saveBeforeServing(toFile(rows, allSuspects));
     return quarantine;
   }
 
@@ -146,7 +151,7 @@ function toFile(rows: readonly QuarantinedRow[], suspects: readonly string[]): Q
   return { rows: rows.map((row) => ({ ...row, lastGood: toPlain(row.lastGood) })), suspects };
 }
 
-/** Converts a route's `highWater` to a string, because JSON cannot hold a bigint. */
+/** Converts an app row's timestamp, `highWater`, to a string, because JSON cannot hold a bigint. */
 function toPlain(state: QuarantinedRow["lastGood"]): unknown {
   return state !== undefined && "highWater" in state ? { ...state, highWater: String(state.highWater) } : state;
 }

@@ -1,8 +1,13 @@
 /**
- * Builds a router's response for `patina apps explain`, which shows what every tier knows about one app. It includes
- * the app's index rows with their timestamps and writers, its entries in the router's in-memory map, and any
- * quarantined rows. It also gives the age of each region's last heartbeat, and asks each region for its own current
- * view. By comparing these, an operator can see where a change is stuck.
+ * Builds a router's response for `patina apps explain`, which shows an operator where a change is stuck. The news that
+ * an app runs in a region passes through four stages, and the response has each of them:
+ *
+ * 1. `regions[].says`: the region's own account, fetched now.
+ * 2. `router.index`: the rows that regions have published to the routers' database.
+ * 3. `router.map`: the rows that this router has loaded into memory. Invalid ones are in `router.quarantine`.
+ * 4. `verdict`: the result of a real lookup.
+ *
+ * For example, if `iad` says that it runs `web`, but the index has no such row, its publication has not arrived.
  */
 import { hlcToMs, messageOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -28,57 +33,59 @@ export interface ExplainParts {
 type Explanation = GivenAnswer<typeof API.explain>;
 
 export async function explainApp(parts: ExplainParts, app: string): Promise<Explanation> {
-  const { daemon, rib, routerDriver } = parts;
-  const names = [...rib.regions.keys()].sort().slice(0, REGIONS_MAX);
-  const [placement, regions] = await Promise.all([
+  const { rib: memoryIndex, routerDriver } = parts;
+  const regionNames = [...memoryIndex.regions.keys()].sort().slice(0, REGIONS_MAX);
+  const [lookup, regions] = await Promise.all([
     routerDriver.resolve(app, {}),
-    Promise.all(names.map((region) => explainRegion(parts, app, region))),
+    Promise.all(regionNames.map((region) => explainRegion(parts, app, region))),
   ]);
+  const verdict = { result: lookup.result, complete: lookup.complete, missing: lookup.missing };
+  return { app, verdict, router: explainRouter(parts, app), regions };
+}
+
+function explainRouter({ daemon, rib: memoryIndex, routerDriver }: ExplainParts, app: string): Explanation["router"] {
+  const { fib: regionsByApp, quarantine } = memoryIndex;
+  const lookupPlanner = routerDriver.router.source;
   return {
-    app,
-    verdict: { result: placement.result, complete: placement.complete, missing: placement.missing },
-    router: {
-      node: daemon.nodeId,
-      synced: daemon.hasSynced,
-      peers: daemon.reachable().length,
-      index: indexRows(daemon, app),
-      map: rib.fib.lookup(app).map(({ highWater, ...route }) => ({ ...route, high_water: String(highWater) })),
-      // The regions that a lookup would ask first.
-      asks: routerDriver.router.source.plan(app, {}).asks.map(({ region }) => region),
-      // A quarantined row without an app is a region's heartbeat, which can affect every app.
-      quarantine: rib.quarantine
-        .list()
-        .filter((row) => row.app === app || row.app === undefined)
-        .map(toDocument),
-    },
-    regions,
+    node: daemon.nodeId,
+    synced: daemon.hasSynced,
+    peers: daemon.reachable().length,
+    index: indexRows(daemon, app),
+    map: regionsByApp.lookup(app).map(({ highWater, ...row }) => ({ ...row, high_water: String(highWater) })),
+    // The regions that a lookup would ask first.
+    asks: lookupPlanner.plan(app, {}).asks.map(({ region }) => region),
+    // A quarantined row without an app is a region's heartbeat, which can affect every app.
+    quarantine: quarantine
+      .list()
+      .filter((row) => row.app === app || row.app === undefined)
+      .map(toDocument),
   };
 }
 
 function indexRows(daemon: Daemon, app: string): Explanation["router"]["index"] {
   return daemon.database.read(ROWS, [app]).map(([region, cls, epoch, hlc, version, origin]) => ({
     region: String(region),
-    class: String(cls),
-    generation: Number(epoch),
-    high_water: String(hlc),
+    class: String(cls), // `serving` or `standby`.
+    generation: Number(epoch), // Rises when the region is restored from a backup.
+    high_water: String(hlc), // The latest timestamp of the app's data in the region, by a hybrid logical clock.
     high_water_ms: hlcToMs(hlc as bigint),
-    origin: String(origin),
-    version: Number(version),
+    origin: String(origin), // The router database in which the row was written.
+    version: Number(version), // The sequence number of that write in that database.
   }));
 }
 
-/** Puts what the router knows of a region, such as its heartbeat's age and grade, next to what the region `says`. */
+/** Puts the freshness of a region's heartbeat and the health of its connection next to what the region `says`. */
 async function explainRegion(
-  { rib, routerDriver }: ExplainParts,
+  { rib: memoryIndex, routerDriver }: ExplainParts,
   app: string,
   region: string,
 ): Promise<Explanation["regions"][number]> {
   const now = systemNow();
-  const state = rib.regions.get(region);
+  const heartbeat = memoryIndex.regions.get(region);
   const routerFacts = {
     region,
-    generation: state?.generation ?? null,
-    ...gradeOf(state, now, routerDriver.config),
+    generation: heartbeat?.generation ?? null,
+    ...gradeOf(heartbeat, now, routerDriver.config),
     ...routerDriver.healthOf(region),
   };
   try {

@@ -9,12 +9,13 @@ import { API } from "@patina/contract";
 import { textParameters } from "./sql-text-parameters.js";
 
 /** Stands for a value such as `1.10`, whose type only the schema can decide. */
-const DEPENDS_ON_COLUMN = undefined;
+const DEPENDS_ON_COLUMN = Symbol("depends on the column");
+const DECIMAL_WITHOUT_LEADING_ZEROS = /^-?(0|[1-9]\d*)(\.\d+)?$/;
 
 /**
- * Returns a function that produces the typed values. That function fetches the schema only if a value's type depends on
- * its column. Its `client` is undefined if the query goes through a router, and such a value then throws `bad-request`.
- * Invalid quotes throw `bad-request` immediately.
+ * Converts in two stages. This call needs no agent, and throws `bad-request` for invalid quotes. The returned function
+ * settles values such as `1.10`, if there are any, by fetching the region's schema from `client`. A query across
+ * regions goes through a router and has no such client, so those values then throw `bad-request`.
  */
 export function parametersOf(
   sql: string,
@@ -33,7 +34,8 @@ export function parametersOf(
     const textPositions = await textParameters(sql, schema.sql);
     return texts.map((text, i) => {
       if (values[i] !== DEPENDS_ON_COLUMN) return values[i];
-      return textPositions.has(i + 1) ? text : numberOf(text);
+      const isForTextColumn = textPositions.has(i + 1); // SQL counts parameters from 1.
+      return isForTextColumn ? text : numberOf(text);
     });
   };
 }
@@ -44,7 +46,7 @@ export function parametersOf(
  */
 function evidentValue(text: string): unknown {
   if (text === "null") return null;
-  if (/^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)) return plainNumber(text) ?? DEPENDS_ON_COLUMN;
+  if (DECIMAL_WITHOUT_LEADING_ZEROS.test(text)) return plainNumber(text) ?? DEPENDS_ON_COLUMN;
   if (!/^".*"$/.test(text)) return text;
   try {
     return JSON.parse(text) as unknown;

@@ -1,7 +1,9 @@
 /**
- * Implements `patina checkpoint adopt`, which records a fleet as the new owner of a cluster's checkpoints in an object
- * store. A fleet normally proves that it owns its checkpoints by its CA or by one of its members. This command is for a
- * fleet that was set up again after losing both.
+ * Implements `patina checkpoint adopt`, which hands a cluster's backups (checkpoints) over to a rebuilt fleet.
+ *
+ * An object store records the CAs and node ids of the cluster that owns the backups, so that another fleet cannot
+ * overwrite them by mistake. If an operator loses both the hosts and the CA of `iad`, and sets it up again, the new
+ * `iad` looks like such a stranger. This command records its new CA as the owner.
  */
 import { AppError } from "@patina/base";
 import { claimStore } from "@patina/checkpoint";
@@ -33,16 +35,17 @@ async function adopt(
   url: string,
   { ca, plaintext, keyFile }: { ca?: string; plaintext?: boolean; keyFile?: string },
 ): Promise<void> {
-  // A claimant is a fleet's evidence of ownership. `authoritiesIn` returns no CAs if the file does not exist.
-  const claimant = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };
-  if (claimant.authorities.length === 0) {
+  // All fleets without TLS share the identity `PLAINTEXT`, which has a placeholder for a CA.
+  const newOwner = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };
+  const isCaFileMissing = newOwner.authorities.length === 0;
+  if (isCaFileMissing) {
     throw new AppError("bad-request", ca === undefined ? "--ca is missing" : `--ca: there is no file ${ca}`, {
       hint: `Pass the cluster's CA certificate, such as patina-fleet/authorities/${cluster}/ca.crt.`,
     });
   }
   const objects = await openStore({ store: url, keyFile });
-  // The last argument forces the claim, even though the store's records name another owner.
-  await claimStore(objects, cluster, claimant, true);
+  const overridesFormerOwner = true;
+  await claimStore(objects, cluster, newOwner, overridesFormerOwner);
   note(
     `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. Make sure that no agent of the former fleet still uses them.`,
   );

@@ -59,7 +59,7 @@ async function dev(flags: DevFlags): Promise<void> {
   const machines = numberUpTo(flags.machines, "--machines", 1_000_000);
   const speed = numberUpTo(flags.speed, "--speed", 1e9);
   const holdDownMs = flags.holdDown === undefined ? undefined : numberUpTo(flags.holdDown, "--hold-down", 600_000);
-  const events = flags.trace === undefined ? undefined : await readTrace(flags.trace, DEFAULT_SHAPE.regions);
+  const traceEvents = flags.trace === undefined ? undefined : await readTrace(flags.trace, DEFAULT_SHAPE.regions);
   let readyCount = 0;
   note(
     `${pc.bold("patina dev")}: three regions (${DEFAULT_SHAPE.regions.join(" ")}) and a global tier, state in ${flags.dir}/`,
@@ -72,7 +72,7 @@ async function dev(flags: DevFlags): Promise<void> {
     note(pc.dim(`  ${String(++readyCount).padStart(2)}/${agentCount} ready: ${name}`));
   });
   try {
-    const problem = await Promise.race([loadData(fleet, events, machines, speed), interrupted.promise]);
+    const problem = await Promise.race([loadData(fleet, traceEvents, machines, speed), interrupted.promise]);
     if (interrupted.happened) return;
     printText(await devSummary(fleet.layout));
     note(
@@ -96,26 +96,27 @@ async function dev(flags: DevFlags): Promise<void> {
  */
 async function loadData(
   fleet: LocalFleet,
-  events: readonly TraceEvent[] | undefined,
+  traceEvents: readonly TraceEvent[] | undefined,
   machines: number,
   speed: number,
 ): Promise<string | undefined> {
-  const { fleet: file } = fleet.layout;
-  if (events !== undefined) return replayTrace(file, events, speed);
+  const agents = fleet.layout.fleet;
+  if (traceEvents !== undefined) return replayTrace(agents, traceEvents, speed);
   // The sample is loaded only once, because loading it again would undo the user's changes and deletions.
   const markerFile = join(fleet.layout.dir, `sample-${machines}.loaded`);
   if (machines > 0 && !existsSync(markerFile)) {
-    await loadSample(file, machines);
+    await loadSample(agents, machines);
     writeDurably(markerFile, "");
   }
-  return waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
+  return waitUntilConsistent(agents, await findRouter(agents), SETTLE_WITHIN_MS);
 }
 
-async function loadSample(file: Fleet, machines: number): Promise<void> {
-  const jobs = startJobs(sampleFleet(machines), Object.keys(file.regions));
+/** Registers sample app instances ("machines"). Each job is the write that records one machine as started. */
+async function loadSample(agents: Fleet, machines: number): Promise<void> {
+  const jobs = startJobs(sampleFleet(machines), Object.keys(agents.regions));
   let written = 0;
   let reported = 0;
-  await new Loader(file).write(jobs, (count) => {
+  await new Loader(agents).write(jobs, (count) => {
     written += count;
     // Report progress about every 800 machines, and at the end.
     if (written < reported + 800 && written < jobs.length) return;

@@ -24,7 +24,9 @@ export function ignoreUnknownMember(thrown: unknown): undefined {
  * Returns the worker's state, its region and a client for that region. Throws `bad-request` if several regions have the
  * name. If none has it, throws `member-unknown`, or `region-unreachable` if a region could not be searched.
  *
- * The agent on the worker itself is tried last, because it may be about to fail. `prefersOwnAgent` tries it first.
+ * A worker is a host, and any agent of its region can answer for it. The agent on the worker itself is tried last,
+ * because a host that is being drained or removed may be about to fail. `prefersOwnAgent` tries it first instead.
+ * The returned `path` holds the URL parameters for further requests about this worker.
  */
 export async function findWorker(fleet: Fleet, worker: string, options: Flags, prefersOwnAgent?: boolean) {
   const path = { name: worker };
@@ -32,13 +34,12 @@ export async function findWorker(fleet: Fleet, worker: string, options: Flags, p
     client.call(API.getWorker, { path, query: { apps: true } }).catch(ignoreUnknownMember);
   const answers = await askRegions(fleet, options, ask, { worker, isFirst: prefersOwnAgent });
   const matches = answers.found.filter(({ answer }) => answer !== undefined);
-  const [first] = matches;
-  if (first !== undefined && matches.length === 1)
-    return { ...first.answer, client: first.client, region: first.region, path };
-  if (first !== undefined) {
+  if (matches.length > 1) {
     const regions = matches.map(({ region }) => region).join(" and ");
     throw new AppError("bad-request", `${regions} each have a worker ${worker}`, { hint: "Add --region." });
   }
+  const [match] = matches;
+  if (match !== undefined) return { ...match.answer, client: match.client, region: match.region, path };
   throw new AppError(
     answers.isAnyMissing ? "region-unreachable" : "member-unknown",
     `no region that answers has a worker ${worker}`,

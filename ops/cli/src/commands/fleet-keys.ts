@@ -49,7 +49,8 @@ async function renew(flags: BundleFlags & { readonly region?: string }): Promise
   const fleet = new FleetDir(dir);
   const { regions, machines } = fleet.read(cluster);
   const clusters = cluster === undefined ? [GLOBAL_CLUSTER, ...regions] : [cluster];
-  // Renew the operator's own client certificates too, except between the first two rounds of a rotation.
+  // Renew the operator's own client certificates too. Between the rounds `trust` and `use`, some hosts may not have
+  // installed the new CA yet, and would reject a certificate from it.
   for (const each of clusters) {
     const mayHostsRejectNewCa = nextRound(fleet, each) === "use";
     if (!mayHostsRejectNewCa) await fleet.renewOperator(each);
@@ -58,6 +59,13 @@ async function renew(flags: BundleFlags & { readonly region?: string }): Promise
   await distributeBundles(fleet, renewed, flags, { isRenewed: true });
 }
 
+/** Bundles need the backup store's key and the saved environment variables. Loading either throws if it is unusable. */
+function assertBundlesCanBeBuilt(fleet: FleetDir): void {
+  fleet.storeKey();
+  fleet.variables();
+}
+
+/** Runs the next round. The `FleetDir`, the operator's local directory of hosts and keys, knows which one is due. */
 async function rotate(
   cluster: string,
   flags: BundleFlags & DestructiveFlags & { readonly force?: boolean },
@@ -65,24 +73,22 @@ async function rotate(
   const { dir, force } = flags;
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
-  // These two calls throw if the join bundles could not be built, in which case the round must not begin.
-  fleet.storeKey();
-  fleet.variables();
+  assertBundlesCanBeBuilt(fleet);
   const round = nextRound(fleet, cluster);
-  const behind = force === true ? [] : await hostsBehind(fleet, cluster, round);
-  if (behind.length > 0) {
-    throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${behind.join("\n  ")}`, {
+  const outdatedHosts = force === true ? [] : await hostsBehind(fleet, cluster, round);
+  if (outdatedHosts.length > 0) {
+    throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${outdatedHosts.join("\n  ")}`, {
       hint: "Run `patina join FILE` on these hosts with their latest join bundles, and wait ten seconds. `patina fleet renew` writes the bundles again. Enrolled hosts fetch their keys from a signer, which takes up to a minute in a small region.",
     });
   }
   const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;
   if (!(await confirmPlan(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
   const agents = fleet.agents();
-  useCaller(agents, process.env);
+  useCaller(agents, process.env); // Loads the operator's credentials, with which the audit event is sent.
   const event = new ReportedEvent(agents, cluster, "rotate", `round ${step}`);
-  await event.begin(
-    "A host changes only when it installs its join bundle. `patina fleet renew` writes this round's bundles again.",
-  );
+  const adviceIfInterrupted =
+    "A host changes only when it installs its join bundle. `patina fleet renew` writes this round's bundles again.";
+  await event.begin(adviceIfInterrupted);
   await event.around(async () => {
     await beginRound(fleet, cluster, round);
     note(`Round ${step}: ${ROUND_OUTCOMES[round]}.`);

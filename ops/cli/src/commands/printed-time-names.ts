@@ -4,8 +4,9 @@
  */
 
 /**
- * Any prefix of at least three letters matches. The Dutch, German and French names that begin like the English ones are
- * included.
+ * One entry per month, with its spellings separated by spaces. A word matches if it has at least three letters and is
+ * a prefix of a spelling, so `jan` and `janv` both mean January. Dutch, German and French spellings are included if
+ * they begin like the English one.
  */
 export const MONTHS = [
   "january januari janvier",
@@ -54,12 +55,13 @@ const ZONES: readonly (readonly [hours: number, names: string])[] = [
   [12, "nzst"],
   [13, "nzdt"],
 ];
+/** The minutes ahead of UTC for each abbreviation, such as 60 for `cet`. */
 export const ZONE_MINUTES = new Map(
   ZONES.flatMap(([hours, names]) => names.split(" ").map((it) => [it, hours * 60] as const)),
 );
 /** CST is used in both America and China, and IST in India, Ireland and Israel. */
 const AMBIGUOUS_ZONES = new Set(["cst", "ist"]);
-/** Hosts in these zones print a US abbreviation for their own local time, so the abbreviation is ambiguous there. */
+/** To a user in Manila, PST may also mean Philippine Standard Time. In Havana, CDT may mean Cuba Daylight Time. */
 const AMBIGUOUS_IN_LOCAL_ZONE: Readonly<Record<string, string>> = { "Asia/Manila": "pst", "America/Havana": "cdt" };
 
 export function isAmbiguousZone(word: string, localZone: string): boolean {

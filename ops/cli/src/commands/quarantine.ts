@@ -1,9 +1,12 @@
 /**
- * Implements `patina quarantine list|retry|discard`. An agent quarantines replicated changes that it cannot apply, and
- * a router also quarantines index rows that it cannot load into its in-memory map. Each agent has its own quarantine,
- * because agents may have different schemas, so these commands contact every selected agent.
+ * Implements `patina quarantine list|retry|discard`, for data that agents have set aside. There are two quarantines:
  *
- * A change is identified by its origin, the agent database in which it was written, and its version there.
+ * - Every agent keeps the replicated _changes_ that it cannot apply, such as a write that does not fit its schema. A
+ *   change is named by its origin (the id of the database that wrote it) and version (its sequence number there).
+ * - A router also keeps invalid _index rows_ out of its "map", the in-memory table of which regions run each app.
+ *   These rows can be listed and retried, but not discarded.
+ *
+ * Quarantines differ between agents, as schemas may, so these commands contact every selected agent.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
@@ -54,23 +57,28 @@ async function list(options: QuarantineFlags): Promise<void> {
     return client.call(API.listMapQuarantine);
   });
   print(options.output, [...answers, ...mapQuarantines], () => {
-    const rows = answers.flatMap(({ agent, changes }) =>
-      changes.map(({ origin, version, written_ms: writtenMs, tables, bytes, reason }) => {
-        const written = new Date(writtenMs).toISOString();
-        return [agent, origin.slice(0, 8), version, written, tables.join(" "), bytes, reason];
-      }),
-    );
-    const table = renderTable(["agent", "origin", "version", "written", "tables", "bytes", "reason"], rows);
-    return mapQuarantines.every(({ rows: mapRows }) => mapRows.length === 0)
-      ? table
-      : `${table}\n${mapText(mapQuarantines)}`;
+    const table = changesTable(answers);
+    const hasIndexRows = mapQuarantines.some(({ rows }) => rows.length > 0);
+    return hasIndexRows ? `${table}\n${indexRowsTable(mapQuarantines)}` : table;
   });
   for (const { agent, next } of answers) {
     if (next !== null) note(pc.dim(`${agent} has more: GET /v1/quarantine?after=${next}`));
   }
 }
 
-function mapText(
+function changesTable(
+  answers: readonly { readonly agent: string; readonly changes: readonly QuarantinedChange[] }[],
+): string {
+  const rows = answers.flatMap(({ agent, changes }) =>
+    changes.map(({ origin, version, written_ms: writtenMs, tables, bytes, reason }) => {
+      const written = new Date(writtenMs).toISOString();
+      return [agent, origin.slice(0, 8), version, written, tables.join(" "), bytes, reason];
+    }),
+  );
+  return renderTable(["agent", "origin", "version", "written", "tables", "bytes", "reason"], rows);
+}
+
+function indexRowsTable(
   mapQuarantines: readonly { readonly agent: string; readonly rows: readonly QuarantinedRow[] }[],
 ): string {
   const rows = mapQuarantines.flatMap(({ agent, rows: list }) =>

@@ -55,13 +55,14 @@ export function addRegionForget(parent: Command, name: string): void {
 async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const dir = await directoryOf(fleet, flags.dir);
-  // Without a directory, there is no first run.
+  // Join bundles can only be written from a fleet directory, so an operator without one goes straight to step 2.
   if (dir === undefined) return removeApps(fleet, region, flags, { hasNewBundles: false });
   const isSecondRun = !dir.read().regions.includes(region);
   if (isSecondRun) return removeApps(fleet, region, flags, { hasNewBundles: true });
   // If the operator has already removed the region's CA from the routers by hand, no join bundles are needed.
   const router = await findRouter(fleet);
-  if ((await isTrusted(router, region)) === false) return removeApps(fleet, region, flags, { hasNewBundles: false });
+  const isDistrustedByHand = (await isTrusted(router, region)) === false;
+  if (isDistrustedByHand) return removeApps(fleet, region, flags, { hasNewBundles: false });
   await assertStopped(fleet, dir, region);
   await distrustRegion(dir, region, [], flags);
 }
@@ -102,7 +103,10 @@ async function runningAgentNames(dir: FleetDir, region: string, discoveredFleet?
   return answers.flat();
 }
 
-/** The first run, which takes the region out of the directory and creates the routers' new join bundles. */
+/**
+ * The first run, which takes the region out of the directory and creates the routers' new join bundles. `running` names
+ * the agents to warn about. Only `region forget` passes any, because `retire` refuses a region that is still running.
+ */
 async function distrustRegion(
   dir: FleetDir,
   region: string,
@@ -117,11 +121,12 @@ async function distrustRegion(
   if (running.length > 0) plan.push(`cut off agents that are still RUNNING: ${running.join(", ")}`);
   if (!(await confirmPlan(flags, plan))) return;
   const revertCommand = `patina region add --region ${region}`;
-  const event = new ReportedEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
-  await event.begin(`No host has changed. \`${revertCommand}\` makes sure that the directory lists the region.`);
-  await event.around(async () => {
+  const auditEvent = new ReportedEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
+  await auditEvent.begin(`No host has changed. \`${revertCommand}\` makes sure that the directory lists the region.`);
+  await auditEvent.around(async () => {
     const routers = dir.retire(region).machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
-    await (await import("./fleet-delivery.js")).distributeBundles(dir, routers, flags);
+    const { distributeBundles } = await import("./fleet-delivery.js");
+    await distributeBundles(dir, routers, flags);
   });
   note(
     pc.dim(
@@ -153,7 +158,9 @@ async function removeApps(
     .call(API.retireRegion, { path: { region }, timeoutMs: RETIRE_TIMEOUT_MS })
     .catch((thrown: unknown) => {
       const { code, message } = asAppError(thrown);
-      if (code !== "bad-request" || !hasNewBundles) throw thrown;
+      // A router refuses to retire a region that it still trusts.
+      const mayLackNewBundle = hasNewBundles && code === "bad-request";
+      if (!mayLackNewBundle) throw thrown;
       throw new AppError(code, message, {
         hint: "Install the routers' new join bundles first. `patina fleet renew --global` writes them.",
       });

@@ -28,7 +28,9 @@ import {
 } from "./rewriting.js";
 
 interface UndoFlags extends CommonOptions, RewriteFlags, Omit<DestructiveFlags, "output"> {
+  /** The backup (checkpoint) to compare with: its id, an absolute time, or `latest`. */
   readonly to: string;
+  /** Writes after this time, in Unix milliseconds, are kept. */
   readonly until?: number;
   readonly table?: readonly string[];
   readonly where?: string;
@@ -88,7 +90,7 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const auditSubject = [`to ${to}`, ...(tables ?? [])];
   if (where !== undefined) auditSubject.push(`where ${where}`);
-  const event = new ReportedEvent(fleet, region, "undo", auditSubject.join(", "));
+  const auditEvent = new ReportedEvent(fleet, region, "undo", auditSubject.join(", "));
   const request = {
     fleet,
     region,
@@ -99,22 +101,30 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     actions: only,
     mayHandOver: flags.handoffs === true,
     ignoresOldMoves: flags.ignoreOldMoves === true,
-    notesDir: join(configDir(), "undos"),
-    ...rewriteOptions(dryRunUnlessYes(flags), event),
+    notesDir: join(configDir(), "undos"), // Where this workstation records unfinished undos.
+    ...rewriteOptions(dryRunUnlessYes(flags), auditEvent),
   };
-  const result = await event.around(async () => undoRegion(request), eventOutcomeOfRewrite);
-  const { checkpoint, takenAt, until, changes, written } = result;
+  const result = await auditEvent.around(async () => undoRegion(request), eventOutcomeOfRewrite);
+  reportResult(region, flags, result);
+}
+
+/** Prints the difference, and after a preview also what to do next. */
+function reportResult(region: string, flags: UndoFlags, result: Awaited<ReturnType<typeof undoRegion>>): void {
+  const { to } = flags;
+  const { checkpoint, takenAt, until, changes, written: wasApplied } = result;
   print(flags.output, result, () => {
-    const end = `${counted(changes, "row")} ${written ? "written" : "to write"}\n`;
+    const end = `${counted(changes, "row")} ${wasApplied ? "written" : "to write"}\n`;
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
-  if (written) return failIfUnwritten(result);
+  // Even an applied undo may have left some rows unwritten, which fails the command.
+  if (wasApplied) return failIfUnwritten(result);
   if (changes > 0) {
     // By the next run, `latest` could be a newer checkpoint.
-    const command = applyCommand(region, { ...flags, to: to === "latest" ? checkpoint : to }, until);
+    const command = commandLineToApply(region, { ...flags, to: to === "latest" ? checkpoint : to }, until);
     return note(`Nothing was changed. To write this difference and keep all later writes, run:\n  ${command}`);
   }
-  // A checkpoint that is older than --to cannot bring back rows that were written in between.
+  // A checkpoint that is older than --to cannot bring back rows that were written in between. If --to is not a
+  // time, it parses as NaN, and nothing is printed.
   if (Date.parse(to) > Date.parse(takenAt))
     note(
       `There is nothing to undo. The checkpoint lacks rows that were written between ${takenAt} and ${to}, so write those again yourself. An app's history shows its former machines and their addresses.`,
@@ -135,7 +145,7 @@ function assertUntilFollowsTo({ to, until: untilMs }: UndoFlags): void {
  * Builds the command that applies the previewed undo. It uses absolute times, because "10 minutes ago" would mean a
  * later time in the next run.
  */
-function applyCommand(region: string, flags: UndoFlags, until: string): string {
+function commandLineToApply(region: string, flags: UndoFlags, until: string): string {
   const { to, table = [], where, only = [], absentOwners, reason } = flags;
   const words = ["patina", "region", "undo", "--region", region];
   for (const name of table) words.push(`--table ${shellWord(name)}`);

@@ -23,15 +23,16 @@ const NOTIFY_TIMEOUT_MS = 3000;
 
 export type Revoked = Answer<typeof API.revoke>;
 
-type Request = (client: PatinaClient) => Promise<Revoked>;
+type SendRevocation = (client: PatinaClient) => Promise<Revoked>;
 
 export async function revokeCredential(fleet: Fleet, cluster: string, id: string, keep: Kept = []): Promise<Revoked> {
   return revokeAtEach(agentsOfCluster(fleet, cluster), cluster, revocationOf(id, keep));
 }
 
 /**
- * Revokes a host in its own cluster and in the other tier. `api` is the host's URL. The host may be compromised, so its
- * response is ignored, and it is never sent the operator's token.
+ * Revokes a host in its own cluster and in the other tier: at the routers for a region's host, and in all regions for a
+ * router. `api` is the host's URL. The host may be compromised, so its response is ignored, and it is never sent the
+ * operator's token.
  */
 export async function revokeHost(
   fleet: Fleet,
@@ -58,15 +59,19 @@ export async function revokeHost(
  * Builds the request. Revoking a credential also deletes the tokens that it has issued, except those in `keep`. Every
  * agent must be sent that list, because an agent without it would delete those too, and the deletion would replicate.
  */
-function revocationOf(id: string, keep: Kept = []): Request {
+function revocationOf(id: string, keep: Kept = []): SendRevocation {
   return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
 }
 
 /**
- * Revokes at the first reachable agent, and returns its response. The other agents are then notified, and failures
- * there are only reported on stderr.
+ * Revokes at the first reachable agent, and returns its response. The request is safe to repeat, and then goes to all
+ * agents. Failures in that second pass are only reported on stderr.
  */
-export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
+export async function revokeAtEach(
+  agents: readonly FleetAgent[],
+  cluster: string,
+  request: SendRevocation,
+): Promise<Revoked> {
   const answer = await request(await anyAgent(agents, cluster));
   await notifyEach(agents, request, "until it hears from its peers");
   return answer;
@@ -78,15 +83,16 @@ export async function revokeAtEach(agents: readonly FleetAgent[], cluster: strin
 async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise<PatinaClient> {
   let found: PatinaClient | undefined;
   await mapLimited(agents, async (agent) => {
-    const client = found ?? (await findAgent([agent], cluster).catch(() => undefined));
-    found ??= client;
+    if (found !== undefined) return;
+    const client = await findAgent([agent], cluster).catch(() => undefined);
+    found ??= client; // Another probe may have succeeded meanwhile.
   });
-  // If none responded, this call throws an error with the cause.
+  // If none responded, probe the first agent again without catching the error, so that the user sees the cause.
   return found ?? findAgent(agents.slice(0, 1), cluster);
 }
 
 /** `until` completes the warning for an agent that was not reached, and says how long it may accept the credential. */
-async function notifyEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
+async function notifyEach(agents: readonly FleetAgent[], request: SendRevocation, until: string): Promise<void> {
   await mapLimited(agents, async ({ name, api }) => {
     await request(new PatinaClient(api, { timeoutMs: NOTIFY_TIMEOUT_MS })).catch((thrown: unknown) => {
       const { code, message } = asAppError(thrown);

@@ -1,7 +1,8 @@
 /**
- * Gathers the state of one cluster for `patina status`: its agents, apps, membership and backups. Most of it comes from
- * the reachable agents, and the checkpoint store is read only if some agents are down. The result has the figures for
- * the status table, and the facts from which findings are derived.
+ * Gathers the state of one cluster (a region, or the global routers) for `patina status`. The result has `figures`, the
+ * cluster's row in the table, such as `iad  2 of 3  82  up to date`, and `facts`, from which the warnings below the
+ * table are derived. Most of it comes from the reachable agents. The object store with the backups (checkpoints) is
+ * read only if some agents are down.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -67,10 +68,10 @@ export async function gatherClusterStatus(
   const isAnyDown = reportedDown !== "none" || up.length < agents.length;
   const [apps, backupFacts, memberFacts, storeResult, pendingRestore] = await Promise.all([
     countApps(cluster, up),
-    backupAt(up),
+    fetchBackupState(up),
     membershipFacts(cluster, up, fleet.global),
     isAnyDown ? askStore(fleet, cluster, isAllDown) : undefined,
-    up[0] && pendingRestoreAt(up[0].api),
+    up[0] === undefined ? undefined : pendingRestoreAt(up[0].api),
   ]);
   const { ageMs: storedAgeMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
 
@@ -104,7 +105,7 @@ async function describeExpectedAgents(
   probed: readonly AgentState[],
   up: readonly FleetAgent[],
 ): Promise<ClusterFacts["agents"]> {
-  // The list of a large region's workers is long, so a healthy region is not asked for it.
+  // The list of a large region's workers is long, so an empty index stands in for it if nothing is wrong.
   const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
   const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
   return probed
@@ -130,6 +131,7 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
   // An unreadable store matters only if no agent is left to report on the backup.
   if (storeStatus === undefined || storeStatus instanceof AppError)
     return isAllDown ? { isCheckpointUnknown: true, storeFailure: storeStatus?.message } : {};
+  // `waiting` is the reason that agents have written there. `unstarted` is a restore that no agent has started from.
   const { ageMs, waiting, unstarted } = storeStatus;
   return {
     ageMs,
@@ -157,7 +159,7 @@ async function countApps(cluster: string, agents: readonly FleetAgent[]): Promis
 }
 
 /** Returns the state of the backup from the first agent that reports it, or else the reason why access was denied. */
-async function backupAt(agents: readonly FleetAgent[]): Promise<Pick<ClusterFacts, "backup" | "refusal">> {
+async function fetchBackupState(agents: readonly FleetAgent[]): Promise<Pick<ClusterFacts, "backup" | "refusal">> {
   let refusal: string | undefined;
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
@@ -166,7 +168,7 @@ async function backupAt(agents: readonly FleetAgent[]): Promise<Pick<ClusterFact
       if (isDenied(answer)) refusal = answer.message;
       continue;
     }
-    // A `verified` note records a test restore rather than a new checkpoint.
+    // Each note records that a checkpoint was taken, except a `verified` note, which records a test restore.
     const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
     const ageMs = taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));
     return { backup: { ageMs, waitingMs: answer.waitingMs } };

@@ -19,10 +19,7 @@ export async function gatherStatusIndirectly(
   states: readonly AgentState[],
   indirectReports: Promise<ReadonlyMap<string, IndirectReport>>,
 ): Promise<ClusterStatus> {
-  // An entry agent (`through`) counts even without a response, because its silence does show that it is down.
-  const reached = states.filter(
-    ({ fleetAgent, readiness }) => readiness !== undefined || fleetAgent.through !== undefined,
-  );
+  const reached = states.filter(isProbeConclusive);
   const unreached = states.length - reached.length;
   if (unreached === 0) return gatherClusterStatus(fleet, cluster, states);
   const indirect = (await indirectReports).get(cluster);
@@ -37,6 +34,13 @@ export async function gatherStatusIndirectly(
     },
     up: direct.up,
   };
+}
+
+/** A response shows that an agent is up. Silence shows that it is down only if this host has a path to it. */
+function isProbeConclusive({ fleetAgent, readiness }: AgentState): boolean {
+  const hasResponded = readiness !== undefined;
+  const isEntryAgent = fleetAgent.through !== undefined;
+  return hasResponded || isEntryAgent;
 }
 
 /** If agents are down, `gatherClusterStatus` looks for the reason in the checkpoint store. */
@@ -70,8 +74,8 @@ function mergeFigures(
 }
 
 function mergeFacts(direct: ClusterFacts, indirect: ClusterFacts | undefined): ClusterFacts {
-  // `waiting` is the reason that agents have left in the store for not restoring yet. If it is known, it does not
-  // matter that this host cannot read the store.
+  // An agent that cannot restore its backup at startup writes the reason, `waiting`, to the backup store. If either
+  // source has that reason, this host's own failure to read the store is not worth reporting.
   const waiting = direct.waiting ?? indirect?.waiting;
   return {
     ...indirect,
@@ -93,14 +97,17 @@ function mergeWithoutDuplicates(direct: readonly AgentFacts[], indirect: readonl
   const reportedTexts = new Set(
     indirect.flatMap(({ reported = [], reasons = [] }) => [...reported.map(({ text }) => text), ...reasons]),
   );
-  const rest = direct.map((it): AgentFacts => {
-    const isDuplicate = it.state === "unready" && it.reasons?.some((reason) => reportedTexts.has(reason)) === true;
-    return {
-      ...it,
-      // The indirect report already lists this agent as unready, and it must not be counted twice.
-      state: isDuplicate ? "running" : it.state,
-      reported: it.reported?.filter(({ text }) => !reportedTexts.has(text)) ?? [],
-    };
-  });
-  return [...rest, ...indirect];
+  return [...direct.map((agent) => withoutKnownProblems(agent, reportedTexts)), ...indirect];
+}
+
+/** An agent's problems are its warnings (`reported`), and the `reasons` for which it is not ready. */
+function withoutKnownProblems(agent: AgentFacts, knownTexts: ReadonlySet<string>): AgentFacts {
+  const { state, reasons = [], reported: warnings = [] } = agent;
+  const isKnownAsUnready = state === "unready" && reasons.some((reason) => knownTexts.has(reason));
+  return {
+    ...agent,
+    // The agent is still unready. Calling this copy `running` keeps it from being reported a second time.
+    state: isKnownAsUnready ? "running" : state,
+    reported: warnings.filter(({ text }) => !knownTexts.has(text)),
+  };
 }

@@ -34,7 +34,7 @@ const LABELS: Readonly<Record<Severity, string>> = {
   warning: pc.yellow("warning"),
   note: pc.yellow("note   "),
 };
-const OLD_ROUTER = { region: "this fleet", reason: "the router that answered runs an older release" };
+const WHOLE_FLEET_UNCHECKED = { region: "this fleet", reason: "the router that answered runs an older release" };
 const INDENT = " ".repeat("warning  ".length);
 
 export function addStatus(program: Command): void {
@@ -47,41 +47,45 @@ export function addStatus(program: Command): void {
 async function status(options: StatusFlags): Promise<void> {
   const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await fleetToRead(options));
   const findings = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
-  // A finding holds the further findings that it causes, its effects. This flat list has both.
-  const findingsWithEffects = withEffects(findings);
-  const clusters = statuses.map(({ figures }) => clusterJson(figures, findings, findingsWithEffects));
+  // `findings` has the root causes, with their consequences nested inside. Only the causes are printed, but the exit
+  // status and the JSON's lists of problems and warnings cover both.
+  const causesAndEffects = withEffects(findings);
+  const clusters = statuses.map(({ figures }) => clusterJson(figures, findings, causesAndEffects));
   print(options.output, clusters, () => {
     const appFindings = findings.filter(({ subject }) => subject === APPS);
     const otherFindings = findings.filter(({ subject }) => subject !== APPS);
     const render = (group: readonly Finding[]): string => group.map((it) => findingText(it, options)).join("");
     const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
-    const footer = healthy + uncheckedRegionsText(statuses, unhealthyApps, findingsWithEffects);
+    const footer = healthy + uncheckedRegionsText(statuses, unhealthyApps, causesAndEffects);
     const sections = [render(appFindings), clusterTable(clusters), render(otherFindings), footer];
     return sections.filter((section) => section !== "").join("\n");
   });
   // `SEVERITIES` starts with the most severe.
-  if (findingsWithEffects.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
+  if (causesAndEffects.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
     process.exitCode = EXIT.findings;
 }
 
 /** Builds a cluster's entry in `-o json`. */
-function clusterJson(figures: ClusterFigures, findings: readonly Finding[], findingsWithEffects: readonly Finding[]) {
+function clusterJson(figures: ClusterFigures, findings: readonly Finding[], causesAndEffects: readonly Finding[]) {
   const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
   // `emptied-apps` names apps that recently lost their last endpoint. It is left out, because scripts treat any entry
   // of `warnings` as something to fix, and scaling an app to zero must not fail them.
-  const toFix = findingsWithEffects.filter((it) => isInCluster(it) && it.name !== "emptied-apps");
+  const toFix = causesAndEffects.filter((it) => isInCluster(it) && it.name !== "emptied-apps");
   const problems = toFix.filter(({ severity }) => severity === "problem").map(({ text }) => text);
   const warnings = toFix.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
   return { ...figures, problems, warnings, findings: findings.filter(isInCluster) };
 }
 
-/** Names the regions that could not be checked for emptied apps. Routers of older releases lack that check. */
+/**
+ * Builds the footnote about regions that could not be checked for "emptied" apps, which have recently lost their last
+ * endpoint. A router of an older release omits `emptied` from its report, and the whole fleet is then unchecked.
+ */
 function uncheckedRegionsText(
   statuses: readonly ClusterStatus[],
   routerReport: UnhealthyApps | undefined,
   findings: readonly Finding[],
 ): string {
-  const fromRouter = routerReport === undefined ? [] : (routerReport.emptied?.unchecked ?? [OLD_ROUTER]);
+  const fromRouter = routerReport === undefined ? [] : (routerReport.emptied?.unchecked ?? [WHOLE_FLEET_UNCHECKED]);
   const fromRegions = statuses.flatMap(({ facts }) => facts.emptied?.unchecked ?? []);
   // An unreachable region is left out here, because it is already reported as a finding.
   const lostRegions = findings.filter(({ name }) => name === "lost-region").map(({ cluster }) => cluster);

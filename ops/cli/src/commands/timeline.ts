@@ -50,6 +50,7 @@ async function timeline(flags: Flags): Promise<void> {
     const count = found.more[kind as keyof typeof KINDS];
     if (count !== undefined) note(`left out at least ${count} of the ${words}: --limit shows more`);
   }
+  // A gap in the global cluster, the routers, means that regions which only they know of may have been left out.
   for (const { cluster, reason } of found.gaps)
     note(`changes of apps in ${cluster === GLOBAL_CLUSTER ? "other regions" : cluster} may be missing: ${reason}`);
   for (const { cluster, reason } of found.missing) note(`missing ${cluster}: ${reason}`);
@@ -63,15 +64,16 @@ async function timeline(flags: Flags): Promise<void> {
 async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const ask = async (agent: PatinaClient): Promise<Timeline> => agentTimeline(agent, flags);
   const isComplete = ({ gaps }: Timeline): boolean => gaps.length === 0;
-  const fleetWide = await askJournals(fleet, ask, isComplete).catch((thrown: unknown) =>
-    unreachableTimeline(fleet, GLOBAL_CLUSTER, thrown),
-  );
-  const hasSucceeded = fleetWide.entries !== undefined;
-  if (hasSucceeded) return mergeTimelines([fleetWide], flags.limit);
+  let routerFailure: Partial<Timeline>;
+  try {
+    return mergeTimelines([await askJournals(fleet, ask, isComplete)], flags.limit);
+  } catch (thrown) {
+    routerFailure = unreachableTimeline(fleet, GLOBAL_CLUSTER, thrown);
+  }
   const regions = Object.keys(fleet.regions).map(async (region) =>
     clusterTimeline(fleet, region, flags).catch((thrown: unknown) => unreachableTimeline(fleet, region, thrown)),
   );
-  return mergeTimelines([fleetWide, ...(await Promise.all(regions))], flags.limit);
+  return mergeTimelines([routerFailure, ...(await Promise.all(regions))], flags.limit);
 }
 
 /** Returns a timeline without entries, which only records that the cluster is unreachable. Rethrows other errors. */

@@ -90,7 +90,8 @@ async function create(options: CreateOptions): Promise<void> {
 
 /**
  * Generates an `operate` token locally, and signs it with the operator's certificate. The agent receives only the
- * token's hash, and never the secret.
+ * token's hash, and never the secret. `operate` is the administrator's permission. A cluster can require this signature
+ * (the "grant") for it, because a compromised host could write a token into the database, but could not sign it.
  */
 async function createSigned(
   client: PatinaClient,
@@ -108,6 +109,7 @@ async function createSigned(
 async function list(options: ClusterOptions): Promise<void> {
   const client = await agentOf(await fleetOf(options), options);
   const { tokens: apiTokens, join_tokens: joins = [] } = await client.call(API.listTokens);
+  // Join tokens let new hosts join the cluster. A token without a name is shown by the networks that may use it.
   const tokens = [...apiTokens, ...joins];
   print(options.output, tokens, () => {
     const rows = tokens.map(
@@ -119,18 +121,18 @@ async function list(options: ClusterOptions): Promise<void> {
   });
 }
 
-async function extend(given: string, options: ClusterOptions & { readonly expires: string }): Promise<void> {
-  const id = idInToken(given) ?? idInJoinToken(given) ?? given;
+async function extend(idOrToken: string, options: ClusterOptions & { readonly expires: string }): Promise<void> {
+  const id = idInToken(idOrToken) ?? idInJoinToken(idOrToken) ?? idOrToken;
   const seconds = secondsIn(options.expires);
   const extended = await extendToken(await fleetOf(options), clusterOf(options), id, seconds);
   print(options.output, extended, () => `${id} is valid until ${extended.expires}\n`);
 }
 
 export async function revokeToken(
-  given: string,
+  idOrToken: string,
   options: ClusterOptions & DestructiveFlags & { keepIssued?: boolean },
 ): Promise<void> {
-  const id = idInToken(given) ?? idInJoinToken(given) ?? given;
+  const id = idInToken(idOrToken) ?? idInJoinToken(idOrToken) ?? idOrToken;
   const cluster = clusterOf(options);
   const request = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
   const fleet = await fleetOf(options);

@@ -2,7 +2,7 @@
  * Implements `patina tour`, a self-checking demonstration on a real fleet in a temporary directory. It times each step,
  * and exits with 0 if all succeed:
  *
- * 1. Load sample machines, and resolve an app. The result is a placement, in which a region that answered is `live`.
+ * 1. Load sample app instances ("machines"), and look up where one app runs.
  * 2. Kill one agent of `iad`, write without it, and let it catch up.
  * 3. Take a checkpoint of `iad`, delete all the region's data, and resolve the app from the other regions.
  * 4. Restore `iad`, and check that its digest, a hash of all its rows, and the app's placement are the same as before.
@@ -44,6 +44,7 @@ export function addTour(program: Command): void {
     });
 }
 
+/** A router's answer to "where does this app run?". A region's `grade` is `live` if the region itself has answered. */
 interface Placement {
   readonly result: string;
   readonly regions: readonly {
@@ -80,26 +81,28 @@ class Tour {
   }
 
   async #steps(fleet: LocalFleet): Promise<void> {
-    const { fleet: file } = fleet.layout;
+    const { fleet: topology } = fleet.layout;
     const app = await this.#load(fleet);
     const before = await this.#resolve(fleet, app, "resolve an app through the global index");
     await this.#surviveAgentCrash(fleet);
     const digest = await this.#agreedDigest(fleet);
     const manifest = await this.#timedStep(`take a checkpoint of ${REGION}`, async () => {
-      const client = await findRegionAgent(file, REGION);
+      const client = await findRegionAgent(topology, REGION);
       return client.call(API.createCheckpoint, { timeoutMs: 120_000 });
     });
     check(manifest.digest === digest, "the checkpoint has the digest of the region");
     await this.#destroyRegion(fleet);
     await this.#resolveDuringOutage(fleet, app);
+    // Each restore starts a new numbered "generation" of the region, which replaces the previous one.
     const restored = await this.#timedStep(`restore ${REGION} from the checkpoint, as a new generation`, async () => {
       return restoreCluster({
-        fleet: file,
+        fleet: topology,
         cluster: REGION,
         from: "latest",
         mode: "restore",
         reason: "restore",
-        claimant: operatorClaimant(file, REGION),
+        // Proves to the backup store that the checkpoints belong to this fleet.
+        claimant: operatorClaimant(topology, REGION),
         onProgress: () => undefined,
         say: () => undefined,
       });
@@ -115,13 +118,13 @@ class Tour {
 
   /** Loads the sample machines, and returns the name of an app to resolve. */
   async #load(fleet: LocalFleet): Promise<string> {
-    const { fleet: file } = fleet.layout;
+    const { fleet: topology } = fleet.layout;
     const machines = sampleFleet(MACHINES);
     await this.#timedStep(`write ${machines.length} machines, each through a worker of its region`, () =>
-      new Loader(file).write(startJobs(machines, Object.keys(file.regions))),
+      new Loader(topology).write(startJobs(machines, Object.keys(topology.regions))),
     );
     await this.#timedStep("wait until every agent and the index agree", async () => {
-      const wrong = await waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
+      const wrong = await waitUntilConsistent(topology, await findRouter(topology), SETTLE_WITHIN_MS);
       check(wrong === undefined, wrong ?? "");
     });
     return must(machines[0], "a machine").app;
@@ -162,9 +165,9 @@ class Tour {
     await this.#timedStep(`start ${name} again and wait until it has caught up`, async () => {
       fleet.supervisor.start(name);
       await fleet.supervisor.ready();
-      const { fleet: file } = fleet.layout;
+      const { fleet: topology } = fleet.layout;
       await until("the region is equal", async () =>
-        isEqual(await digestsOf(REGION, must(file.regions[REGION], REGION))),
+        isEqual(await digestsOf(REGION, must(topology.regions[REGION], REGION))),
       );
     });
   }

@@ -6,8 +6,9 @@
  * - A fleet that was discovered over the network lacks the key of its checkpoint store. `storeOfIdentity` looks for the
  *   key beside the user's certificates, and `withStoreOf` adds it to the fleet.
  *
- * A cluster that is down cannot name its store, so discovery uses the store that it saw last time. The fleet may have
- * changed stores since. `fleet.successors` therefore lists further stores to try, for each cluster that is down.
+ * The checkpoint store holds the backups, and running agents report its URL. If `iad` is down, the CLI only remembers
+ * the URL from last time, say `s3://old`, although the fleet may have moved to `s3://new`. `fleet.successors` therefore
+ * has an entry for each cluster that is down, and only for those, which lists further stores to try.
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -32,28 +33,35 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
 }
 
 /**
- * If the user's certificate directory `identity` is inside this fleet's directory, returns the checkpoint store and key
+ * If the user's `certificateDir` is inside this fleet's directory, returns the checkpoint store and key
  * file found there.
  */
-export async function storeOfIdentity(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
-  if (identity === undefined) return undefined;
-  const key = join(identity, "../checkpoint-key.json");
-  const fleetFile = join(identity, "../fleet.json");
+export async function storeOfIdentity(
+  certificateDir: string | undefined,
+  fleet: Fleet,
+): Promise<StoreLocation | undefined> {
+  if (certificateDir === undefined) return undefined;
+  const key = join(certificateDir, "../checkpoint-key.json");
+  const fleetFile = join(certificateDir, "../fleet.json");
   const keyFile = existsSync(key) ? key : undefined;
   const isAnyClusterDown = Object.keys(fleet.successors ?? {}).length > 0;
   // The directory is needed only for its key, or to find the store of a cluster that is down.
   const isDirectoryNeeded = keyFile !== undefined || isAnyClusterDown;
   if (!existsSync(fleetFile) || !isDirectoryNeeded) return undefined;
-  const { checkpoints: store } = Object(readJsonFile(fleetFile, { code: "config-invalid" })) as {
-    checkpoints?: unknown;
-  };
-  if (typeof store !== "string") return undefined;
-  // The directory belongs to this fleet if it names the same store.
+  const store = readStoreUrl(fleetFile);
+  if (store === undefined) return undefined;
+
+  // The user may manage several fleets. The directory belongs to this one if it names the same store.
   if (isSameStore(store, fleet.checkpoints)) return { store, keyFile };
   if (!isAnyClusterDown) return undefined;
-  // While a cluster is down, the discovered store may be outdated. The directory then only has to list the same agents.
+  // While a cluster is down, the remembered store may be outdated, so recognise the directory by its agents instead.
   const listsSameAgents = (await directoryOf(fleet, dirname(fleetFile))) !== undefined;
   return listsSameAgents ? { store, keyFile } : undefined;
+}
+
+function readStoreUrl(fleetFile: string): string | undefined {
+  const { checkpoints } = Object(readJsonFile(fleetFile, { code: "config-invalid" })) as { checkpoints?: unknown };
+  return typeof checkpoints === "string" ? checkpoints : undefined;
 }
 
 /**

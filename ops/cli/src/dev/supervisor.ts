@@ -130,7 +130,7 @@ export class Supervisor {
   #restart(child: Child): void {
     const { name, log } = child.agent;
     const report = this.#reportRestart;
-    // Note where the log ends, so that only the new process's lines are searched for a restore.
+    // An agent that has lost its data restores a backup at startup, and logs that. Only its new lines are searched.
     const logStart = existsSync(log) ? statSync(log).size : 0;
     this.#spawn(child);
     if (report === undefined) return;
@@ -165,7 +165,9 @@ export class Supervisor {
     const killTimer = setTimeout(() => running.kill("SIGKILL"), STOP_WITHIN_MS);
     await exited;
     clearTimeout(killTimer);
-    must(child.process === undefined ? true : undefined, `${child.agent.name} has ended`);
+    // Assert that `#onExit`, whose listener was added first, has cleared the process. `must` throws on undefined.
+    const isCleared = child.process === undefined;
+    must(isCleared ? true : undefined, `${child.agent.name} has ended`);
   }
 }
 

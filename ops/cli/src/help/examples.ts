@@ -142,11 +142,16 @@ patina tls rotate install authority/keyring.json`;
 /** A command with subcommands shows its own examples, and the first of each subcommand. */
 function examplesOf(command: Command): string[] {
   if (command.parent === null) return FIRST_STEPS.split("\n");
-  const isExampleOf = (line: string, each: Command): boolean => new RegExp(`${pathOf(each)}( |$)`).test(line);
-  const ownExamples = EXAMPLES.split("\n").filter(
-    (line) => isExampleOf(line, command) && !command.commands.some((child) => isExampleOf(line, child)),
-  );
-  return [...ownExamples, ...listedIn(command).flatMap((child) => examplesOf(child).slice(0, 1))];
+  const belongsToSubcommand = (line: string): boolean => command.commands.some((child) => invokes(line, child));
+  const ownExamples = EXAMPLES.split("\n").filter((line) => invokes(line, command) && !belongsToSubcommand(line));
+  const visibleSubcommands = listedIn(command);
+  const firstOfEachSubcommand = visibleSubcommands.flatMap((child) => examplesOf(child).slice(0, 1));
+  return [...ownExamples, ...firstOfEachSubcommand];
+}
+
+/** Whether the line has the command's full name, such as `patina apps list`. It may be anywhere, as after a pipe. */
+function invokes(line: string, command: Command): boolean {
+  return new RegExp(`${pathOf(command)}( |$)`).test(line);
 }
 
 /**

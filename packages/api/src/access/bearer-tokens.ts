@@ -46,28 +46,25 @@ export class BearerTokens {
 }
 
 /**
- * Builds a verified token's caller. The token can expire, be extended or be revoked while the caller is cached, so
- * `ifStillValid` calls its `whyEnded` for each request. That records the use, and returns any reason for rejecting it.
+ * Builds a verified token's caller. A caller outlives this call, in the cache or in a long request such as a watch, and
+ * its token can meanwhile expire, be extended or be revoked. Its `whyEnded` function therefore reads the token again,
+ * records the use, and returns why the token is no longer valid, or undefined. `ifStillValid` calls that function.
  */
 function tokenCaller(stored: StoredToken, options: IdentifierOptions): Caller {
   const { tokenOf, onUsed } = options;
-  const { ids, problem } = checkToken(stored, options);
+  let lastCheck = { token: stored, result: checkToken(stored, options) };
+  const { ids } = lastCheck.result; // The ids of the token and of the credentials that issued it.
   const { right, apps } = parseScope(stored.right);
   const used = { kind: "token", id: stored.id } as const;
-  let checkedToken = stored;
-  let findProblem = problem;
 
   const whyEnded = (): string | undefined => {
     const current = tokenOf(stored.id);
     const isSameToken = current?.hash === stored.hash && current.right === stored.right;
     if (!isSameToken) return UNKNOWN_TOKEN;
     // `checkToken` is costly, so it is repeated only if the stored token has changed, as when it is extended.
-    if (current !== checkedToken) {
-      findProblem = checkToken(current, options).problem;
-      checkedToken = current;
-    }
+    if (current !== lastCheck.token) lastCheck = { token: current, result: checkToken(current, options) };
     onUsed?.(used);
-    return findProblem();
+    return lastCheck.result.problem(); // Tests expiry and revocation as of now.
   };
 
   const name = `token ${stored.id} ${stored.name}`.trim();

@@ -42,6 +42,7 @@ export interface GuardOptions extends IdentifierOptions {
   readonly onOperated: (entry: AuditEntry) => void;
 }
 
+/** `discover` only allows looking up apps. At the other end, `operate` is the administrator's permission. */
 const LOOKUP_PERMISSION: Need = { right: "discover" };
 
 export class Guard {
@@ -75,7 +76,9 @@ export class Guard {
   async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
     if (access.route !== "GET /readyz") this.assertServes();
-    const originRefusal = this.#hostCheck.refusal(request, mode === "enforce" ? "all-clients" : "browsers-only");
+    // A browser must always address this agent by one of its own names. Other clients must do so only under `enforce`.
+    const whoNeedsKnownHost = mode === "enforce" ? "all-clients" : "browsers-only";
+    const originRefusal = this.#hostCheck.refusal(request, whoNeedsKnownHost);
     if (originRefusal !== undefined) throw this.#recordRejection(originRefusal, request, ANONYMOUS, access);
 
     const isThisAgent = (host: string): boolean => this.#hostCheck.isThisAgent(host, request);
@@ -100,17 +103,21 @@ export class Guard {
 
   /**
    * A fast, synchronous check for lookups, which returns true if the request may resolve any app. False is not a
-   * rejection: the caller must then use `admit`, which does the full check and explains any error.
+   * rejection: the caller must then use `admit`, which does the full check and explains any error. Like `admit`, this
+   * counts an accepted connection against the listener's connection limit.
    */
   isReader(request: ApiRequest): boolean {
     const { origin, socket, from } = request;
-    if (origin !== undefined || this.#options.shutOut?.() !== undefined) return false;
+    const isFromWebPage = origin !== undefined;
+    if (isFromWebPage) return false;
+    const isAgentRevoked = this.#options.shutOut?.() !== undefined;
+    if (isAgentRevoked) return false;
     const isOpen = this.#options.mode === "open";
     if (this.#hostCheck.problem(request, isOpen ? "browsers-only" : "all-clients") !== undefined) return false;
     // In `open` mode, everybody may resolve apps, so a credential is not even examined.
     const caller = isOpen ? ANONYMOUS : this.#callerWhoMayLookUp(request);
     if (caller === undefined) return false;
-    return socket === undefined || claimSlot(socket, shareKey(caller, from));
+    return socket === undefined || claimSlot(socket, quotaKey(caller, from));
   }
 
   /** Writes the audit line of a request that needed `operate`. */
@@ -138,9 +145,10 @@ export class Guard {
     const isEnforcing = this.isEnforced || access.isStrict === true;
     // A token's restriction to certain apps applies only if access is enforced.
     const caller = isEnforcing ? identifiedCaller : { ...identifiedCaller, apps: undefined };
-    const share = shareKey(caller, from);
+    const share = quotaKey(caller, from);
 
-    // A stranger gets no slot. Otherwise anybody could use up the slots by calling a public route.
+    // A caller with neither credential nor permission is served on a public route, but reserves no slot. Otherwise
+    // anybody could use up the slots.
     const isStranger = caller.name === undefined && caller.level === undefined;
     const mayTakeSlot = !isEnforcing || !isStranger;
     if (mayTakeSlot && socket !== undefined) {
@@ -148,6 +156,7 @@ export class Guard {
       if (!hasSlot) throw listenerFullError();
     }
 
+    // A streaming response can outlast its credential. In every mode, it is also closed if this agent is revoked.
     if (access.right !== "public" && response !== undefined) {
       const recheckCredential = isEnforcing ? caller.whyEnded : undefined;
       this.#credentialWatcher.watch(response, socket, recheckCredential);
@@ -179,7 +188,7 @@ export class Guard {
 }
 
 /** The key under which a caller's use of shared limits is counted: its credential's id, or else its address. */
-function shareKey({ ids }: Caller, from: string | undefined): string {
+function quotaKey({ ids }: Caller, from: string | undefined): string {
   return ids?.[0] ?? from ?? "this host";
 }
 

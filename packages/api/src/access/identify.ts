@@ -8,7 +8,7 @@
  * - A header that is signed in the same way, but for a single request.
  *
  * Signature checks are slow, so the callers behind certificates and identity headers are cached. Expiry and revocation
- * are still checked for every request, through the caller's `whyEnded` function.
+ * are still checked for every request, by `ifStillValid`.
  */
 import type { X509Certificate } from "node:crypto";
 import {
@@ -20,7 +20,8 @@ import {
   verifyIdentity,
   verifyRequest,
 } from "@patina/security";
-import { type Caller, isLevel } from "../rights.js";
+import type { Caller } from "../rights.js";
+import { certificateCaller } from "./certificate-caller.js";
 import { BearerTokens } from "./bearer-tokens.js";
 import { CACHED_MAX, type Identified, type IdentifierOptions, ifStillValid } from "./credential-rules.js";
 
@@ -98,8 +99,8 @@ export class Identifier {
       if ("refused" in owner) return owner;
       return this.#acceptAndCache(authorization, owner, { untilMs: owner.untilMs, host: owner.host });
     }
-    // The agent that publishes a region's apps to the routers signs each request, including its body. Only requests
-    // without a body are verified here, and the router's own routes verify the others.
+    // The agent that publishes a region's apps to the routers signs each request, including its body. The body has
+    // not been read yet, so only a request without one can pass here. The routes that take a body verify it themselves.
     const request = { method, path: url, body: new Uint8Array() };
     const verified = await verifyRequest(authorization, request, authoritiesOf, wallMs());
     if ("refused" in verified) return verified;
@@ -108,9 +109,9 @@ export class Identifier {
   }
 
   /**
-   * Whether a member of this cluster signed the header for another port of this host. For example, routers send their
-   * identity headers to workers. If a worker replays one to a router on its own host, the host name matches, but the
-   * worker must not be taken for a router.
+   * Detects a replay by another agent on the same host, a "neighbour". Suppose that this agent is router A, and shares
+   * its host with a regional agent. Router B sends that agent an identity header, which the agent could replay to A in
+   * order to pose as B. The host name would match, so A also checks whether its peer signed for another port.
    */
   #isReplayedByNeighbour(addressee: Addressee, signer: CertificateOwner): boolean {
     const { cluster, isNeighbour } = this.#options;
@@ -140,25 +141,4 @@ export class Identifier {
     this.#verified.set(key, { caller, ...limits });
     return ifStillValid(caller);
   }
-}
-
-/**
- * Builds the caller for a verified certificate. `node` is set for a member, and undefined for an API client. A member
- * of another cluster is a guest.
- */
-function certificateCaller(owner: CertificateOwner, rules: IdentifierOptions): Caller {
-  const { name, right = "", cluster, node, id, authority, validFromMs, expiresMs } = owner;
-  const isClient = node === undefined;
-  const used = { kind: "certificate", id, name, fromMs: validFromMs, endMs: expiresMs } as const;
-  // Returns undefined while the certificate is valid. It runs for every request, so it also records each use.
-  const whyEnded = (): string | undefined => {
-    if (isClient) rules.onUsed?.(used);
-    if (rules.isRevoked(id)) return `its ${isClient ? "certificate" : "host"} was revoked`;
-    if (rules.wallMs() >= expiresMs) return "its certificate has expired";
-    const isTrusted = rules.authoritiesOf(cluster).some(({ fingerprint256 }) => fingerprint256 === authority);
-    return isTrusted ? undefined : `its certificate is not signed by any known CA of ${cluster}`;
-  };
-  const isOwnCluster = cluster === rules.cluster;
-  const member = { isMember: !isClient && isOwnCluster, isGuest: !isClient && !isOwnCluster };
-  return { name, level: isLevel(right) ? right : undefined, ...member, cluster, node, ids: [id], whyEnded };
 }

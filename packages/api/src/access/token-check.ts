@@ -85,25 +85,26 @@ export interface Term {
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
   const { isRevoked, wallMs } = rules;
   const isGrantNeeded = needsGrant(stored, rules);
-  const grantSigner = verifyGrant(stored, rules);
+  const creationSigner = verifyGrant(stored, rules);
 
-  // The token's first term is replaced by any takeover, and then prolonged by any extension.
-  const firstTerm = { endMs: stored.expiresMs, signers: "refused" in grantSigner ? [] : [grantSigner.id] };
-  const baseTerm = takeoverTermOf(stored, rules) ?? firstTerm;
-  const extendedTerm = termOf(stored.id, baseTerm.endMs, stored.extension, isGrantNeeded, rules);
-  const { endMs } = extendedTerm;
+  // Up to three records say when the token expires and who signed for that. A takeover replaces the record from the
+  // creation, so that the first signer no longer counts. An extension moves the expiry, and adds its own signer.
+  const atCreation: Term = { endMs: stored.expiresMs, signers: "refused" in creationSigner ? [] : [creationSigner.id] };
+  const beforeExtension = takeoverTermOf(stored, rules) ?? atCreation;
+  const afterExtension = termOf(stored.id, beforeExtension.endMs, stored.extension, isGrantNeeded, rules);
+  const { endMs } = afterExtension;
 
   // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
   const ownId = tokenId(stored.id);
   const { issuers = [] } = stored.origin ?? {};
-  const ids = [...new Set([ownId, ...baseTerm.signers, ...extendedTerm.signers, ...issuers])];
+  const ids = [...new Set([ownId, ...beforeExtension.signers, ...afterExtension.signers, ...issuers])];
 
   const defect = (): string | undefined => {
     const revokedId = ids.find(isRevoked);
     if (revokedId === ownId) return "the token was revoked";
     if (revokedId !== undefined) return `the token's issuer ${revokedId} was revoked`;
-    if (isGrantNeeded && "refused" in grantSigner)
-      return `the token needs an operator's signature, and ${grantSigner.refused}`;
+    if (isGrantNeeded && "refused" in creationSigner)
+      return `the token needs an operator's signature, and ${creationSigner.refused}`;
     return undefined;
   };
   const problem = (): string | undefined =>
@@ -129,7 +130,7 @@ export function fingerprintOf({ hash }: StoredToken): string {
 
 /**
  * Applies an extension to the expiry time `endMs`. The extension is ignored if it is not later, or if it needs an
- * operator's signature and has no valid one.
+ * operator's signature and has no valid one. The returned `signers` has at most the extension's own signer.
  */
 export function termOf(
   id: string,
@@ -142,15 +143,17 @@ export function termOf(
   if (extension === undefined || extension.expiresMs <= endMs) return unchanged;
   const { grant, expiresMs } = extension;
   if (!needsSignature) return { endMs: expiresMs, signers: [] };
-  const signer = grant && grantedBy(grant, extensionOf(id, expiresMs), cluster, authoritiesOf, wallMs());
-  return signer === undefined || "refused" in signer ? unchanged : { endMs: expiresMs, signers: [signer.id] };
+  if (!grant) return unchanged;
+  const signedData = extensionOf(id, expiresMs);
+  const signer = grantedBy(grant, signedData, cluster, authoritiesOf, wallMs());
+  return "refused" in signer ? unchanged : { endMs: expiresMs, signers: [signer.id] };
 }
 
 /** Returns the expiry time and the signer if an operator has taken the token over with a valid signature. */
 function takeoverTermOf(stored: StoredToken, { cluster, authoritiesOf, wallMs }: TokenRules): Term | undefined {
-  const keeper = stored.origin?.keeper;
-  if (keeper === undefined) return undefined;
-  const granted = takeoverOf(stored.id, fingerprintOf(stored), keeper.expiresMs);
-  const signer = grantedBy(keeper, granted, cluster, authoritiesOf, wallMs());
-  return "refused" in signer ? undefined : { endMs: keeper.expiresMs, signers: [signer.id] };
+  const takeover = stored.origin?.keeper;
+  if (takeover === undefined) return undefined;
+  const signedData = takeoverOf(stored.id, fingerprintOf(stored), takeover.expiresMs);
+  const signer = grantedBy(takeover, signedData, cluster, authoritiesOf, wallMs());
+  return "refused" in signer ? undefined : { endMs: takeover.expiresMs, signers: [signer.id] };
 }

@@ -1,8 +1,11 @@
 /**
- * Carries a cluster's current state over into a restored database file (an image), from which the cluster starts its
- * next generation, the period until the next restore. Users' data goes back in time, but members, tokens, events and
- * orders (administrative state, such as drains) must not. For example, a token that was revoked after the checkpoint
- * must stay revoked. The edits are ordinary writes, so they can be uploaded as an incremental checkpoint.
+ * Keeps a restore from reverting the cluster's administration together with its data. For example, a token that was
+ * revoked today must stay revoked when yesterday's checkpoint is restored.
+ *
+ * A restore first rebuilds the checkpoint as a database file, the "image". This file then edits the image, so that it
+ * has today's members, tokens, events and "orders" (drains and removals of workers). The cluster restarts from the
+ * result, which begins its next "generation". The edits are ordinary writes, so they can be uploaded as an incremental
+ * checkpoint.
  */
 import { hlcToMs, type RowWrite } from "@patina/base";
 import type { OrderKind } from "@patina/endpoints";
@@ -38,9 +41,8 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
 function carryOver(database: ReplicatedDatabase, state: CarriedOverState): string {
   const { members, events = [], isCopy, wallMs } = state;
   const { validTokenIds, tokenWrites } = compareTokens(database, state);
-  // The image's voters are its members that had not departed when the checkpoint was taken. Each one that does not
-  // remain a member gets a record (from `dropping`) which says that it was not running during the restore.
-  const absentNodes = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
+  // This must be read first, because the commit below deletes these nodes from the image's members.
+  const absentNodes = isCopy ? [] : nodesLostSinceCheckpoint(database, members);
   commitRows(database, wallMs, [
     ...deletionsOfObsoleteRecords(database, state, validTokenIds),
     ...tokenWrites,
@@ -50,6 +52,12 @@ function carryOver(database: ReplicatedDatabase, state: CarriedOverState): strin
   const absenceRecords = absentNodes.map((node) => database.members.dropping(node));
   commitRows(database, wallMs, [...absenceRecords, ...deletionsForRemovedWorkers(database), ...events]);
   return database.origin;
+}
+
+/** Returns the nodes that were running when the checkpoint was taken, but are not running during the restore. */
+function nodesLostSinceCheckpoint(image: ReplicatedDatabase, runningNow: ReadonlySet<string>): string[] {
+  const runningAtCheckpoint = image.members.voters();
+  return runningAtCheckpoint.filter((node) => !runningNow.has(node));
 }
 
 /** Returns the tokens that stay valid, and the writes for those that are new or changed since the checkpoint. */
@@ -67,7 +75,10 @@ function compareTokens(
   };
 }
 
-/** Each kind of record in a system table declares a restore policy, which decides whether the record is kept. */
+/**
+ * Returns deletions for the rows of Patina's own tables that must not survive the restore. A row's key tells its kind,
+ * and each kind has a policy. For example, a member's row is kept `if-running`, and that of its departure is `deleted`.
+ */
 function deletionsOfObsoleteRecords(
   database: ReplicatedDatabase,
   { members, isCopy }: CarriedOverState,
@@ -78,8 +89,7 @@ function deletionsOfObsoleteRecords(
     "in-same-store": () => !isCopy,
     "if-running": (node) => members.has(node),
     deleted: () => false,
-    // These two policies follow the cluster's current replicas instead of the image. Among the tables below, only the
-    // token table uses them, and `validTokenIds` already holds the result.
+    // In these tables, only tokens and their related records have the last two policies.
     present: (id) => validTokenIds.has(id),
     "in-any-copy": (id) => validTokenIds.has(id),
   };

@@ -61,17 +61,18 @@ function repairRows(
   localRows: readonly BucketRow[],
   peerRows: readonly BucketRow[],
 ): Repaired {
-  // A row is sound if it still matches its hash.
-  const soundPeerRows = new Map(
-    peerRows.filter(({ isSound }) => isSound).map((row) => [rowId(rows.table.name, row.key), row]),
-  );
+  const idOf = (row: BucketRow): string => rowId(rows.table.name, row.key);
+  const byId = (list: readonly BucketRow[]): Map<string, BucketRow> => new Map(list.map((row) => [idOf(row), row]));
+  // A row is sound if its values still match the hash that Patina stored with them.
+  const soundPeerRows = byId(peerRows.filter(({ isSound }) => isSound));
+  const damagedLocalRows = localRows.filter(({ isSound }) => !isSound);
+  // All of the peer's rows are checked too, since any of them may be missing here.
+  const suspects = byId([...damagedLocalRows, ...peerRows]);
+
   const changed: ChangedRow[] = [];
   let unresolved = 0;
-  // Check the damaged local rows, and all of the peer's rows, since any of those may be missing here.
-  const suspects = [...localRows.filter(({ isSound }) => !isSound), ...peerRows];
-  const distinctSuspects = new Map(suspects.map((row) => [rowId(rows.table.name, row.key), row]));
-  for (const { key } of distinctSuspects.values()) {
-    const outcome = repairRow(parts, rows, key, soundPeerRows.get(rowId(rows.table.name, key)));
+  for (const [id, { key }] of suspects) {
+    const outcome = repairRow(parts, rows, key, soundPeerRows.get(id));
     if (outcome === "unresolved") unresolved++;
     else if (outcome !== "nothing-to-do") changed.push(outcome);
   }

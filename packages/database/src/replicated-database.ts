@@ -4,6 +4,10 @@
  * the versions that it has applied. All methods are synchronous and have committed when they return, and callers pass
  * in the time.
  *
+ * For example, `commit` stores a client's UPDATE as version 7 of this origin and returns it as a change, which peers
+ * pass to `apply`. For a peer that missed it, `extract` rebuilds version 7 from the current rows. A change that cannot
+ * be applied is set aside in the "quarantine". Replicas check that they agree by a "digest", the sum of all row hashes.
+ *
  * Two connections are used, never at the same time: `sql` runs users' SQL with triggers that capture the changed rows,
  * and `plain` writes whole objects and replicated changes without triggers. Local writes are synced to disk, so an
  * acknowledged write survives a power failure. Replicated changes can be lost in a power failure, but then the record
@@ -82,12 +86,14 @@ export class ReplicatedDatabase {
   readonly #plain: Database;
   readonly #context: DatabaseContext;
   readonly #newDbId: () => DbId;
+  /** Wraps access to the file, and refuses writes after the disk has failed. */
   readonly #guard: WriteGuard;
   readonly #recentChanges: RecentChanges;
   readonly members: Members;
   /** The owners of rows, and recorded conflicts between them. */
   readonly owners: Owners;
   readonly schemas: Schemas;
+  /** Catches up by reading all rows of a peer, instead of single changes. */
   readonly merges: Merges;
   /** Controls the purging of tombstones, and records what has been purged. */
   readonly deletions: Deletions;
@@ -101,6 +107,7 @@ export class ReplicatedDatabase {
   /** Administrative state, such as drains and removals. */
   readonly orders: WorkerOrders;
   readonly workerRows: WorkerRows;
+  /** Deletes the rows of an automatically removed host, and brings them back if it returns. */
   readonly droppedRows: DroppedRows;
   readonly registrars: Registrars;
   /** Machines that moved to or from another region. */
@@ -118,9 +125,9 @@ export class ReplicatedDatabase {
   constructor(options: DatabaseOptions) {
     const limits = options.limits ?? defaultDatabaseLimits;
     const { schemaSql } = options;
-    const readFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
+    const readSchemaFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
     // Validate the schema before creating the file. A leftover empty file would keep the next start from restoring.
-    if (!existsSync(options.path)) assertUsable(readFiles());
+    if (!existsSync(options.path)) assertUsable(readSchemaFiles());
     const [sql, plain] = openBoth(options.path, limits, options.walAutocheckpointPages ?? 1000);
     this.#sql = sql;
     this.#plain = plain;
@@ -132,7 +139,7 @@ export class ReplicatedDatabase {
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
       const previousSchemaSql = readMeta(sql, "schema");
       const adoption = new Adoption(sql, unknownData);
-      const schema = adoption.open(readFiles);
+      const schema = adoption.open(readSchemaFiles);
       const db = adoptDbId(sql, options.node, options.newDbId);
       this.#newDbId = options.newDbId;
       const self = originId(options.node, db);
@@ -176,6 +183,7 @@ export class ReplicatedDatabase {
     }
   }
 
+  /** The readers and writers that depend on the schema. `#activeSchema.rebuild()` replaces them. */
   get #engine(): Engine {
     return this.#context.engine;
   }
@@ -254,7 +262,8 @@ export class ReplicatedDatabase {
 
   /**
    * Merges changes of other origins, and marks them as held in the same transaction. `empties` are versions whose rows
-   * have all been overwritten, and `dependencies` come from the sender's method of that name. Throws like `commit`.
+   * have all been overwritten. The sender omits overwritten rows, so this database is incomplete until it also holds
+   * the versions that overwrote them, which `dependencies` cover. Throws like `commit`.
    */
   apply(
     changes: readonly Change[],

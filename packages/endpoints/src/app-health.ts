@@ -17,16 +17,24 @@ export const NO_MACHINES: AppHealth = { passing: 0, failing: 0, silent: 0 };
  */
 export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINES): AppHealth {
   const health = { ...before };
-  for (const { isStarted, check, reason } of machines) {
-    // A failed check takes a machine out of the started state, so only its check tells it from a stopped machine.
-    const isStopped = !isStarted && !isFailing(check);
-    if (isStopped) continue;
-    // `reason` is set if the machine's worker, registrar or region makes it unhealthy, whatever its own state is.
-    // `canFailOpen` matches an unreachable worker or registrar. Reasons such as a drain leave the machine uncounted.
-    if (reason === undefined) health[isStarted ? "passing" : "failing"]++;
-    else if (canFailOpen(reason) || reason === "unconfirmed") health.silent++;
+  for (const machine of machines) {
+    const category = categoryOf(machine);
+    if (category !== undefined) health[category]++;
   }
   return health;
+}
+
+/** Returns undefined for a machine that is not counted. */
+function categoryOf({ isStarted, check, reason: externalProblem }: ListedMachine): keyof AppHealth | undefined {
+  // A failed check also clears `isStarted`, so only the check tells a failing machine from a stopped one.
+  const isStopped = !isStarted && !isFailing(check);
+  if (isStopped) return undefined;
+
+  // An external problem lies with the machine's worker, its region or its registrar (the process that runs its checks).
+  if (externalProblem === undefined) return isStarted ? "passing" : "failing";
+  const isWorkerOrRegistrarUnreachable = canFailOpen(externalProblem);
+  if (isWorkerOrRegistrarUnreachable || externalProblem === "unconfirmed") return "silent";
+  return undefined; // For example, the worker is drained.
 }
 
 /** Whether failed checks have left the app without a healthy machine. False for an app that was scaled down to zero. */

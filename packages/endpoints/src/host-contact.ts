@@ -1,7 +1,9 @@
 /**
- * Follows this agent's contact with one host of its region, and derives the host's presence from it. `WorkerHealth`
- * keeps one `HostContact` per host. Grace periods keep routine events from moving traffic:
+ * Tracks how long one host of this region has been unreachable, and derives its "presence", which decides whether its
+ * machines get traffic. Grace periods keep routine events from moving traffic. For example, an agent that stops for an
+ * upgrade has a minute to return. `WorkerHealth` keeps one `HostContact` per host.
  *
+ *   the host's agent is             presence
  *   reachable                       `up`
  *   stopped cleanly                 `restarting` for a minute, then `stopped`
  *   not heard of since our start    `awaited` for 20 s, then `silent`
@@ -35,11 +37,7 @@ export class HostContact {
   observe(agent: AgentSeen, nowMs: number): Presence {
     this.#unreachableSinceMs = isAgentReachable(agent) ? undefined : (this.#unreachableSinceMs ?? nowMs);
     const presence = presenceByContact(agent, this.unreachableForMs(nowMs));
-    if (presence === "gone") {
-      // A host that is `gone` only because it was renamed, or because the region was restored, skips `catching-up`.
-      const isRenamedOrRestored = agent.isFormerName === true || agent.awaitedForMs !== undefined;
-      if (!isRenamedOrRestored) this.#mustCatchUp = true;
-    }
+    if (presence === "gone" && wasEvictedForAbsence(agent)) this.#mustCatchUp = true;
     const countsAsAbsent = HOST_STATES[presence].isMissed;
     if (countsAsAbsent) return presence;
 
@@ -48,6 +46,13 @@ export class HostContact {
     this.#mustCatchUp = false;
     return presence;
   }
+}
+
+/** Two other events also make an agent count as evicted, although it has not been away: a renaming, and a restore. */
+function wasEvictedForAbsence(agent: AgentSeen): boolean {
+  const wasRenamed = agent.isFormerName === true;
+  const wasEvictedByRestore = agent.awaitedForMs !== undefined;
+  return !wasRenamed && !wasEvictedByRestore;
 }
 
 function presenceByContact(agent: AgentSeen, awayForMs: number): Presence {

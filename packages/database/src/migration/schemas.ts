@@ -1,7 +1,8 @@
 /**
- * The schema operations that a database offers as `ReplicatedDatabase.schemas`. Callers can read the current schema and
- * its history, and find out whether this member has adopted the latest version. Schema versions are replicated rows, so
- * `plan` and `drop` change nothing themselves, but return a write for the caller to commit.
+ * The database's side of the `patina schema` commands: reading the schema, planning a change, and erasing removed data.
+ *
+ * Each version of the schema is a replicated row. To add a column, for example, the caller gets such a row from `plan`
+ * and commits it. Every member that receives the row then "adopts" the version, by migrating its own SQLite tables.
  */
 import type { AppError, NodeId, RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -39,7 +40,7 @@ export class Schemas {
     return this.#parts.adoption.problem;
   }
 
-  /** Set if the schema files extend the database's schema, but existing rows violated them when it was opened. */
+  /** Set if the agent's schema files add to the schema, but were refused at startup because of existing rows. */
   get refusedFiles(): RefusedFiles | undefined {
     return this.#parts.adoption.refusedFiles;
   }
@@ -78,14 +79,15 @@ export class Schemas {
    * member. Throws `bad-request` for names that are not hidden.
    */
   drop(names: readonly string[]): RowWrite {
-    return schemaWrite(
-      dropVersion(schemaHistory(this.#parts.db), names, hiddenNames(this.#parts.db), this.#parts.author),
-    );
+    const { db, author } = this.#parts;
+    const version = dropVersion(schemaHistory(db), names, hiddenNames(db), author);
+    return schemaWrite(version);
   }
 
   /**
-   * Extends each write of a schema version with a separate row (a record) for each name that it drops or column that it
-   * adds. The version may lose to a concurrent one, but its records survive, so all members erase the same data.
+   * Extends each write of a schema version with a separate row (a record) for each dropped name and added column. If
+   * two members write version 5 at once, only one version survives. The records of both survive, so that all members
+   * still erase the same data.
    */
   withRecords(writes: readonly Write[]): readonly Write[] {
     return writes.map((write) => withRecords(this.#parts.db, this.#schema, write));

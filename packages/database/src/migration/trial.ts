@@ -43,8 +43,9 @@ export function planChange(db: Database, change: SchemaChange): PlannedSchema {
   const current = parseSchema(must(readMeta(db, "schema"), "a schema"));
   const history = schemaHistory(db);
   const { plan, next } = nextVersion(current, history, change);
-  if (next !== undefined) tryAll(db, current, parseSchema(next.sql));
-  return { plan, version: next?.version ?? history[0]?.version ?? 0, write: next && schemaWrite(next) };
+  if (next === undefined) return { plan, version: history[0]?.version ?? 0, write: undefined };
+  tryAll(db, current, parseSchema(next.sql));
+  return { plan, version: next.version, write: schemaWrite(next) };
 }
 
 /** Returns an error if existing rows violate the schema. Throws `disk-full` if there is no room for the copies. */
@@ -74,23 +75,10 @@ function tryGroup(db: Database, touched: ReadonlyMap<string, RowsToCopy>, curren
   const copy = new Database(""); // In memory while it is small, then in a temporary file that has no name.
   try {
     copy.exec("BEGIN");
-    createEngineTables(copy);
-    copyRows(db, copy, "_patina_hidden", "all"); // The definitions of removed tables and columns, which may return.
-    const touchedByStoredName = new Map([...touched].map(([name, rowsToCopy]) => [rowsTable(name), rowsToCopy]));
-    // Tables are sorted first, so that they exist before their indexes are created.
-    const objects = db.prepare(
-      "SELECT type, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL ORDER BY type <> 'table'",
-    );
-    for (const [type, table, sql] of objects.raw().all() as [string, string, string][]) {
-      const rowsToCopy = touchedByStoredName.get(table.toLowerCase());
-      if (rowsToCopy === undefined || type === "trigger") continue;
-      copy.exec(sql);
-      if (type === "table") copyRows(db, copy, table, rowsToCopy);
-    }
-    changeTables(copy, onlyTouched(current), onlyTouched(wanted), {
-      columns: new UnknownColumns(copy),
-      rows: new UnknownRows(copy),
-    });
+    copyTables(db, copy, touched);
+    // A migration needs the side tables for data that does not fit the schema. In the copy, they start empty.
+    const sideTables = { columns: new UnknownColumns(copy), rows: new UnknownRows(copy) };
+    changeTables(copy, onlyTouched(current), onlyTouched(wanted), sideTables);
   } catch (cause) {
     // A fatal error, such as a full disk, says nothing about the schema. Any other error is a reason to refuse it.
     if (!isFatal(cause)) throw refusalOf(cause);
@@ -100,6 +88,24 @@ function tryGroup(db: Database, touched: ReadonlyMap<string, RowsToCopy>, curren
     });
   } finally {
     copy.close();
+  }
+}
+
+/** Fills an empty database with Patina's bookkeeping tables, and with the `touched` tables and their indexes. */
+function copyTables(from: Database, to: Database, touched: ReadonlyMap<string, RowsToCopy>): void {
+  createEngineTables(to);
+  copyRows(from, to, "_patina_hidden", "all"); // The definitions of removed tables and columns, which may return.
+  // A user's table `machines` is a view, whose rows are stored in `_patina_rows_machines`.
+  const touchedByStoredName = new Map([...touched].map(([name, rowsToCopy]) => [rowsTable(name), rowsToCopy]));
+  // Tables are sorted first, so that they exist before their indexes are created.
+  const definitions = from.prepare(
+    "SELECT type, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL ORDER BY type <> 'table'",
+  );
+  for (const [type, table, createSql] of definitions.raw().all() as [string, string, string][]) {
+    const rowsToCopy = touchedByStoredName.get(table.toLowerCase());
+    if (rowsToCopy === undefined || type === "trigger") continue;
+    to.exec(createSql);
+    if (type === "table") copyRows(from, to, table, rowsToCopy);
   }
 }
 

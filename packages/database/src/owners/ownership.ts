@@ -1,11 +1,13 @@
 /**
- * Keeps the records of row ownership up to date, for both local writes and replicated changes. A row's owner is the
- * only worker that may write it, and each change of owner starts a new epoch. There are two kinds of records:
+ * Keeps the records by which Patina reports that two workers have competed for a row. A row's owner is the only worker
+ * that may write it, and the row's `epoch` counts its changes of owner. Suppose that worker A is cut off from the
+ * region, and worker B takes over one of its rows. Two kinds of conflict can follow, which go into `conflictLog`:
  *
- * - A mark accompanies a row. It has the timestamp of the last state that the new owner had seen (`cut`), and for a
- *   deleted row also the last owner.
- * - A conflict is reported to operators. Either two workers claimed a row without knowing of each other (a contested or
- *   `doubtful` row), or a write lost to a new owner who had not seen it (a `fenced` write).
+ * - A keeps writing the row. These writes lose to B, who never saw them, and are called `fenced`.
+ * - Worker C takes the row over too, without knowing of B. The row is contested, which reports call `doubtful`.
+ *
+ * To detect them, a mark is stored beside the row. It has the timestamp of the last write that B had seen (`cut`), and
+ * for a deleted row also the last owner.
  *
  * A local write calls `authorize` and then `noteWritten`. A replicated row calls `record` if it conflicts with the
  * local state, and `noteMerged` if it wins.
@@ -90,9 +92,11 @@ export class Owners {
     const conflicts: OwnershipConflict[] = [];
     if (isContested) {
       const found = { kind: "doubtful", table, key, epoch, owner, other: loser.owner } as const;
-      if (this.conflictLog.recordContested(db, keyBytes, found)) conflicts.push(found);
+      const isNew = this.conflictLog.recordContested(db, keyBytes, found);
+      if (isNew) conflicts.push(found);
     }
     if (isFenced) {
+      // These identify the lost write: its writer's id, which begins with the node id, and its transaction number.
       const { origin, version } = loser.stamp;
       const isOurs = origin.startsWith(this.self.node);
       const found = { kind: "fenced", table, key, origin, version, owner, epoch, isOurs } as const;

@@ -11,9 +11,11 @@
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
 export interface RowState {
+  /** The write's timestamp, which also names its epoch and its writer (`origin`). */
   readonly stamp: Stamp;
   /** The row's owner, or its last owner if the row is deleted. Undefined if it has none. */
   readonly owner: string | undefined;
+  /** The hand-over timestamp: the last write of the previous epoch that this owner had seen when it got the row. */
   readonly cut: HandoverStamp | undefined;
   readonly isDeleted: boolean;
 }
@@ -58,26 +60,35 @@ function areCompetingClaims(a: RowState, b: RowState): boolean {
  * whenever it may have been, because a worker must not miss that it has lost a row.
  */
 function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
-  const isOwnWrite = originNode(loser.stamp.origin) === self.node;
-  const { cut, stamp } = winner;
-  // Within one epoch, our write is fenced if it lost to another owner, or to another node with our worker's name.
-  if (stamp.epoch === loser.stamp.epoch) {
-    return isOwnWrite && (winner.owner !== loser.owner || hasSameWorkerName(winner, self));
+  const ownerChanges = winner.stamp.epoch - loser.stamp.epoch;
+  if (ownerChanges === 0) {
+    return isWrittenHere(loser, self) && (winner.owner !== loser.owner || hasSameWorkerName(winner, self));
   }
-  if (cut === undefined) return false; // The epoch came from an explicit timestamp, not from a change of owner.
-  const previousEpoch = stamp.epoch - 1;
-  // The owner has changed more than once since the losing write, so the relevant hand-over timestamp is unknown. Assume
-  // that our own write was fenced, unless it gave the row to another worker.
-  if (loser.stamp.epoch < previousEpoch) {
-    const gaveRowAway = loser.owner !== undefined && loser.owner !== self.worker;
-    return isOwnWrite && !gaveRowAway;
-  }
-  // A write after the hand-over timestamp cannot have been seen by the new owner.
-  if (compareStamps(loser.stamp, { ...cut, epoch: previousEpoch }) > 0) return true;
-  // The write is no later than the last state that the new owner saw. If we wrote as the owner, that state should be
-  // ours too. If it is another node's, our write had already lost to that node, and must still be reported.
-  const wroteAsOwner = isOwnWrite && loser.owner === self.worker;
-  return wroteAsOwner && originNode(cut.origin) !== self.node;
+
+  const lastSeenByNewOwner = winner.cut;
+  // A client may also raise the epoch by giving an explicit timestamp. No owner has then lost the row.
+  if (lastSeenByNewOwner === undefined) return false;
+  if (ownerChanges === 1) return wasMissedByNextOwner(loser, lastSeenByNewOwner, self);
+
+  // The row went from A to B to C. We know what C had seen, but not whether B had seen A's write. If we are A, assume
+  // that B had not, unless this very write gave the row away.
+  const gaveRowAway = loser.owner !== undefined && loser.owner !== self.worker;
+  return isWrittenHere(loser, self) && !gaveRowAway;
+}
+
+/** `lastSeen` is the latest write of the loser's epoch that the next owner knew of. */
+function wasMissedByNextOwner(loser: RowState, lastSeen: HandoverStamp, self: Self): boolean {
+  const isAfterLastSeen = compareStamps(loser.stamp, { ...lastSeen, epoch: loser.stamp.epoch }) > 0;
+  if (isAfterLastSeen) return true;
+
+  // An earlier write can be fenced too. We write as the owner at time 10, a rival in the same epoch writes at 15, and
+  // the next owner takes over the rival's state. Our write had already lost to the rival, and must still be reported.
+  const wroteAsOwner = isWrittenHere(loser, self) && loser.owner === self.worker;
+  return wroteAsOwner && originNode(lastSeen.origin) !== self.node;
+}
+
+function isWrittenHere({ stamp }: RowState, self: Self): boolean {
+  return originNode(stamp.origin) === self.node;
 }
 
 /**

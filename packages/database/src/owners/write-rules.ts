@@ -18,6 +18,7 @@ import type { Self } from "./resolve.js";
 import { type OwnershipMark, type OwnershipMarks } from "../rows/ownership-marks.js";
 import type { Origins } from "../log/origins.js";
 import type { PendingRow } from "../rows/pending-row.js";
+import type { Clock } from "../rows/row-clock.js";
 
 export class WriteRules {
   readonly #self: Self;
@@ -32,31 +33,39 @@ export class WriteRules {
 
   /** Assigns a local write its epoch and ownership mark. Throws `not-owner` if this worker may not make the write. */
   authorize(db: Database, row: PendingRow): PendingRow {
-    // `row` is the pending write, `row.rows` its table, and `row.before` the timestamp of the row that it replaces.
-    const { table } = row.rows;
+    const { rows: tableRows, before: existingStamp, keyBytes, hlc: explicitTimestamp } = row;
+    const { table } = tableRows;
     // A table without an owner column has no rules to enforce, so the write just keeps any mark that the row has.
-    if (!row.rows.hasOwners) return withMark(row, this.#marks.read(db, table.name, row.keyBytes, row.epoch));
-    if (row.hlc !== undefined) throw explicitTimestampError(table.name);
+    if (!tableRows.hasOwners) return withMark(row, this.#marks.read(db, table.name, keyBytes, row.epoch));
+    if (explicitTimestamp !== undefined) throw explicitTimestampError(table.name);
 
-    const exists = row.before !== undefined;
-    const tombstone = row.hasTombstone ? row.rows.tombstone(row.keyBytes) : undefined;
-    const lastWrite = row.before ?? tombstone;
-    const mark = lastWrite && this.#marks.read(db, table.name, row.keyBytes, lastWrite.epoch);
-    // A deleted row has no owner column, so its last owner comes from the mark.
-    const owner = exists ? row.ownerBefore : mark?.owner;
-    const nextOwner = this.#ownerAfter(row, owner);
+    const exists = existingStamp !== undefined;
+    const tombstone = row.hasTombstone ? tableRows.tombstone(keyBytes) : undefined;
+    const lastWrite = existingStamp ?? tombstone;
+    const storedMark = lastWrite && this.#marks.read(db, table.name, keyBytes, lastWrite.epoch);
+    // Nobody owns a deleted row, so any worker may recreate it. Its mark still names the last owner, because recreating
+    // the row for a different worker is a change of owner.
+    const currentOwner = exists ? row.ownerBefore : undefined;
+    const lastOwner = exists ? currentOwner : storedMark?.owner;
+    const nextOwner = this.#ownerAfter(row, lastOwner);
 
-    // Patina itself may delete a row on its owner's behalf, for example when it removes the worker.
-    const deletesExistingRow = exists && isDeletion(row);
-    if (deletesExistingRow && row.asOwner === true) return withMark(row, mark);
-    this.#assertAllowed(row, exists ? owner : undefined, nextOwner);
+    // Patina itself may delete any row, for example when it removes the worker.
+    const deletesOnOwnersBehalf = exists && isDeletion(row) && row.asOwner === true;
+    if (deletesOnOwnersBehalf) return withMark(row, storedMark);
+    this.#assertAllowed(row, currentOwner, nextOwner);
 
     // A key without any history starts in the first epoch, and needs no mark.
     if (lastWrite === undefined) return row;
-    if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: lastWrite.epoch }, mark);
-    // The owner changes, or the row is claimed, so a new epoch begins after the last known state.
-    const cut = { hlc: lastWrite.hlc, origin: this.#origins.originOf(lastWrite.origin), version: lastWrite.version };
-    return withMark({ ...row, epoch: lastWrite.epoch + 1, beginsEpoch: true }, { cut });
+    const needsNewEpoch = nextOwner !== lastOwner || row.isClaim === true;
+    if (needsNewEpoch) return this.#inNewEpoch(row, lastWrite);
+    return withMark({ ...row, epoch: lastWrite.epoch }, storedMark);
+  }
+
+  /** Returns the write in the epoch after that of `lastWrite`, marked as having seen `lastWrite`. */
+  #inNewEpoch(row: PendingRow, lastWrite: Clock): PendingRow {
+    const writerId = this.#origins.originOf(lastWrite.origin);
+    const handoverStamp = { hlc: lastWrite.hlc, origin: writerId, version: lastWrite.version };
+    return withMark({ ...row, epoch: lastWrite.epoch + 1, beginsEpoch: true }, { cut: handoverStamp });
   }
 
   /** A deletion leaves the owner as it is, unless it is also a claim. */

@@ -9,6 +9,10 @@
  *   present           it keeps its current value
  *   deleted           it is deleted
  *
+ * Several kinds can share a table, because the form of a row's key tells its kind. For example, the key `n1/gone` in
+ * the members table matches `<node>/gone`, so that row is the `departure` of the node n1. A placeholder that ends in
+ * dots may contain slashes. `lifetime` is only documentation. In it, a "generation" lasts until the next restore.
+ *
  * The records in the token table are declared in `access-records.ts`.
  */
 import { KeyForm, type RecordKind } from "./kind.js";
@@ -52,9 +56,9 @@ const inOrdersTable = (form: string) => ({
 const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
 
 /**
- * The records in the members table, whose details are in the column `db`. Earlier releases treat a kind that they do
- * not know as an evicted member. This table is excluded from the data digest, so recording an event does not change the
- * digest.
+ * The records in the members table. Its column `db` has a member's database id, and other kinds reuse that column for
+ * their details. Earlier releases treat a kind that they do not know as an evicted member. The checksum of the
+ * cluster's data leaves this table out, so recording an event does not change it.
  */
 export const MEMBER_RECORDS = {
   event: {
@@ -116,7 +120,10 @@ export const ORDER_RECORDS = {
     details: emptyCodec,
     lifetime: "until its host has obeyed; counts for an hour",
   },
-  /** This record is always written as inactive, so agents do not keep it in memory. */
+  /**
+   * Lists the rows that a host's automatic removal deleted, so that the host can write them back if it returns. It is
+   * always written as inactive, so agents do not keep it in memory.
+   */
   drop: {
     ...inOrdersTable("dropped/<write...>"),
     details: dropCodec,
@@ -133,11 +140,13 @@ export const OTHER_RECORDS = {
     lifetime: "the latest of each level",
     restore: "in-same-store",
   },
+  /** A machine has moved to or from another region. */
   move: {
     ...inOwnTable(RECORD_TABLES.moves, "id"),
     lifetime: "until the move has expired",
     restore: "as-checkpointed",
   },
+  /** The state of a registrar, the process that registers and health-checks a worker's machines. */
   lease: {
     ...inOwnTable(RECORD_TABLES.registrars, "source"),
     lifetime: "until its registrar leaves, or its scheduler releases it",

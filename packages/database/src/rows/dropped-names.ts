@@ -1,13 +1,14 @@
 /**
- * Filters the data of dropped tables and columns out of local writes and replicated changes, so that erased data cannot
- * return. Data with a timestamp from before the drop is removed, however late it arrives. A dropped name can be used
- * again, and later data belongs to the new table or column of that name.
+ * Keeps data that `patina schema drop` has erased from returning through a local write or a delayed replicated change.
+ * A dropped table or column may be added again under the same name, so the timestamp (`hlc`) of a write decides what
+ * happens to its data. For a column that was dropped at time 10 (`drop.before`) and added at 20 (`drop.shownFrom`):
  *
- * For a column that was dropped at time 10 (`drop.before`) and added again at time 20 (`drop.shownFrom`):
+ *   written at 5    The value belongs to the old column, and is erased.
+ *   written at 15   Its writer had not yet heard of the drop. The value is kept, but never shown.
+ *   written at 25   The value belongs to the new column.
  *
- *   a value written at 5    is dropped, and also stale: it is erased
- *   a value written at 15   is only stale: it is kept beside the row as an "unknown column", and never shown
- *   a value written at 25   belongs to the new column
+ * The first two are called stale. A value that is kept out of sight goes into the row's `unknownColumns`, a list of
+ * names and values that is stored outside the table. A row's `state` is all its values, encoded for replication.
  */
 import type { Hlc } from "@patina/base";
 import type { RowChange } from "./body-codec.js";
@@ -70,9 +71,10 @@ export class DroppedNames {
     const { rows, values, before: previousWrite, todo } = row;
     const { table } = rows;
     if (values === undefined || !this.#columns.has(table.name)) return row;
-    // A row without a previous state counts as old, because SQL may have moved it here from another key with its
-    // values.
-    const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, previousWrite?.hlc ?? 0n);
+    // Values that the write carries over date from the previous write. If this key has none, assume the oldest time,
+    // because an UPDATE of the primary key may have brought the values from another row.
+    const valuesWrittenAt = previousWrite?.hlc ?? 0n;
+    const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, valuesWrittenAt);
     // Old values can be in two places: in hidden columns, which have left the schema but are still in the SQLite table,
     // and among the unknown columns beside the row.
     const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {

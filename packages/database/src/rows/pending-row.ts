@@ -51,8 +51,9 @@ export interface PendingRow {
 }
 
 /**
- * Returns the unknown columns that a row keeps after a local write. A value that was kept aside because it did not fit
- * an existing column is discarded once that column gets a value other than its default.
+ * Returns the values that stay set aside after a local write. For example, a peer sent the number 5 for a column that
+ * is TEXT here, so the 5 was set aside and the column shows its default. Once a local write gives that column another
+ * value, the 5 is obsolete. The value of a column that this table lacks is always kept.
  */
 export function unknownColumnsLeft(
   table: Table,
@@ -82,7 +83,9 @@ export function isUnchanged(
   before: HashedClock,
   state: Uint8Array,
 ): boolean {
-  return rowHash(table.name, key, { ...before, origin: origins.originOf(before.origin) }, state) === before.hash;
+  // The hash covers the timestamp too, with the writer's full id in place of the local number that the row stores.
+  const oldTimestamp = { ...before, origin: origins.originOf(before.origin) };
+  return rowHash(table.name, key, oldTimestamp, state) === before.hash;
 }
 
 export function changedRow({ rows, key, state, values, appBefore }: PendingRow): ChangedRow {

@@ -77,7 +77,10 @@ export class TableRows extends RoleColumns {
     };
   }
 
-  /** Whether this version wrote the row, or undefined if there is no row with a timestamp. Much faster than `read`. */
+  /**
+   * Whether the row was last written by transaction number `version` of the writer `origin`. Returns undefined if there
+   * is no row with a timestamp. Much faster than `read`.
+   */
   isWrittenBy(key: readonly SqlValue[], origin: number, version: number): boolean | undefined {
     const matches = this.#sql.isWrittenBy.on(this.#db).get(origin, version, ...key) as number | undefined;
     return matches === undefined ? undefined : matches === 1;
@@ -127,14 +130,17 @@ export class TableRows extends RoleColumns {
     const { values: columns } = this.table;
     const storedValues = must(this.read(key, keyBytes), "a row just written").values;
     const convertedColumns = changedColumns(storedValues, values);
-    const fitting = values.map((value, i) =>
-      convertedColumns.includes(i) ? must(columns[i], "a column").defaultValue : value,
-    );
-    if (convertedColumns.length > 0) this.update(key, convertedColumns, fitting, clock);
-    const unfit = convertedColumns.map((i): UnknownColumn => [must(columns[i], "a column").name, values[i] ?? null]);
-    const sortedByName = [...unknownColumns, ...unfit].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    const valuesInTable = [...values];
+    const originalsKeptAside: UnknownColumn[] = [];
+    for (const i of convertedColumns) {
+      const { name, defaultValue } = must(columns[i], "a column");
+      valuesInTable[i] = defaultValue;
+      originalsKeptAside.push([name, values[i] ?? null]);
+    }
+    if (convertedColumns.length > 0) this.update(key, convertedColumns, valuesInTable, clock);
+    const sortedByName = [...unknownColumns, ...originalsKeptAside].sort((a, b) => (a[0] < b[0] ? -1 : 1));
     this.clearUnknown(keyBytes, sortedByName);
-    return fitting;
+    return valuesInTable;
   }
 
   /** Throws `bad-request` if a user's SQL has stored text that is not valid UTF-8. */
@@ -175,7 +181,10 @@ export class TableRows extends RoleColumns {
     dropTombstone(this.#db, this.table.name, keyBytes);
   }
 
-  /** If a row leaves the app `before`, records the timestamp for that app, since none of its rows will carry it. */
+  /**
+   * The time of an app's latest change is read from its rows, and must never decrease. If a row moves from the app
+   * `before` to another app, it takes its timestamp along, so this stores the time separately for the old app.
+   */
   noteAppLeft(before: string | undefined, after: string | undefined, hlc: Hlc): void {
     if (before !== undefined && before !== after) raiseAppHigh(this.#db, this.table.name, before, hlc);
   }

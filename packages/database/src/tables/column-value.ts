@@ -20,7 +20,7 @@ export interface TypedColumn {
   readonly kind: ColumnKind;
 }
 
-const AS_TEXT = "Store it in a TEXT column, which keeps it as it is written.";
+const USE_TEXT_HINT = "Store it in a TEXT column, which keeps it as it is written.";
 const TRUE = /^(true|t|yes|y|on)$/i;
 const FALSE = /^(false|f|no|n|off)$/i;
 
@@ -45,12 +45,13 @@ export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
     case "decimal":
       return decimalOf(column, numeral(column, value));
     case "time":
+      // A time may be a number, or text such as "2027-01-01", which is stored as it is.
       return looksNumeric(value) ? decimalOf(column, numeral(column, value)) : value;
     case "json":
     case "other":
       // In these columns, SQLite turns numeric text into a number. That is harmless for "7", but would change "007".
       if (!looksNumeric(value) || plainNumber(String(value)) !== undefined) return value;
-      throw refusal(column, value, "which SQLite would turn into a number in a column of this type", AS_TEXT);
+      throw refusal(column, value, "which SQLite would turn into a number in a column of this type", USE_TEXT_HINT);
   }
 }
 
@@ -58,7 +59,7 @@ function looksNumeric(value: SqlValue): boolean {
   return typeof value === "string" && isDecimal(value.trim());
 }
 
-/** The value as the text of a number. */
+/** Returns the value as the text of a number, with "1" for true and "0" for false. Throws for "four" and "007". */
 function numeral(column: TypedColumn, value: string | number | bigint): string {
   const text = String(value).trim();
   if (/^(true|false)$/i.test(text)) return TRUE.test(text) ? "1" : "0";
@@ -76,7 +77,7 @@ function numeral(column: TypedColumn, value: string | number | bigint): string {
 function integerOf(column: TypedColumn, text: string): bigint {
   const integer = exactInteger(text);
   if (integer !== undefined) return integer;
-  if (Math.abs(Number(text)) >= 2 ** 63) throw refusal(column, text, "which does not fit in 64 bits", AS_TEXT);
+  if (Math.abs(Number(text)) >= 2 ** 63) throw refusal(column, text, "which does not fit in 64 bits", USE_TEXT_HINT);
   throw refusal(column, text, "not a whole number", "Round it, or use a REAL column.");
 }
 
@@ -92,7 +93,7 @@ function realOf(column: TypedColumn, text: string): number {
   const real = Number(text);
   // The API's own spelling of infinity is accepted, so that a row which was read can be written back.
   if (exactReal(text) !== undefined || valueToJson(real) === text) return real;
-  if (!Number.isFinite(real)) throw refusal(column, text, "which is too large for a number", AS_TEXT);
+  if (!Number.isFinite(real)) throw refusal(column, text, "which is too large for a number", USE_TEXT_HINT);
   throw refusal(column, text, `which would be rounded to ${real}`, "Round it, or use a TEXT column.");
 }
 

@@ -1,9 +1,12 @@
 /**
- * Lists when tables and columns were dropped from a cluster's schema, and when they were added again. `readDrops` uses
- * these events to decide which data must be erased. They have two sources, both in the replicated schema table:
+ * Works out when tables and columns were dropped from a cluster's schema, and when they were added again. After
+ * `patina schema drop machines.note`, every agent must erase the values written before the drop, but keep those of a
+ * later column with the same name. The times come from two kinds of rows in the replicated schema table:
  *
- * - Records, which are rows with a text such as "dropped 7 machines.note", where 7 is the schema version.
- * - The list of dropped names in each schema version. Earlier releases write only this list, and no records.
+ * - A schema version has the schema's SQL and a list of dropped names, which later versions inherit.
+ * - A record notes a single event, with a text such as "dropped 7 machines.note", where 7 is the schema version.
+ *
+ * Earlier releases write no records, so their drops and additions must be inferred from the lists.
  */
 import type { Hlc } from "@patina/base";
 
@@ -36,42 +39,54 @@ export function eventInRecord({ sql, hlc }: SchemaRow): DropEvent {
 }
 
 /**
- * Derives drops and additions from the lists of dropped names in the schema versions.
+ * Infers events from the schema versions, given oldest first. Suppose that versions 7 and 8 list `machines.note`:
  *
- * Suppose that versions 7 and 8 list `machines.note`:
- *
- * - If the drop has a record, that record supplies the `dropped` event. The result has only an `added` event, at the
- *   first later version that uses the name again.
- * - Without a record, the result has a `dropped` event at version 7. Once a version 9 stops listing the name, that
- *   event moves to version 9, so that the data is erased again. Only the latest drop of a name counts.
+ *   the drop has   what follows                      inferred event
+ *   a record       nothing                           none, because the record already tells of the drop
+ *   a record       version 9 uses the name again     `added` at version 9
+ *   no record      nothing                           `dropped` at version 7
+ *   no record      version 9 stops listing the name  `dropped` at version 9, which erases all data written until then
  */
 export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
   const events: DropEvent[] = [];
-  // The names that are dropped as of the version being examined, with the time at which each was first listed.
-  const dropped = new Map<string, { readonly since: Hlc; readonly hasRecord: boolean }>();
-  for (const { listed, sql, hlc } of versions) {
-    for (const [name, { hasRecord }] of dropped) {
-      if (listed.has(name)) continue;
-      if (!hasRecord) {
-        events.push({ kind: "dropped", name, hlc });
-        dropped.delete(name);
-      } else if (usesName(sql, name)) {
-        events.push({ kind: "added", name, hlc });
-        dropped.delete(name);
-      }
+  const dropsInForce = new Map<string, DropInForce>();
+  for (const version of versions) {
+    for (const [name, drop] of dropsInForce) {
+      const event = eventIfNameReturns(name, drop, version);
+      if (event === undefined) continue;
+      events.push(event);
+      dropsInForce.delete(name);
     }
-    for (const [name, isListedWithRecord] of listed) {
-      const earlierEntry = dropped.get(name);
-      dropped.set(name, {
-        since: earlierEntry?.since ?? hlc,
-        hasRecord: isListedWithRecord || earlierEntry?.hasRecord === true,
-      });
-    }
+    addListedDrops(dropsInForce, version);
   }
-  for (const [name, { since, hasRecord }] of dropped) {
-    if (!hasRecord) events.push({ kind: "dropped", name, hlc: since });
+  // These names have never returned.
+  for (const [name, { firstListedAt, hasRecord }] of dropsInForce) {
+    if (!hasRecord) events.push({ kind: "dropped", name, hlc: firstListedAt });
   }
   return events;
+}
+
+/** The drop of a name that has not returned to the schema in any version examined so far. */
+interface DropInForce {
+  readonly firstListedAt: Hlc;
+  readonly hasRecord: boolean;
+}
+
+/** Returns undefined if the name stays dropped in this version. */
+function eventIfNameReturns(name: string, drop: DropInForce, { listed, sql, hlc }: SchemaRow): DropEvent | undefined {
+  if (listed.has(name)) return undefined;
+  if (!drop.hasRecord) return { kind: "dropped", name, hlc };
+  return usesName(sql, name) ? { kind: "added", name, hlc } : undefined;
+}
+
+function addListedDrops(dropsInForce: Map<string, DropInForce>, version: SchemaRow): void {
+  for (const [name, hasRecord] of version.listed) {
+    const known = dropsInForce.get(name);
+    dropsInForce.set(name, {
+      firstListedAt: known?.firstListedAt ?? version.hlc,
+      hasRecord: hasRecord || known?.hasRecord === true,
+    });
+  }
 }
 
 /** Searches the text instead of parsing the schema. For `machines.note`, it looks for `note`. */

@@ -1,7 +1,12 @@
 /**
  * Keeps track of hidden tables and columns. When a table or column is removed from the schema, it is only hidden: users
  * can no longer see or write it, but its data stays until `patina schema drop` erases it. The table `_patina_hidden`
- * keeps the last definitions, so that the data can still be read and replicated.
+ * keeps the last definitions, so that the data can still be read and replicated. It has three kinds of rows:
+ *
+ *   tbl        name   definition
+ *   jobs       ''     CREATE TABLE jobs (…)   a hidden table
+ *   machines   note   note TEXT               a hidden column that is still in its SQLite table
+ *   machines   zone   ''                      a hidden column whose values have moved to a side table
  */
 import { must } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -16,7 +21,7 @@ import { SharedStatement } from "../sqlite/shared-statement.js";
 /** Stored in place of a column's name if the whole table is hidden. */
 export const WHOLE_TABLE = "";
 /** Stored in place of the definition of a column that is no longer in its table. */
-const ASIDE = "";
+const MOVED_TO_SIDE_TABLE = "";
 
 interface Hidden {
   readonly tbl: string;
@@ -35,7 +40,7 @@ export function hide(
   column: string,
   { definition, isAside = false }: { readonly definition: string; readonly isAside?: boolean },
 ): void {
-  const storedDefinition = isAside ? ASIDE : definition;
+  const storedDefinition = isAside ? MOVED_TO_SIDE_TABLE : definition;
   db.prepare("INSERT OR REPLACE INTO _patina_hidden VALUES (?, ?, ?)").run(table, column, storedDefinition);
 }
 
@@ -52,7 +57,7 @@ export function hiddenTable(db: Database, name: string): TableSchema | undefined
 /** The hidden columns that are still in the table. */
 export function hiddenColumns(db: Database, { name: table, options }: TableSchema): Column[] {
   return hiddenEntriesOf(db, table)
-    .filter(({ name, definition }) => name !== WHOLE_TABLE && definition !== ASIDE)
+    .filter(({ name, definition }) => name !== WHOLE_TABLE && definition !== MOVED_TO_SIDE_TABLE)
     .map(({ name, definition }) => {
       // Only whole tables can be parsed, so the definition becomes the second column of a dummy table.
       const sql = `CREATE TABLE t (${quoteName(`key of ${name}`)} TEXT NOT NULL PRIMARY KEY, ${definition}) ${options}`;
@@ -94,8 +99,8 @@ function allHiddenEntries(db: Database): Hidden[] {
   return db.prepare("SELECT tbl, name, definition FROM _patina_hidden ORDER BY tbl, name").all() as Hidden[];
 }
 
-const OF_TABLE = new SharedStatement("SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name");
+const SELECT_ENTRIES_OF_TABLE = new SharedStatement("SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name");
 
 function hiddenEntriesOf(db: Database, table: string): Hidden[] {
-  return OF_TABLE.on(db).all(table) as Hidden[];
+  return SELECT_ENTRIES_OF_TABLE.on(db).all(table) as Hidden[];
 }

@@ -1,6 +1,7 @@
 /**
  * Defines the layout of an agent's SQLite file, and the `Table` description from which SQL statements are built. In the
  * list below, `machines` stands for any user table. An origin is a writer, and a version is one of its transactions.
+ * A row's timestamp names both, after its epoch (how often the worker that owns it has changed) and its time (`hlc`).
  *
  *   machines                  a view with exactly the user's columns, for all readers, including the sqlite3 shell
  *   _patina_rows_machines     the rows: the user's columns, the timestamp (epoch, hlc, origin, version) and a hash
@@ -12,10 +13,10 @@
  *   _patina_quarantine        changes that could not be applied, with the reason
  *   _patina_closed            the last valid version of each origin from before the latest restore
  *   _patina_collected         the latest version of each origin that has a purged tombstone
- *   _patina_app_high          each app's latest timestamp among rows that left it and purged tombstones
+ *   _patina_app_high          the time of an app's latest change, for when no row or tombstone of the app shows it
  *   _patina_aside             rows of tables that the schema lacks, in encoded form
  *   _patina_extras            values of columns that the schema lacks, by row
- *   _patina_marks             each row's hand-over timestamp, and the last owner of a deleted row
+ *   _patina_marks             the last write that a row's new owner had seen, and the last owner of a deleted row
  *   _patina_fenced            writes of this node that lost to another owner's
  *   _patina_doubtful          rows that two workers claimed without knowing of each other
  *   _patina_hidden            tables and columns that were removed from the schema, with their definitions
@@ -127,7 +128,7 @@ export interface ValueColumn {
   readonly name: string;
   /** Its name in the file. A hidden column has a name that users' SQL cannot reach. */
   readonly column: string;
-  /** The name as encoded in a row's state. */
+  /** The name in UTF-8, as it appears in a row that is encoded for replication. */
   readonly nameBytes: Uint8Array;
   readonly affinity: Affinity;
   readonly defaultValue: SqlValue;
@@ -146,7 +147,7 @@ export interface Table {
   readonly isRowidKey: boolean;
   /** In key order. */
   readonly keyAffinities: readonly Affinity[];
-  /** The columns of a row's state: all but the key and generated columns, sorted by name. */
+  /** The columns whose values are replicated: all but the key and generated columns, sorted by name. */
   readonly values: readonly ValueColumn[];
   /** The columns of an INSERT without a column list, in the user's order. */
   readonly insertColumns: readonly string[];

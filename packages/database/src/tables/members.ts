@@ -4,7 +4,16 @@
  * roster has them, so a node that is permanently gone must be evicted, or the others would wait for ever. An evicted
  * node that returns enlists again.
  *
- * The same table also holds departures and events (see `records/cluster-records.ts`).
+ * The table holds several kinds of rows, told apart by their key in the column `node`. For a node n1:
+ *
+ *   key          meaning                                      column `db`       column `evicted`
+ *   n1           n1 is or was a member                        its database id   1 once it is evicted
+ *   n1/gone      a departure: n1 is down, but may return      how it went       always 1
+ *   n1/dropped   n1 was not running during the last restore   empty             always 1
+ *   event/…      an entry of the event log, which this file ignores
+ *
+ * The rows with `evicted = 0` are therefore exactly the roster. Methods that return a `RowWrite` change nothing
+ * themselves: the caller commits the write.
  */
 import { type DbId, type Hlc, hlcToMs, type NodeId, originId, type OriginId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -59,7 +68,7 @@ export class Members {
     this.#self = { ...self };
     const isEvent = EVENT_KEYS.map(({ sql }) => sql).join(" OR ");
     const rows = db.prepare(`${select} WHERE NOT (${isEvent})`).safeIntegers(true).all() as Row[];
-    for (const row of rows) this.#put(row);
+    for (const row of rows) this.#cacheRow(row);
   }
 
   /** Sets this node's new database id. */
@@ -73,11 +82,11 @@ export class Members {
     const row = this.#read.get(node) as Row | undefined;
     this.#rowsByKey.delete(node);
     this.#enlisted.delete(node);
-    if (row !== undefined) this.#put(row);
+    if (row !== undefined) this.#cacheRow(row);
     this.#lists = undefined;
   }
 
-  #put({ node, db, evicted, hlc }: Row): void {
+  #cacheRow({ node, db, evicted, hlc }: Row): void {
     const entry = { db, isEvicted: evicted !== 0n, hlc };
     this.#rowsByKey.set(node, entry);
     if (!entry.isEvicted) this.#enlisted.set(node, entry);

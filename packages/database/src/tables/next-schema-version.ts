@@ -30,11 +30,14 @@ export function nextVersion(
   assertChangeSize(plan, wanted);
   // Without a history, `current` comes from the agent's schema files, and even an equal text becomes version 1.
   const isChanged = plan.adds.length + plan.removes.length > 0 || history.length === 0;
-  const version = (history[0]?.version ?? 0) + 1;
-  const names = namesIn(wanted);
+  if (!isChanged) return { plan, next: undefined };
+
+  const [latest] = history;
+  const version = (latest?.version ?? 0) + 1;
+  const namesInUse = namesIn(wanted);
   // Each version inherits the list of dropped names, except for those that its text uses again.
-  const dropped = (history[0]?.dropped ?? []).filter((name) => !names.has(name));
-  return { plan, next: isChanged ? { version, sql, author, dropped } : undefined };
+  const dropped = (latest?.dropped ?? []).filter((name) => !namesInUse.has(name));
+  return { plan, next: { version, sql, author, dropped } };
 }
 
 /**
@@ -60,7 +63,7 @@ export function dropVersion(
       hint: "Leave it hidden: it only takes disk space.",
     });
   }
-  // The stored list may contain a name twice, so earlier drops are not filtered out.
+  // A name that was dropped before now appears twice. That is how `drop-records.ts` recognises it as dropped again.
   const dropped = [...latest.dropped, ...new Set(names)];
   return { version: latest.version + 1, sql: latest.sql, author, dropped };
 }

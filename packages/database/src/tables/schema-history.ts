@@ -5,7 +5,14 @@
  *
  * The history also tells which tables and columns were dropped and when, which decides what data must be erased.
  * Besides the versions, the table holds records: rows with a negative number, each of which notes one drop or addition.
- * A record survives even if the version that came with it loses to another.
+ * A record survives even if the version that came with it loses to another. For example:
+ *
+ *   version   sql                       dropped
+ *   -81723    dropped 7 machines.note                                 the record of a drop
+ *   7         CREATE TABLE machines …   machines.note,machines.note   the version that made the drop
+ *
+ * A version lists a name twice to say that its drop has a record. Earlier releases write no records, and read the
+ * repeated name as one drop.
  */
 import type { Hlc, NodeId, RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -51,10 +58,7 @@ export function schemaHistory(db: Database): SchemaVersion[] {
  * (`drop-records.ts`).
  */
 interface HistoryRow extends Omit<SchemaVersion, "dropped"> {
-  /**
-   * Maps each dropped name to whether its drop has a separate record. The column `dropped` lists such a name twice,
-   * which releases without records read as one drop. For example, `a,b,b` means that only the drop of `b` has a record.
-   */
+  /** Maps each name in the column `dropped` to whether its drop has a record. */
   readonly listed: ReadonlyMap<string, boolean>;
   readonly hlc: Hlc;
 }

@@ -48,13 +48,14 @@ export class DroppedRows {
 
   /**
    * Returns the writes of one transaction that drops these rows of a worker. Commit it before the next call, because
-   * the record's key is derived from this database's latest version.
+   * the record's key is made unique by the number of this database's latest transaction.
    */
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
     const { self, origins } = this.#context;
-    const latestVersion = origins.holding(self).head;
-    const recordKey = DROP.key.of(`${self}:${latestVersion}`);
+    const latestTransaction = origins.holding(self).head;
+    const recordKey = DROP.key.of(`${self}:${latestTransaction}`);
+    // Several hosts may have used the worker's name. A row's claimants are those to which the row may belong.
     const nodes = [...new Set(rows.flatMap(({ claimants }) => claimants))];
     const detail = DROP.details.encode({
       nodes,
@@ -73,8 +74,9 @@ export class DroppedRows {
   nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
     const { plain, guard } = this.#context;
     const savedRows = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
-    // A batch that is not full was the last, so the cursor returns to the start.
-    this.#afterId = savedRows[rowsMax - 1]?.id ?? BEFORE_FIRST_ID;
+    const lastRowOfFullBatch = savedRows[rowsMax - 1];
+    // A shorter batch was the last, so the cursor returns to the start.
+    this.#afterId = lastRowOfFullBatch?.id ?? BEFORE_FIRST_ID;
     if (savedRows.length === 0) return { rewrites: [], hasMore: false };
     const oldestRow = savedRows.reduce((oldest, row) => (row.hlc < oldest.hlc ? row : oldest));
     const records = dropRecordsSince(plain, oldestRow.hlc);

@@ -5,6 +5,7 @@
  *
  * For example, host A is `iad-3` until host B takes the name over at 10:00. A row that A wrote stays A's. If another
  * worker wrote a row for `iad-3`, the row's timestamp (`hlc`) decides: it is A's before 10:00, and B's afterwards.
+ * A row stores that timestamp in its "clock", together with its `origin`, a number that stands for the writing agent.
  */
 import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
@@ -62,7 +63,7 @@ export class WorkerRows {
         const key = Object.fromEntries(columns.map((name, at) => [name, keyValues[at] ?? null]));
         const writer = originNode(this.#context.origins.originOf(Number(origin)));
         const claimants = claimantsOfRow(hosts, writer, hlcToMs(hlc)).flatMap(({ nodes }) => nodes);
-        return { table, key, keyValues, hlc, nodes: this.#nodesOf(hosts, { hlc, origin: Number(origin) }), claimants };
+        return { table, key, keyValues, hlc, nodes: this.#nodesOfSourceHost(hosts, { hlc, origin: Number(origin) }), claimants };
       });
     });
   }
@@ -87,11 +88,11 @@ export class WorkerRows {
     key: readonly SqlValue[],
     { values, clock }: Pick<StoredRow, "values" | "clock">,
   ): boolean {
-    const { node, worker } = this.#context.owners.self;
+    const { worker } = this.#context.owners.self;
     if (clock === undefined) return false;
     const isOnlyHostWithName = this.#names.nodesNamed(worker).length < 2;
     if (isOnlyHostWithName) return false;
-    return rows.workerOf(key, values) === worker && !this.#nodesOf(this.hosts(worker), clock).includes(node);
+    return rows.workerOf(key, values) === worker && !this.isOwn(clock);
   }
 
   /**
@@ -102,22 +103,22 @@ export class WorkerRows {
     const { engine, guard, origins, owners } = this.#context;
     const keyBytes = encodeKey([id]);
     // The latest timestamp of all nodes except this one. Anything later must have been written here.
-    const othersHlc = origins.highWater(owners.self.node);
+    const lastWriteByOthers = origins.highWater(owners.self.node);
     return [...engine.rows.values()].some((rows) => {
       if (rows.table.key.length !== 1 || rows.workerColumn === undefined) return false;
       const clock = guard.read(() => rows.read([id], keyBytes)?.clock ?? rows.tombstone(keyBytes));
-      return clock !== undefined && clock.hlc > othersHlc;
+      return clock !== undefined && clock.hlc > lastWriteByOthers;
     });
   }
 
   /** Whether a row that has this worker's name and this timestamp came from this host. */
   isOwn(clock: Pick<Clock, "hlc" | "origin">): boolean {
     const { node, worker } = this.#context.owners.self;
-    return this.#nodesOf(this.hosts(worker), clock).includes(node);
+    return this.#nodesOfSourceHost(this.hosts(worker), clock).includes(node);
   }
 
   /** Returns the node ids of the host that a row came from, judged by the row's writer and time. */
-  #nodesOf(hosts: readonly NamedHost[], { hlc, origin }: Pick<Clock, "hlc" | "origin">): readonly string[] {
+  #nodesOfSourceHost(hosts: readonly NamedHost[], { hlc, origin }: Pick<Clock, "hlc" | "origin">): readonly string[] {
     return hostOfRow(hosts, originNode(this.#context.origins.originOf(origin)), hlcToMs(hlc))?.nodes ?? [];
   }
 }

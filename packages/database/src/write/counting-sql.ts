@@ -1,5 +1,7 @@
 /**
- * Rewrites a user's SQL write so that it reports its own cost while it runs. Each WHERE clause gets calls of SQL
+ * Keeps a user's SQL write from blocking the agent's main thread, as an UPDATE that scans a huge table would.
+ *
+ * The statement is rewritten so that it reports its own cost while it runs. Each WHERE clause gets calls of SQL
  * functions that `WriteCounter` implements. They are always true, but count rows and bytes, and throw at a limit:
  *
  *   UPDATE t SET a = a || ? WHERE b = ?
@@ -24,7 +26,7 @@ export const WEIGH = "_patina_weigh";
 /** Counts the remaining columns of an updated row once, given their lengths. */
 export const REWRITE = "_patina_rewrite";
 /** The kinds of tokens through which a statement supplies values of its own. */
-const GIVEN = ["parameter", "string", "blob"];
+const VALUE_TOKEN_KINDS = ["parameter", "string", "blob"];
 
 interface ColumnLengths {
   /** `octet_length(column)` for each column that the statement names. */
@@ -84,5 +86,5 @@ function clauseFrom(tokens: readonly Token[], start: number): Token[] {
 }
 
 function suppliesValuesAfter(verb: Token, tokens: readonly Token[]): boolean {
-  return tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
+  return tokens.some(({ kind, start }) => start > verb.start && VALUE_TOKEN_KINDS.includes(kind));
 }

@@ -55,11 +55,12 @@ export class HandoffWrites {
       });
     }
     const before = must(current.clock, "the clock of a row between writes");
-    const values = current.values.slice(0, table.values.length);
+    const values = current.values.slice(0, table.values.length); // Leaves out the trailing timestamp columns.
     values[table.ownerIndex] = to ?? this.#owners.self.worker;
     const update = changedColumns(current.values, values);
     const isClaim = to === undefined;
-    // Claiming a row that this worker already owns has an effect only if another worker contests it.
+    // Claiming a row that this worker already owns changes no value. It is still written if another worker has claimed
+    // the row concurrently, because a new claim settles that contest.
     const isContested = isClaim && this.#owners.conflictLog.isContested(db, table.name, keyBytes, before.epoch);
     if (update.length === 0 && !isContested) return undefined;
 

@@ -67,7 +67,7 @@ export class LocalWriter {
     const { origins, self, captured, plain, limits } = this.#parts;
     const hasUserSql = writes.some(({ kind }) => kind === "statements");
     const connection = hasUserSql ? captured : plain;
-    if (connection === captured) this.#parts.statements.prepare();
+    if (hasUserSql) this.#parts.statements.prepare();
     const work = (db: Database): WriteOutcome[] => {
       // Rows name their writer (origin) by a number, which `indexOf` assigns on first use. That must happen outside
       // any savepoint, so that a failed write does not undo it.
@@ -171,7 +171,8 @@ function checkApps(pending: readonly PendingRow[], patterns: readonly string[]):
 
 /** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
 function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
-  // The claim is authorised as if it were for this worker, but the stored values name the real new owner.
+  // The rules let a worker claim only for itself. So authorise that claim, and then put the real new owner back.
   const valuesWithThisOwner = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
-  return { ...owners.authorize(db, { ...row, values: valuesWithThisOwner }), values: row.values };
+  const authorizedClaim = owners.authorize(db, { ...row, values: valuesWithThisOwner });
+  return { ...authorizedClaim, values: row.values };
 }

@@ -5,7 +5,8 @@
  *
  * For each row, the steps are:
  * 1. Check the write's condition, such as "only if the row does not exist".
- * 2. If the client gave an explicit timestamp (`stamp`), skip the write if the row is newer.
+ * 2. If the client gave an explicit timestamp (`stamp`), skip the write if the row is newer. For example, a region
+ *    publishes its apps to the global index with its own timestamps, so that a delayed update cannot undo a later one.
  * 3. Compute the row's new values and their encoded form (`state`), and skip the write if they are the same as before.
  * 4. Yield a pending row, whose `todo` says what `LocalWriter` must still do in the table: insert, update or delete the
  *    row, or only set its timestamp ("stamp").
@@ -44,7 +45,7 @@ export class ObjectWrites {
    */
   *pending(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
     for (const target of targetsOf(writes, tables)) {
-      const row = this.#pendingRow(target);
+      const row = this.#prepareRow(target);
       if (row !== undefined) yield row;
     }
   }
@@ -56,9 +57,9 @@ export class ObjectWrites {
   }
 
   /** The row after the write; undefined if it does not change, or is newer already. */
-  #pendingRow(target: Target): PendingRow | undefined {
+  #prepareRow(target: Target): PendingRow | undefined {
     const { write, rows, key, keyBytes, allWrites } = target;
-    const { deleted, stamp, condition } = write;
+    const { deleted, stamp: explicitStamp, condition } = write;
     const current = rows.read(key, keyBytes);
     // If several writes name the same row, `allWrites` lists them. All conditions count, but only `write` is stored.
     if (allWrites !== undefined || condition !== undefined) this.#checkConditions(allWrites ?? [write], current);
@@ -71,10 +72,11 @@ export class ObjectWrites {
     const lastStamp = before ?? tombstone;
     if (lastStamp !== undefined && losesTo(write, lastStamp)) return undefined;
 
-    // A write that repeats the row's timestamp with other values is a repair. One extra tick makes it win everywhere.
-    const isRepeated = stamp !== undefined && isRepair(write, lastStamp);
-    const hasLaterStamp = stamp !== undefined && !isRepeated;
-    const hlc = isRepeated ? stamp.hlc + 1n : stamp?.hlc;
+    // A client can correct a row by sending other values under the row's present timestamp. One extra tick makes the
+    // correction win on every replica.
+    const repeatsLastStamp = explicitStamp !== undefined && isRepair(write, lastStamp);
+    const hasLaterStamp = explicitStamp !== undefined && !repeatsLastStamp;
+    const hlc = repeatsLastStamp ? explicitStamp.hlc + 1n : explicitStamp?.hlc;
     // A later write without an explicit timestamp must still win against this one.
     if (hlc !== undefined) this.#clock.observe(hlc);
 
@@ -85,7 +87,7 @@ export class ObjectWrites {
     // The row takes a later explicit timestamp even if its values stay the same, so that delayed older writes lose.
     const needsNewTimestamp = hasLaterStamp || (current !== undefined && this.#needsStamp(rows, key, current));
     const newState =
-      deleted === true ? deletionOf(current) : this.#newState(target, current, before, needsNewTimestamp);
+      deleted === true ? deletionOf(current) : this.#stageValues(target, current, before, needsNewTimestamp);
     if (newState === undefined) return undefined;
 
     const { state, values, unknownColumns, todo } = newState;
@@ -99,7 +101,7 @@ export class ObjectWrites {
       unknownColumns,
       todo,
       hlc,
-      epoch: stamp?.epoch ?? lastStamp?.epoch ?? 0,
+      epoch: explicitStamp?.epoch ?? lastStamp?.epoch ?? 0, // The part of a timestamp that counts changes of owner.
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
@@ -118,8 +120,11 @@ export class ObjectWrites {
     }
   }
 
-  /** Returns the row's new state, or undefined if the values are unchanged and no new timestamp is needed. */
-  #newState(
+  /**
+   * Returns the row's new state, or undefined if the values are unchanged and no new timestamp is needed. Values that
+   * SQLite may convert are written to the table at once, still under the old timestamp (`before`).
+   */
+  #stageValues(
     { write, rows, key, keyBytes }: Target,
     current: StoredRow | undefined,
     before: HashedClock | undefined,

@@ -29,12 +29,15 @@ export class TouchedRowReader {
     this.#needsStamp = needsStamp;
   }
 
-  /** The row after the SQL; undefined if it did not change. */
+  /**
+   * Returns the row after the SQL, or undefined if it did not change. This may also write to the table: `INSERT OR
+   * REPLACE` resets the columns that users cannot see, such as the clock, so their values have to be put back.
+   */
   readIfChanged(touched: TouchedRow): PendingRow | undefined {
     const { table, key, keyBytes } = touched;
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
-    const row = restoreHidden(rows, touched, rows.read(key, keyBytes));
-    // If the table has no clock for this key, the key's previous row may be an unknown one.
+    const row = writeBackHiddenColumns(rows, touched, rows.read(key, keyBytes));
+    // A row that looks new may replace one that a peer sent, and that was kept outside the table as unknown.
     const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
     const before = previousClock(touched, row) ?? unknownRow?.clock;
     const existed = before !== undefined;
@@ -80,7 +83,7 @@ export class TouchedRowReader {
  * A column that was removed from the schema is hidden, and must keep its data. A REPLACE resets such columns, so this
  * writes their previous values back. `isMovedHere` means that the SQL has changed another row's key to this one.
  */
-function restoreHidden(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): StoredRow | undefined {
+function writeBackHiddenColumns(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): StoredRow | undefined {
   const { key, hiddenBefore, isMovedHere } = touched;
   if (row === undefined || hiddenBefore === undefined || isMovedHere) return row;
   // `hiddenBefore` has one value for each hidden column, in the order of `table.values`.

@@ -3,11 +3,15 @@
  * An entry keeps those facts about the row before the transaction that the table no longer shows. For example, if the
  * SQL changes a row's app from `a` to `b` and then to `c`, the entry remembers `a`.
  *
- *   event   := kind, table index, key…, details…
- *   details := clock columns…, app, owner, hidden columns…    if the row is gone (deleted, or moved to another key)
- *            | the previous value                             if its app or its owner has changed
+ * An event is a flat array: `[kind, table index, ...key, ...details]`.
  *
- * A row's clock is its timestamp and hash. Hidden columns are stored in the table, but users' SQL cannot set them.
+ *   kind           what the SQL did                            details
+ *   gone           deleted the row, or changed its key         ...clock columns, app, owner, ...hidden columns
+ *   movedHere      changed another row's key to this one       none
+ *   appChanged     changed the row's app                       the previous app
+ *   ownerChanged   changed the worker that owns the row        the previous owner
+ *
+ * A row's clock is its timestamp and hash. Hidden columns were removed from the schema, but still have their data.
  */
 import { must, type SqlValue } from "@patina/base";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
@@ -43,13 +47,14 @@ export function touchedRows(events: readonly SqlValue[][], tables: readonly Tabl
     const tableIndex = Number(event[1]);
     const table = must(tables[tableIndex], "a captured table");
     const detailsAt = KEY_START + table.key.length;
-    applyEvent(touch(touched, table, event.slice(KEY_START, detailsAt)), event, detailsAt);
+    const entry = findOrAddEntry(touched, table, event.slice(KEY_START, detailsAt));
+    applyEvent(entry, event, detailsAt);
   }
   return [...touched.values()];
 }
 
 /** Returns the entry for a key, and creates it on the first touch. */
-function touch(touched: Map<string, TouchedRow>, table: Table, key: readonly SqlValue[]): TouchedRow {
+function findOrAddEntry(touched: Map<string, TouchedRow>, table: Table, key: readonly SqlValue[]): TouchedRow {
   assertKeyText(key);
   const keyBytes = encodeKey(key);
   const id = rowId(table.name, keyBytes);
@@ -89,6 +94,7 @@ function applyEvent(row: TouchedRow, event: readonly SqlValue[], detailsAt: numb
     }
     case EVENT.movedHere:
       row.isMovedHere = true;
+      // Unless an earlier event says otherwise, this key had no row, and therefore no app or owner.
       row.appBefore ??= { app: undefined };
       row.ownerBefore ??= { owner: undefined };
       break;

@@ -75,11 +75,7 @@ export class VersionWriter {
     else rows.stamp(key, clock);
     // Replace any data of this row that is stored outside the table because the schema has no place for it.
     rows.clearUnknown(keyBytes, row.unknownColumns);
-    // An app's latest change is normally found in its rows. A row that moves to another app takes its timestamp along,
-    // so the timestamp is also recorded for the old app. A recreated row's old app is in its tombstone.
-    const isRecreated = row.hasTombstone && rows.table.appColumn !== undefined;
-    const appBefore = isRecreated ? rows.tombstone(keyBytes)?.app : row.appBefore;
-    rows.noteAppLeft(appBefore, rows.appOf(key, values), hlc);
+    recordIfAppChanged(row, hlc);
     if (row.hasTombstone) rows.dropTombstone(keyBytes);
     return hash;
   }
@@ -110,7 +106,18 @@ export class VersionWriter {
   }
 }
 
-/** `mark` has the fields that the ownership rules have added to a row. */
+/**
+ * The time of an app's latest change is normally read from its rows. If a row moves from `blog` to `shop`, no row of
+ * `blog` shows that change, so its time is recorded separately. A recreated row's old app is in its tombstone.
+ */
+function recordIfAppChanged(row: PendingRow, hlc: Hlc): void {
+  const { rows: tableRows, key, keyBytes, values } = row;
+  const isRecreated = row.hasTombstone && tableRows.table.appColumn !== undefined;
+  const oldApp = isRecreated ? tableRows.tombstone(keyBytes)?.app : row.appBefore;
+  tableRows.noteAppLeft(oldApp, tableRows.appOf(key, values), hlc);
+}
+
+/** A row's `epoch` counts its changes of owner, and its `mark` describes the latest. Peers detect conflicts by them. */
 function encodeRows(pending: readonly PendingRow[], hlc: Hlc): Uint8Array {
   const changes = pending.map(({ rows, keyBytes, epoch, hlc: explicitHlc, state, appBefore: app, mark }) => {
     return { table: rows.table.name, key: keyBytes, epoch, hlc: explicitHlc ?? hlc, state, app, ...mark };

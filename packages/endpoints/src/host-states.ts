@@ -5,7 +5,10 @@
  * in `worker-orders.ts`.
  *
  * Each host runs one agent, which has a permanent node id and a worker name such as `iad-3`. A replacement host can
- * reuse the name, but only one host holds it at a time. To evict a host is to drop it from the cluster's members.
+ * reuse the name, but only one host holds it at a time. The services that run on a host are its "machines".
+ *
+ * For example, `iad-3` loses power, and goes from `up` to `silent`. After a day it is evicted, which means dropped from
+ * the cluster's members, and is `gone`. If it returns, it is `catching-up` until its changes arrive, and then `up`.
  */
 import { isUpFor, type MemberState } from "@patina/base";
 
@@ -23,7 +26,8 @@ export interface AgentSeen {
   /** This replica may lack changes that the agent made while it was away. */
   readonly isBehind?: boolean;
   /**
-   * Set if a restore has evicted the agent and its host is expected back. It is the time since the first host returned.
+   * Set if the agent was evicted when its region was restored from a backup, and is expected back. It is the time
+   * since the first of the region's hosts returned.
    */
   readonly awaitedForMs?: number | undefined;
   /** An operator is moving the host to another region, and its machines keep running meanwhile. */
@@ -47,7 +51,10 @@ interface StateEffects {
   readonly traffic: "yes" | "last-resort" | "no";
   /** The host's agent may write its worker's rows. Only waiting for the name prevents that; a removal does not. */
   readonly writes: boolean;
-  /** Whether the host counts towards majorities, provided that it has not been evicted. */
+  /**
+   * Whether the host is counted when an agent checks that it can reach at least half of its region. An evicted host
+   * never is. `until-departed` means until the region has recorded the host's `departure`.
+   */
   readonly votes: "yes" | "until-departed" | "no";
   /** A newer host with the same worker name has to wait. Hosts queue by age, so a waiting host blocks newer ones. */
   readonly holdsName: boolean;

@@ -1,10 +1,14 @@
 /**
  * Combines the regions' responses for an app so that each machine appears exactly once, even while it moves between
  * regions. The responses can differ in age, so a machine that moves from `iad` to `fra` may be in both, or in neither.
+ * Each response therefore includes a note about the move, whose `number` increases with each move of the machine:
  *
- * Each region therefore sends a numbered note about the move. The source's note says `leaving` and later `gone`, and
- * the destination's says `here`, and is "open" until the move has finished. A note applies to one "life" of a machine,
- * from its creation to its deletion, and not to a later machine that reuses the id.
+ *   iad, at first              { number: 1, state: "leaving", region: "fra" }
+ *   fra, once it has the row   { number: 1, state: "here", region: "iad", open: true }
+ *   iad, once it deleted it    { number: 1, state: "gone", region: "fra", row: <a copy> }
+ *
+ * `fra` clears `open` after `iad` has deleted its row. Within one move, `here` sorts as the latest note, then `gone`.
+ * Notes have the same "life" if they concern the same machine, rather than a later machine that reuses the id.
  *
  * - If both responses have the row, the latest note of that life says which row counts.
  * - If neither has it, the copy of the row in `iad`'s `gone` note is listed as a machine in `fra`.
@@ -73,8 +77,8 @@ function isCurrentRow(
   // `here` note, if one has not learnt that a move was cancelled, and that region lets the app create the row again.
   // If the region with the later note has deleted its row, hiding this one would list the machine nowhere.
   if (!isOpenHere(rowNote)) return false;
-  const latestNotDeleted = notes.find((it) => isSameLife(rowNote.note, it.note) && !isDeletedArrival(it, id, regions));
-  return latestNotDeleted === rowNote;
+  const laterNotes = notes.slice(0, notes.indexOf(rowNote)).filter((it) => isSameLife(rowNote.note, it.note));
+  return laterNotes.every((later) => isDeletedArrival(later, id, regions));
 }
 
 /** Whether the note says that the machine has arrived in an open move, but the note's region no longer has the row. */
@@ -96,13 +100,14 @@ function isCopyNeeded(
   const latest = notes.find((it) => isSameLife(note, it.note));
   if (latest !== sourceNote) return false;
 
-  const destination = regions.find(({ region }) => region === note.region);
+  const { region: destinationName, number: moveNumber } = note;
+  const destination = regions.find(({ region }) => region === destinationName);
   // `late` means that the global index has had time to list the destination. If there is still no response from that
   // region, the app no longer runs there.
   if (destination === undefined) return note.late !== true;
   // If the destination's response already knows of this move or a later one, its own rows decide.
   const lastMoveAtDestination = notes.find(({ region }) => region === destination.region)?.note.number ?? 0;
-  if (lastMoveAtDestination >= note.number) return false;
+  if (lastMoveAtDestination >= moveNumber) return false;
   return !hasRow(destination, id);
 }
 

@@ -41,9 +41,10 @@ export interface MoveNote {
    */
   readonly copied?: number;
   /**
-   * Readers learn an app's regions from the routers' index, which lags behind a move, so they use the copy in `row`
-   * meanwhile. Responses get this flag once the index has had time to catch up. If it still lacks the destination, the
-   * app no longer runs there, and readers ignore the copy.
+   * The move is old enough that the global index, from which readers learn an app's regions, should know of it.
+   * A reader that has no response from the destination acts on this flag:
+   * - Without it, the index may merely lag, so the reader lists the copy in `row`.
+   * - With it, the app no longer runs at the destination, so the reader ignores the copy.
    */
   readonly late?: true;
 }
@@ -65,7 +66,9 @@ const RANKS: Readonly<Record<MoveNote["state"], number>> = { leaving: 0, gone: 1
  * before replicating it. The regions' names then break the tie, so that all readers agree.
  */
 export function latestFirst(a: RegionNote, b: RegionNote): number {
-  return b.note.number - a.note.number || RANKS[b.note.state] - RANKS[a.note.state] || (a.region < b.region ? -1 : 1);
+  const byMove = b.note.number - a.note.number;
+  const byProgress = RANKS[b.note.state] - RANKS[a.note.state];
+  return byMove || byProgress || (a.region < b.region ? -1 : 1);
 }
 
 /** The region whose row counts, if this is the latest note. */

@@ -61,12 +61,25 @@ export interface OutageWrites {
 
 export function outageWrites(
   records: readonly Outage[],
-  { down, isUp }: OutageObservation,
+  observation: OutageObservation,
   nowMs: number,
   newKey: () => string,
 ): OutageWrites {
   const { recordsAtOnce } = OUTAGE_LIMITS;
   const oldestFirst = records.toSorted((a, b) => a.lastMs - b.lastMs);
+  const { updates, newOutages } = updateRecords(oldestFirst, observation, nowMs);
+  const changed = updates.slice(-recordsAtOnce); // If there are too many, the oldest records are written first.
+  const groups = groupOutages(newOutages).slice(0, recordsAtOnce);
+  const added = groups.map((group) => newRecord(group, newKey()));
+  return { written: [...changed, ...added], dropped: keysToDrop(oldestFirst, changed, added.length) };
+}
+
+/** Returns the records that a return or a flap changes, newest first, and the outages that still need a record. */
+function updateRecords(
+  oldestFirst: readonly Outage[],
+  { down, isUp }: OutageObservation,
+  nowMs: number,
+): { updates: Outage[]; newOutages: Down[] } {
   const unrecorded = findUnrecorded(down, oldestFirst);
 
   // The newest records are tried first, so that a flap reopens the latest record of its names.
@@ -82,12 +95,7 @@ export function outageWrites(
     updates.push(reopened);
     for (const name of reopened.names) unrecorded.delete(name);
   }
-  const changed = updates.slice(-recordsAtOnce); // If there are too many, the oldest records are written first.
-
-  // The outages that have not reopened a record get new ones.
-  const groups = groupOutages([...unrecorded.values()]).slice(0, recordsAtOnce);
-  const added = groups.map((group) => newRecord(group, newKey()));
-  return { written: [...changed, ...added], dropped: keysToDrop(oldestFirst, changed, added.length) };
+  return { updates, newOutages: [...unrecorded.values()] };
 }
 
 /** Returns, by name, what is down but is not listed as away in any record. */
@@ -119,7 +127,7 @@ function reopenForFlap(record: Outage, unrecorded: Map<string, Down>): Outage | 
   const { names, away, times, lastMs } = record;
   if (away.length > 0 || !names.every((name) => unrecorded.has(name))) return undefined;
   const downAgain = names.flatMap((name) => unrecorded.get(name) ?? []);
-  const { downMs, isStopped } = newRecord(downAgain, record.key);
+  const { downMs, isStopped } = summarise(downAgain);
   if (downMs - lastMs > OUTAGE_LIMITS.flapMs) return undefined;
   const againMs = Math.max(downMs, lastMs + 1); // The new outage is always dated after the last return.
   return { ...record, away: names, isStopped, times: times + 1, downMs: againMs, lastMs: againMs };
@@ -141,9 +149,14 @@ function groupOutages(unrecorded: readonly Down[]): Down[][] {
 
 function newRecord(group: readonly Down[], key: string): Outage {
   const names = group.map(({ name }) => name).sort();
-  const downMs = Math.floor(Math.max(...group.map(({ sinceMs }) => sinceMs)));
-  const isStopped = group.every((it) => it.isStopped);
+  const { downMs, isStopped } = summarise(group);
   return { key, names, away: names, isStopped, times: 1, firstMs: downMs, downMs, lastMs: downMs };
+}
+
+/** A group went down when its last member did, and has stopped cleanly only if every member has. */
+function summarise(group: readonly Down[]): Pick<Outage, "downMs" | "isStopped"> {
+  const downMs = Math.floor(Math.max(...group.map(({ sinceMs }) => sinceMs)));
+  return { downMs, isStopped: group.every(({ isStopped }) => isStopped) };
 }
 
 /** Chooses the oldest unchanged records beyond the limit. Records are dropped only to make room for new ones. */

@@ -28,29 +28,39 @@ export function countCapacity(
   machines: readonly ListedMachine[],
   departedWorkers: ReadonlySet<string>,
 ): RegionCapacity {
-  // `isUsed` marks the machines that may get traffic. Without any, no neighbour can stand in for a demoted one.
-  const canTakeTraffic = machines.some(({ isUsed }) => isUsed);
-  const available = canTakeTraffic ? machines.filter((machine) => machine.isUsed || isDemoted(machine)) : [];
-  const passing = countAddresses(available.filter((machine) => isPassing(machine) || isDemoted(machine)));
-  const demoted = available.some(isDemoted) ? passing - countAddresses(available.filter(isPassing)) : 0;
   const counted = countAddresses(machines.filter((machine) => isMeantToServe(machine, departedWorkers)));
-  return { used: available.length, passing, demoted, counted };
+  // Demoted machines count only while the region has another machine that can take their traffic.
+  if (!machines.some(mayGetTraffic)) return { used: 0, passing: 0, demoted: 0, counted };
+
+  const available = machines.filter((machine) => mayGetTraffic(machine) || isDemoted(machine));
+  const used = available.length;
+  const healthyOrDemoted = countAddresses(available.filter((it) => hasNoOutsideProblem(it) || isDemoted(it)));
+  if (!available.some(isDemoted)) return { used, passing: healthyOrDemoted, demoted: 0, counted };
+
+  // An address that a demoted machine shares with a healthy one counts as healthy.
+  const healthy = countAddresses(available.filter(hasNoOutsideProblem));
+  return { used, passing: healthyOrDemoted, demoted: healthyOrDemoted - healthy, counted };
+}
+
+function mayGetTraffic({ isUsed }: ListedMachine): boolean {
+  return isUsed;
 }
 
 function isDemoted({ reason }: ListedMachine): boolean {
   return reason === "unconfirmed";
 }
 
-/** `reason` says why a machine is unhealthy, for example because its worker is drained. */
-function isPassing({ reason }: ListedMachine): boolean {
+/** `reason` names a problem outside the machine, such as a drained worker. A failed check is in `check` instead. */
+function hasNoOutsideProblem({ reason }: ListedMachine): boolean {
   return reason === undefined;
 }
 
 function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<string>): boolean {
   const { isStarted, check, reason, worker = "" } = machine;
+  // A machine that fails its health check is also marked as not started.
   const isStoppedOnPurpose = !isStarted && !isFailing(check);
   if (isStoppedOnPurpose) return false;
-  if (isPassing(machine) || isDemoted(machine)) return true;
+  if (hasNoOutsideProblem(machine) || isDemoted(machine)) return true;
   if (reason === "region-lost") return true;
   // Of the other reasons, only an unreachable worker or registrar counts. A drain, for example, does not.
   return canFailOpen(reason) && !departedWorkers.has(worker);

@@ -21,8 +21,8 @@ export class RegistrarLeases {
   /** The last renewal of each source since this agent started. */
   readonly #lastRenewals = new Map<string, { readonly report: string; readonly tick: number }>();
   /**
-   * The scheduler leases found at startup. An automatic removal may delete them with the worker's rows. The agent
-   * rewrites such rows, so it must rewrite their leases too.
+   * The scheduler leases found at startup. If this host was away for long, the region may have deleted its machine
+   * rows and leases. The returning agent writes the rows again, and remembers these names to write the leases too.
    */
   readonly #schedulersAtStart: Set<string>;
   #tick = AGENT_START_TICK;
@@ -51,7 +51,8 @@ export class RegistrarLeases {
 
   /** Returns the lease states that differ from `stored` and should be written now. */
   due(stored: readonly RegistrarState[]): RegistrarState[] {
-    return this.#changedStates(stored).filter(({ isLapsed }) => !isLapsed || this.mayWriteLapses);
+    const changed = this.#changedStates(stored);
+    return this.mayWriteLapses ? changed : changed.filter(({ isLapsed }) => !isLapsed);
   }
 
   /**
@@ -71,10 +72,12 @@ export class RegistrarLeases {
     const unstoredExpiries = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
     const lapsed = unstoredExpiries.map(({ source }) => source);
     if (this.#shouldReportSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
-    const hasYetToReconnect = ({ source, isLapsed }: RegistrarState): boolean =>
-      !isLapsed && !this.#lastRenewals.has(source);
+    return { leases: encodeLapses(lapsed), isPartial: this.#isAwaitingReconnection(stored) };
+  }
+
+  #isAwaitingReconnection(stored: readonly RegistrarState[]): boolean {
     const hasJustStarted = this.#tick <= LEASE_TICKS;
-    return { leases: encodeLapses(lapsed), isPartial: hasJustStarted && stored.some(hasYetToReconnect) };
+    return hasJustStarted && stored.some(({ source, isLapsed }) => !isLapsed && !this.#lastRenewals.has(source));
   }
 
   /** The names of the schedulers' leases, whether or not they have lapsed or been written. */
@@ -110,8 +113,9 @@ export class RegistrarLeases {
 
   /** Whether to set the one bit of the mask that all of this worker's schedulers share. */
   #shouldReportSchedulers(stored: readonly RegistrarState[], lapsed: readonly string[]): boolean {
-    // Agents ignore all masks while most hosts send one. Without this condition, a scheduler that dies on most hosts at
-    // once would make them ignore the registrars' expiries too.
+    // While most hosts report an expiry, agents ignore all such reports, so as not to hide the whole region's machines.
+    // A scheduler can die on most hosts at once, and would then drown out the reports about other registrars. It is
+    // therefore reported only if the disk has failed. With a working disk, its expiry is simply written.
     const hasDiskFailedRecently = this.#tick - this.#lastDiskFailureTick <= 2 * LEASE_TICKS;
     if (!hasDiskFailedRecently) return false;
     // All schedulers' leases must have expired, so that a dead scheduler never takes traffic from a running one.

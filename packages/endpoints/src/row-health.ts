@@ -35,15 +35,23 @@ export function assessRow(
   out: Out | undefined,
   rules: EndpointRules,
 ): RowAssessment {
-  // `hosts` looks like `{ worker: { "iad-3": "dead" } }`. It has a key for every column that can name a worker, even if
-  // no worker is down. The first of these columns that is set in this row counts.
-  const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
-  const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
-  const worker = column === undefined ? undefined : String(row[column]);
-  const downWorkers = column === undefined ? undefined : hosts?.[column];
-  const isWorkerDown = worker !== undefined && Object.hasOwn(downWorkers ?? {}, worker);
   const id = machineIdOf(row, rules);
+  const column = workerColumnOf(row, hosts);
+  if (column === undefined) {
+    return { id, worker: undefined, reason: reasonOf({ id, worker: undefined, isWorkerDown: false }, out) };
+  }
+  const worker = String(row[column]);
+  const isWorkerDown = Object.hasOwn(hosts?.[column] ?? {}, worker);
   return { id, worker, reason: reasonOf({ id, worker, isWorkerDown }, out) };
+}
+
+/**
+ * Finds the column that names this row's worker, which can differ between tables. A region lists its down workers under
+ * each such column, as in `{ worker: { "iad-3": "dead" } }`, and sends the keys even if no worker is down.
+ */
+function workerColumnOf(row: MachineRow, downByColumn: DownWorkers | undefined): string | undefined {
+  const candidates = downByColumn === undefined ? [WORKER_COLUMN] : Object.keys(downByColumn);
+  return candidates.find((column) => typeof row[column] === "string" && row[column] !== "");
 }
 
 /** Why the row's worker, registrar or region makes it unhealthy, whatever the row's own state is. */
@@ -54,6 +62,7 @@ export function reasonFor(region: RegionMachines, row: MachineRow): Reason | und
 /** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */
 export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = assessRow(row, region.hosts, region.out, rules);
+  // The rules list the column values that a started machine must have, such as `state = started`.
   const unmetColumn = firstUnmetColumn(row, rules);
   if (unmetColumn !== undefined) {
     // The machine is not started. Without a failed check to quote, the text is like "its state is stopped".

@@ -17,7 +17,7 @@ import type { Contact } from "./region-machines.js";
 /** A region as one caller sees it. */
 export interface SteeredRegion {
   readonly region: string;
-  /** Undefined for a live region. A region that is unreachable, or has only just returned, is treated as lost. */
+  /** `lost` if unreachable, `returning` if only just back, and undefined if live. The first two both count as lost. */
   readonly contact?: Contact | undefined;
   /**
    * Most of the region's agents are unreachable. It spills over regardless of `endpoints.spill`, because its remaining
@@ -30,6 +30,7 @@ export interface SteeredRegion {
   readonly isUncounted: boolean;
   /** The regions that rank before this one although they are farther away. */
   readonly nearerThan: readonly string[];
+  /** What the region reports as out of service. Only its list of long-unreachable workers is read here. */
   readonly out?: Out | undefined;
   /**
    * The machines that the client selects. Their health must be evaluated before they are filtered by tag. Otherwise, a
@@ -100,7 +101,7 @@ function withCapacity(region: SteeredRegion): CountedRegion {
 
 function assignSlots(regions: readonly CountedRegion[], spills: boolean): Map<CountedRegion, Slots> {
   const slotsByRegion = new Map<CountedRegion, Slots>();
-  const [first, ...further] = regions.filter(({ passing, contact }) => passing > 0 && contact === undefined);
+  const [first, ...further] = regions.filter((region) => region.passing > 0 && !isLost(region));
   if (first === undefined) {
     // No live region has a healthy machine, so the first region with any usable machine gets all traffic.
     const lastResort = regions.find(({ used }) => used > 0);
@@ -112,18 +113,35 @@ function assignSlots(regions: readonly CountedRegion[], spills: boolean): Map<Co
   let totalSeats = first.passing;
   const { normalSize, reason } = normalCapacity(regions, first, spills);
   for (const region of further) {
-    // Skip regions without current data, unless the first region has none either. That is true of all remote regions
-    // while the routers are down, and a tiny first region must not then get all of a lost region's traffic.
-    if (region.isUnheard && !first.isUnheard) continue;
-    // The target is half the normal size, scaled by this region's own healthy fraction, so that equally degraded
-    // regions send each other no traffic. With 2 of 10 healthy in both, the target is 1, and the first has 2 already.
-    const targetSeats = Math.floor((normalSize * region.passing) / region.counted / 2);
-    const seats = Math.min(region.passing, targetSeats - totalSeats);
+    if (!isFreshEnough(region, first)) continue;
+    const missingSeats = targetTotalSeats(normalSize, region) - totalSeats;
+    const seats = Math.min(region.passing, missingSeats);
     if (seats <= 0) continue;
     slotsByRegion.set(region, { seats, reason });
     totalSeats += seats;
   }
   return slotsByRegion;
+}
+
+function isLost({ contact }: SteeredRegion): boolean {
+  return contact !== undefined;
+}
+
+/**
+ * A region needs current data to take extra traffic, unless the first region has none either. While the global index
+ * is down, no remote region has current data, and a tiny first region must not then get all of a lost region's traffic.
+ */
+function isFreshEnough(region: SteeredRegion, first: SteeredRegion): boolean {
+  return !region.isUnheard || first.isUnheard;
+}
+
+/**
+ * The total up to which a further region adds slots: half the normal size, scaled by that region's healthy fraction.
+ * Equally degraded regions thus send each other no traffic. With 2 of 10 healthy in both, the target is
+ * 10 × 2/10 ÷ 2 = 1 slot, and the first region already has 2.
+ */
+function targetTotalSeats(normalSize: number, { passing: healthy, counted: size }: CountedRegion): number {
+  return Math.floor((normalSize * healthy) / size / 2);
 }
 
 /**
@@ -137,7 +155,7 @@ function normalCapacity(
 ): { normalSize: number; reason: ShareReason } {
   const firstIndex = regions.indexOf(first);
   const nearby = regions.filter(({ nearerThan }, index) => index <= firstIndex || nearerThan.includes(first.region));
-  const lost = nearby.filter(({ contact }) => contact !== undefined);
+  const lost = nearby.filter(isLost);
   // A lost region of unknown size is assumed to be as large as the app's largest region. Spreading a small region's
   // traffic too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that
   // neighbour down.

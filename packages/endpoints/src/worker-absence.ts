@@ -2,6 +2,9 @@
  * Turns the presence of each host, such as `up` or `silent` (unreachable), into the list of workers that are down.
  * Machine rows name a worker, and several hosts can have had that name, for example after a host was replaced. A worker
  * is up if any of its hosts is. Otherwise, the host that is likeliest to return determines how it is reported.
+ *
+ * For example, the old `iad-3` was evicted (dropped from the cluster), and its replacement has just become unreachable.
+ * The worker is reported as merely unreachable, so an app without healthy machines may still fall back on it.
  */
 import { HOST_STATES, lastKnownStateOf, type ObservedHost } from "./host-states.js";
 import type { Exclusion } from "./out.js";
@@ -11,7 +14,7 @@ export interface Absence {
   readonly state: "dead" | "left";
   /** Why its machines must not be used at all. Undefined while the agent is merely unreachable. */
   readonly exclusion: Extract<Exclusion, "evicted" | "left" | "renamed"> | undefined;
-  /** The region has recorded it, so the absence is not only this agent's view. */
+  /** The region's replicated database confirms the absence, so it is not only this agent's observation. */
   readonly isRecorded: boolean;
   /** The agent is unreachable, and its departure was recorded over an hour ago. */
   readonly isLongGone?: true;

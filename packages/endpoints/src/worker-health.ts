@@ -1,10 +1,15 @@
 /**
  * Tracks the state of every host in a region from one agent's point of view, and reports which workers are down.
  *
- * An unreachable host is normally `silent`, and its machines lose their traffic. But an agent that reaches less than
- * half of its region (a minority) may itself be isolated. It calls newly unreachable hosts `doubted` instead, and they
- * keep their traffic. It then consults the routers' "roll", the list of agents that have recently contacted a router.
- * For example, if 7 of 10 hosts vanish, those on the roll stay `doubted`, and the others soon become `silent`.
+ * If one of 10 hosts becomes unreachable, it is `silent`, and its machines lose their traffic. If 7 do, this agent is
+ * in a "minority", and may itself be isolated. It then asks the routers (the global index servers) for their "roll",
+ * the list of agents that have recently contacted them, and sorts the unreachable hosts as follows:
+ *
+ * - A host on the roll is running. It is `doubted` instead of `silent`, and keeps its traffic.
+ * - A host whose `departure` is recorded in the region's database stays `silent`.
+ * - So does a "surely silent" host: one that was unreachable for a minute beforehand, or that stays off the roll.
+ * - A host that has only just become `silent` stays so, unless the routers fail to respond.
+ * - Any other host is `doubted`.
  */
 import { HostContact } from "./host-contact.js";
 import {
@@ -30,6 +35,8 @@ export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
  * dead one by one, and notices within this time that it has lost most of them.
  */
 const SURE_AFTER_MS = 60_000;
+
+const { heardMs: TIME_TO_JOIN_ROLL_MS, validMs: WAIT_FOR_ROUTERS_MS } = ROLL_CALL;
 
 const TRANSIENT_PRESENCES: readonly Presence[] = ["awaited", "restarting", "catching-up"];
 
@@ -73,14 +80,8 @@ export class WorkerHealth {
 
     // First settle every host's presence, because one host's state can depend on that of another with its name.
     for (const host of hosts) {
-      const { node } = host.agent;
       this.#updateSurelySilent(host, roll, nowMs);
-      if (this.#isSilentButMayBeRunning(host, roll)) {
-        this.#mayChangeWithTime = true;
-        if (isMinority && !this.#staysSilentInMinority(node, roll, nowMs)) host.presence = "doubted";
-      }
-      if (TRANSIENT_PRESENCES.includes(host.presence)) this.#mayChangeWithTime = true;
-      this.#presences.set(node, host.presence);
+      this.#settlePresence(host, roll, nowMs);
     }
     for (const host of hosts) this.#recordState(host, nowMs);
     return findDownWorkers(hosts);
@@ -126,7 +127,23 @@ export class WorkerHealth {
   #observe(agent: AgentSeen, nowMs: number): ObservedHost {
     // After this agent restarts, a host that was definitely down must not get the grace period for unheard hosts.
     const facts = this.#surelySilent.has(agent.node) ? { ...agent, wasDead: true } : agent;
-    return { agent, presence: this.#trackedNodeOf(agent.node).contact.observe(facts, nowMs) };
+    return { agent, presence: this.#ensureTracked(agent.node).contact.observe(facts, nowMs) };
+  }
+
+  get #isInMinority(): boolean {
+    return this.#minoritySinceMs !== undefined;
+  }
+
+  /** Changes `host.presence` to `doubted` if this agent's own isolation may explain the silence, and stores it. */
+  #settlePresence(host: ObservedHost, roll: Roll | undefined, nowMs: number): void {
+    const { node } = host.agent;
+    const mayBeRunning = this.#isSilentButMayBeRunning(host, roll);
+    const isInGracePeriod = TRANSIENT_PRESENCES.includes(host.presence);
+    if (mayBeRunning || isInGracePeriod) this.#mayChangeWithTime = true;
+
+    const isDoubted = mayBeRunning && this.#isInMinority && !this.#staysSilentInMinority(node, roll, nowMs);
+    if (isDoubted) host.presence = "doubted";
+    this.#presences.set(node, host.presence);
   }
 
   #updateSurelySilent({ agent, presence }: ObservedHost, roll: Roll | undefined, nowMs: number): void {
@@ -145,10 +162,10 @@ export class WorkerHealth {
     if (roll?.nodes.includes(node) === true) return false;
     if (this.#surelySilent.has(node)) return true;
     if (this.#minoritySinceMs === undefined)
-      return this.#trackedNodeOf(node).contact.unreachableForMs(nowMs) >= SURE_AFTER_MS;
+      return this.#ensureTracked(node).contact.unreachableForMs(nowMs) >= SURE_AFTER_MS;
     // A host that is running behind the network partition would have noticed it at about the same time, and would have
     // contacted the routers by now. A roll is whole once its router has had time to hear from every such host.
-    return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= ROLL_CALL.heardMs;
+    return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
   }
 
   #isSilentButMayBeRunning(host: ObservedHost, roll: Roll | undefined): boolean {
@@ -166,18 +183,18 @@ export class WorkerHealth {
     const previousPresence = this.#presences.get(node);
     if (previousPresence !== "silent") return false;
     if (roll !== undefined) return !roll.nodes.includes(node);
-    return nowMs - (this.#minoritySinceMs ?? nowMs) < ROLL_CALL.validMs;
+    return nowMs - (this.#minoritySinceMs ?? nowMs) < WAIT_FOR_ROUTERS_MS;
   }
 
   #recordState(host: ObservedHost, nowMs: number): void {
-    const tracked = this.#trackedNodeOf(host.agent.node);
+    const tracked = this.#ensureTracked(host.agent.node);
     tracked.state = stateOf(host.agent, this.#presences);
     tracked.absence = HOST_STATES[host.presence].isMissed
       ? { sinceMs: tracked.contact.unreachableSinceMs ?? nowMs, isRecorded: isAbsenceRecorded(host) }
       : undefined;
   }
 
-  #trackedNodeOf(node: string): TrackedNode {
+  #ensureTracked(node: string): TrackedNode {
     const tracked = this.#trackedNodes.get(node) ?? {
       contact: new HostContact(),
       state: "awaited",

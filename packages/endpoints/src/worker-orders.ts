@@ -15,13 +15,16 @@ export const WHOLE_REGION = "";
 export interface AbsenceRecord {
   readonly awayMs: number;
   readonly isRemoved?: true;
-  /** The generation in which the rows were dropped. A restore may have brought them back since. */
+  /**
+   * Set once the removed host's machine rows have been deleted. It is the region's generation at that time, a number
+   * that changes with each restore from a backup. If it has changed since, the rows may be back.
+   */
   readonly droppedIn?: number;
 }
 
 /**
  * The kinds of order, each with the type of its details. Each kind is set and cleared separately, so a host that boots
- * never clears an operator's drain. The last four kinds apply to one node of the worker.
+ * never clears an operator's drain. The last four kinds apply to one node, and end in its id, as in `absence/0a1b`.
  */
 export interface OrderDetails {
   /** An operator has drained the worker or the whole region. */
@@ -69,8 +72,8 @@ export function removedNodes({ removal }: Orders): readonly string[] {
 }
 
 /**
- * The removed nodes whose worker names new hosts have taken, and which no longer represent those names. `workers` maps
- * each node to its worker name.
+ * Returns the removed nodes that have a replacement. For example, if node A was removed as `iad-3`, and node B now has
+ * that name, A is returned, because it no longer represents `iad-3`. `workers` maps each node to its worker name.
  */
 export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (worker: string) => Orders): Set<string> {
   const isRemoved = (node: string, worker: string): boolean => removedNodes(ordersOf(worker)).includes(node);

@@ -121,7 +121,6 @@ export class HostNames {
 
   #add(name: string, app: string): CachedHost {
     if (this.#hosts.size >= NAMES_MAX) this.#evictOne(app);
-    const run = async (payer: string): Promise<void> => this.#resolve(host, payer);
     const host: CachedHost = {
       name,
       addresses: NONE,
@@ -129,7 +128,8 @@ export class HostNames {
       dueMs: 0,
       firstWait: undefined,
       wasSlow: false,
-      run,
+      // The scheduler calls this when it is the name's turn.
+      run: async (payer: string): Promise<void> => this.#refreshAddresses(host, payer),
     };
     startFirstWait(host);
     this.#hosts.set(name, host);
@@ -148,7 +148,7 @@ export class HostNames {
     this.#scheduler.delete(evicted);
   }
 
-  async #resolve(host: CachedHost, app: string): Promise<void> {
+  async #refreshAddresses(host: CachedHost, app: string): Promise<void> {
     const { encode = (ip) => ip, forOthers, onChanged, nowMs, keepMs } = this.#options;
     const beganMs = nowMs();
     host.state = "looking-up";

@@ -34,33 +34,39 @@ const PARTIAL_SECONDS = 10;
 
 export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => FollowedCatalog {
   let followed: FollowedCatalog | undefined;
-  const follow = (): FollowedCatalog => {
-    const { rules, keepMs } = parts;
-    const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax: defaultCatalogLimits.machinesMax });
-    parts.onRegion((region, link, borrowed) => catalog.setRegion(region, link, borrowed));
-    daemon.onStop(() => catalog.close());
-    const fault = (): string | undefined => {
-      const gaps = catalog.gaps().slice(0, NAMED_MAX);
-      return gaps.length === 0 ? undefined : `answers for Prometheus and Consul's clients lack ${gaps.join(", ")}`;
-    };
-    daemon.watchFinding("partial-catalog", fault, PARTIAL_SECONDS);
-    return { catalog, source: parts, untilLoaded: firstLoading(daemon, catalog) };
-  };
-  return () => (followed ??= follow());
+  return () => (followed ??= startCatalog(daemon, parts));
+}
+
+/** Creates the catalog, subscribes it to every region, and raises a health warning while it is incomplete. */
+function startCatalog(daemon: Daemon, parts: CatalogParts): FollowedCatalog {
+  const { rules, keepMs } = parts;
+  const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax: defaultCatalogLimits.machinesMax });
+  parts.onRegion(catalog.setRegion.bind(catalog));
+  daemon.onStop(() => catalog.close());
+  daemon.watchFinding("partial-catalog", () => describeGaps(catalog), PARTIAL_SECONDS);
+  return { catalog, source: parts, untilLoaded: initialLoadWaiter(daemon, catalog) };
+}
+
+function describeGaps(catalog: Catalog): string | undefined {
+  const gaps = catalog.gaps().slice(0, NAMED_MAX);
+  return gaps.length === 0 ? undefined : `answers for Prometheus and Consul's clients lack ${gaps.join(", ")}`;
 }
 
 /**
  * Returns a function that waits for the initial load. All requests share one deadline, and none waits once it has
  * passed. Otherwise an unreachable region would slow every request.
  */
-function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
+function initialLoadWaiter(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
-  const loaded = lazy(async () => {
+  const waitOnce = lazy(async () => {
     for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += POLL_EVERY_MS) await delay(POLL_EVERY_MS);
   });
-  // While the agent is catching up, requests do not wait, so that the deadline does not pass too early. An agent whose
-  // database rejects writes cannot catch up, so it is treated as if it had.
-  return async () => (daemon.hasSynced || daemon.database.refusesWrites ? loaded() : undefined);
+  return async () => {
+    // The first wait starts the shared deadline, which must not be used up while the agent is still catching up with
+    // its cluster. An agent whose database rejects writes cannot catch up, so there is no point in postponing it.
+    const isCatchingUp = !daemon.hasSynced && !daemon.database.refusesWrites;
+    return isCatchingUp ? undefined : waitOnce();
+  };
 }
 
 /** The error of a route whose feature is not configured. */

@@ -7,6 +7,7 @@ import { assertOwnApp, type Lease } from "@patina/api";
 import { matchesApp } from "@patina/base";
 import { addIdentityRoutes, consulApp, ConsulError, json, jsonText, registered, route } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
+import type { Answer } from "./answer-cache.js";
 import { registrationOf } from "./documents.js";
 import { addEmptyRoutes } from "./empty-routes.js";
 import { parseQuery } from "./query.js";
@@ -25,29 +26,8 @@ const waiterOf = (c: Context): Waiter => ({ share: admittedOf(c).share, gone: c.
 
 /** Builds the routes. `admit` authenticates each request, and throws if the caller may not read. */
 export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Admitted> | Admitted): Hono {
-  const { catalog, answers, self } = api;
+  const { catalog, self } = api;
   const routes = consulApp(async (c) => c.set(ADMITTED, await admit(c)));
-  // `service` is given for the routes about one app, and omitted for those that cover all apps.
-  const answer = async (c: Context, view: View, service?: string): Promise<Response> => {
-    const query = parseQuery(new URL(c.req.url));
-    // A question selects the matching machines, and formats them with the route's view. `answers` caches the result.
-    const question = questionOf(api, view, query, c.req.param("name") ?? "", service);
-    await api.untilLoaded();
-    // This waits if newer data for the app is about to arrive.
-    await api.follow(question);
-    // A blocking query waits here for a result that is newer than the client's index.
-    const { text, index, app: resolvedApp } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
-    // Check the permission again. While the query was waiting, `web` may have come to mean an app `Web`, which the
-    // caller's token does not cover.
-    const { caller } = admittedOf(c);
-    const isOutsideToken = caller.apps !== undefined && !matchesApp(caller.apps, resolvedApp);
-    if (service !== undefined && isOutsideToken) {
-      // An empty list reveals no machines, so it gets the same check as a new request for this name.
-      const appToCheck = text === "[]" ? appToAuthorise(catalog, service) : resolvedApp;
-      assertOwnApp(caller, appToCheck);
-    }
-    return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
-  };
   addIdentityRoutes(routes, self);
   addEmptyRoutes(routes, api, waiterOf);
   route(routes, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
@@ -57,12 +37,48 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     const services = localInstances.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
     return json(c, byId(filtered(services, query)));
   });
-  for (const [path, view] of Object.entries(ALL_APPS_VIEWS)) route(routes, "GET", path, async (c) => answer(c, view));
+  for (const [path, view] of Object.entries(ALL_APPS_VIEWS))
+    route(routes, "GET", path, async (c) => answer(api, c, view));
   for (const [path, view] of Object.entries(SINGLE_APP_VIEWS)) {
-    route(routes, "GET", `${path}:name{.+}`, async (c) => answer(c, view, c.req.param("name")));
+    route(routes, "GET", `${path}:name{.+}`, async (c) => answer(api, c, view, c.req.param("name")));
     route(routes, "GET", path, () => {
       throw new ConsulError(400, "Missing service name");
     });
   }
   return routes;
+}
+
+/**
+ * Serves a lookup such as `/v1/health/service/web`. `format` turns the matching machines into the response body.
+ * `service` is omitted for the routes that cover all apps.
+ */
+async function answer(api: CatalogApi, c: Context, format: View, service?: string): Promise<Response> {
+  const { catalog, answers: cache } = api;
+  const query = parseQuery(new URL(c.req.url));
+  const lookup = questionOf(api, format, query, c.req.param("name") ?? "", service);
+  await api.untilLoaded();
+  // This waits if newer data for the app is about to arrive.
+  await api.follow(lookup);
+  // A blocking query waits here for a result that is newer than the client's index.
+  const result = await cache.after(lookup, query.index, query.waitMs, waiterOf(c));
+  if (service !== undefined) assertStillPermitted(api, admittedOf(c), service, result);
+  const ageMs = catalog.ageMs(cache.appOf(lookup));
+  return jsonText(c, result.text, headersOf(query, result.index, ageMs));
+}
+
+/**
+ * Consul's service names ignore case, but Patina's app names do not. While a query for `web` is waiting, an app `Web`
+ * may appear and provide the result. A token that is limited to `web` must not see that app's machines.
+ */
+function assertStillPermitted(
+  { catalog }: CatalogApi,
+  { caller }: Admitted,
+  requestedName: string,
+  result: Answer,
+): void {
+  const isCoveredByToken = caller.apps === undefined || matchesApp(caller.apps, result.app);
+  if (isCoveredByToken) return;
+  // An empty list reveals no machines, so it gets the same check as a new request for this name.
+  const isEmptyList = result.text === "[]";
+  assertOwnApp(caller, isEmptyList ? appToAuthorise(catalog, requestedName) : result.app);
 }

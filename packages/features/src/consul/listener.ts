@@ -24,7 +24,7 @@ export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
     catalogRoutes(api, async (c) => admit(api, auth, c)),
     {
       direct: (url, request) =>
-        !namesScope(request) && isReader(auth, request) ? directAnswers.answer(url) : undefined,
+        !hasScopeHeader(request) && isReader(auth, request) ? directAnswers.answer(url) : undefined,
     },
   );
 }
@@ -37,7 +37,7 @@ function isReader(auth: ListenerAuth, incoming: IncomingMessage): boolean {
 }
 
 /** Whether a header selects a scope, such as a Consul namespace, which the normal routes have to validate. */
-function namesScope(incoming: IncomingMessage): boolean {
+function hasScopeHeader(incoming: IncomingMessage): boolean {
   return SCOPE_HEADERS.some((name) => headerOf(incoming, name) !== undefined);
 }
 
@@ -49,19 +49,27 @@ function headerOf({ rawHeaders }: IncomingMessage, lowerCaseName: string): strin
   return at === -1 ? undefined : rawHeaders[at + 1];
 }
 
-/** Authenticates a request. Consul's clients may also send their token as `X-Consul-Token` or `?token=`. */
+/**
+ * Authenticates a request, and returns the caller's access for its duration (a `Lease`). Consul's clients may also
+ * send their token as `X-Consul-Token` or `?token=`.
+ */
 async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<Lease> {
   const { incoming, outgoing } = c.env as { incoming: IncomingMessage; outgoing: ServerResponse };
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
-  const { path } = c.req;
-  const singleAppPrefix = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
-  // A token that is limited to some apps must cover `app`. `checksApps` tells `auth` to leave that check to the route.
-  // It is set for the paths that concern no app, and so have nothing to check.
-  const appScope = {
-    app: singleAppPrefix && appToAuthorise(catalog, path.slice(singleAppPrefix.length)),
-    checksApps: APP_INDEPENDENT_PATHS.test(path),
-  };
-  const requiredAccess = { right: "discover", route: "Consul's API", ...appScope } as const;
+  const requiredAccess = {
+    right: "discover",
+    route: "Consul's API",
+    // A token that is limited to some apps must cover this app.
+    app: appInPath(catalog, c.req.path),
+    // True makes `auth` skip that check, which suits the paths that concern no app.
+    checksApps: APP_INDEPENDENT_PATHS.test(c.req.path),
+  } as const;
   return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, requiredAccess);
+}
+
+/** Returns `web` for `/v1/health/service/web`, and undefined for a path that is not about a single app. */
+function appInPath(catalog: CatalogApi["catalog"], path: string): string | undefined {
+  const prefix = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
+  return prefix === undefined ? undefined : appToAuthorise(catalog, path.slice(prefix.length));
 }

@@ -26,7 +26,7 @@ export interface CatalogApi {
   readonly onKeyRead: (key: string) => void;
   /** Lists the regions, nearest first. */
   readonly regions: () => readonly string[];
-  /** Whether the index lists the app in this region. */
+  /** Whether the global index, which maps apps to regions, lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
 }
 
@@ -79,23 +79,30 @@ function assertNoRegionMissing(api: CatalogApi, dc: string | undefined, app: str
 
 /** Lists the machines of one service, or of all, that match the query's region and tags. The views apply `filter`. */
 export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
-  const { dc, tags, filter } = query;
-  // The catalog takes traffic from a machine whose row may be outdated, provided that other machines can replace it.
-  // Only a machine that the client will receive is a replacement. `filter` runs later and might drop any machine, so
-  // with a filter, none counts.
-  const countsAsReplacement = (row: MachineRow): boolean => filter === undefined && hasTags(row, tags);
-  const isSelective = filter !== undefined || tags.length > 0;
+  const { dc, tags } = query;
+  const canReplace = replacementRule(query);
   // With a tag, health is evaluated across all regions. Otherwise, a request for `primary` in one region could fail
   // open to an unreachable former primary, although another region has the new one.
   const evaluatedRegion = tags.length === 0 ? dc : undefined;
   const apps = service === undefined ? catalog.apps() : [service];
   return apps.flatMap((app) =>
     catalog
-      .machines(app, evaluatedRegion, isSelective ? countsAsReplacement : undefined)
+      .machines(app, evaluatedRegion, canReplace)
       .filter(({ region }) => selectsRegion(query, region))
       .filter(({ row }) => hasTags(row, tags))
       .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),
   );
+}
+
+/**
+ * The catalog takes traffic from a machine whose row may be outdated, but only if another machine can replace it.
+ * Returns the test for such a replacement, or undefined if any machine will do. The client must actually receive the
+ * replacement: with `?tag=primary`, a machine tagged `replica` is of no use.
+ */
+function replacementRule({ tags, filter }: Query): ((row: MachineRow) => boolean) | undefined {
+  if (filter !== undefined) return () => false; // `?filter=` is applied later, and might drop any machine.
+  if (tags.length > 0) return (row) => hasTags(row, tags);
+  return undefined;
 }
 
 /** Returns the agent's own node if the query selects it. A router is in no region, so it must be requested by name. */

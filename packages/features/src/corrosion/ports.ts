@@ -1,6 +1,7 @@
 /**
  * Declares `CorrosionAgent`, the interface through which the Corrosion-compatible HTTP API and admin socket use the
  * agent. `listeners.ts` implements it. This file also defines the listeners' resource limits and their defaults.
+ * Corrosion is Fly.io's replicated SQLite service. Patina imitates its API so that its clients keep working.
  */
 import type { ApiRequest, Requester, Lease } from "@patina/api";
 import {
@@ -77,6 +78,7 @@ export interface Peer {
 export interface CorrosionAgent {
   readonly limits: CorrosionLimits;
   now(): { readonly wallMs: number; readonly monotonicMs: number };
+  /** The id under which this agent's own writes are replicated. */
   origin(): OriginId;
   /** False until the agent has caught up with its cluster. Before that, any row may be missing. */
   hasCaughtUp(): boolean;
@@ -93,16 +95,20 @@ export interface CorrosionAgent {
   subscribe(
     query: Statement | string,
     options: {
+      /** The id of the change after which to resume. */
       readonly from: number | undefined;
+      /** Omits the initial result, and sends only changes. */
       readonly skipRows: boolean;
       readonly mayReadSecrets: boolean;
+      /** Identifies the caller for the per-caller limits. */
       readonly share: string;
     },
     signal: AbortSignal,
   ): Promise<{ id: string; hash: string; lines: Lines }>;
+  /** `msPerSecond` is a subscription's cost, in milliseconds of work per second. */
   subscriptions(): Promise<readonly { id: string; hash: string; sql: string; msPerSecond: number }[]>;
   tables(): readonly string[];
-  /** For each origin of writes, the versions that this replica has. */
+  /** Each writing agent numbers its transactions. Returns, for each writer, the numbers that this replica has. */
   holdings(): Holdings;
   health(): Health;
   /** The other members. */

@@ -9,7 +9,7 @@ import { newSeed } from "@patina/system";
 import { LRUCache } from "lru-cache";
 import { type AddressSet, type Service, type ServiceSet, SRV_TARGET_AT, withSrvWeight } from "./records.js";
 import { CODE, fitting, type Reply } from "./reply.js";
-import { Rotation, select, stableOrder } from "./selection.js";
+import { Rotation, select as interleave, stableOrder } from "./selection.js";
 import { recordsBySeats, srvWeights, pickRepresentatives } from "./weights.js";
 import { type Bytes, pointerTo } from "./wire.js";
 
@@ -53,8 +53,7 @@ export class Answers {
     // Without `seats`, the regions do not split the traffic, and the response draws on all of them.
     const rotations = seats === undefined ? byRegion : [must(byRegion[this.#drawRegion(seats)], "a region")];
     const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
-    // `select` takes records from each region in turn, up to the limit.
-    const selected = select(ordered, this.#recordsMax);
+    const selected = interleave(ordered, this.#recordsMax);
     const eligibleCount = seats === undefined ? count : (rotations[0]?.size ?? 0);
     if (selected.length < eligibleCount) this.#onLeftOut(eligibleCount - selected.length);
     const answers = fitting(selected, room, ({ length }) => length);
@@ -82,7 +81,10 @@ export class Answers {
   /** Returns the index of a random seat's region. With `[3, 1]`, seats 0 to 2 give region 0, and seat 3 region 1. */
   #drawRegion(seats: readonly number[]): number {
     let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
-    return seats.findIndex((regionSeats) => (seat -= regionSeats) < 0);
+    return seats.findIndex((regionSeats) => {
+      seat -= regionSeats;
+      return seat < 0;
+    });
   }
 
   /** A client keeps getting the same machines, because a proxy takes a server down as soon as a response omits it. */
@@ -92,7 +94,7 @@ export class Answers {
     if (cached !== undefined) return cached;
     const ordered = set.byRegion.map((services) => stableOrder(services, client));
     const needsWeights = set.isWeighted || set.seats !== undefined;
-    const subset = needsWeights ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
+    const subset = needsWeights ? this.#weighted(ordered, set.seats) : interleave(ordered, this.#recordsMax);
     this.#subsets.set(key, subset);
     return subset;
   }
@@ -104,12 +106,15 @@ export class Answers {
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
     const recordCounts = this.#recordsPerRegion(ordered, seats);
     // In a region with 3 seats, a record that represents half of the region's traffic has a share of 1.5.
-    const sharesByRegion = ordered.map((services, at) => {
-      const regionShare = seats?.[at] ?? recordCounts[at] ?? 1;
-      const representatives = pickRepresentatives(services, recordCounts[at] ?? 0);
+    const sharesByRegion = ordered.map((services, regionAt) => {
+      const recordCount = recordCounts[regionAt];
+      // Without a traffic split, a region's share is its number of records, so that the average record has 1.
+      const regionShare = seats?.[regionAt] ?? recordCount ?? 1;
+      // If only some machines fit, they also carry the traffic of the omitted ones: their fractions add up to 1.
+      const representatives = pickRepresentatives(services, recordCount ?? 0);
       return representatives.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));
     });
-    const chosen = select(sharesByRegion, this.#recordsMax);
+    const chosen = interleave(sharesByRegion, this.#recordsMax);
     const weights = srvWeights(chosen.map(({ share }) => share));
     return chosen.map(({ service }, at) => withSrvWeight(service, weights[at] ?? 1));
   }
@@ -117,11 +122,12 @@ export class Answers {
   /** Returns how many of the response's records each region gets. */
   #recordsPerRegion(byRegion: readonly (readonly Service[])[], seats: readonly number[] | undefined): number[] {
     if (seats !== undefined) {
+      // If there is room, each distinct weight gets a record, so that a canary with a low weight keeps its share.
       const distinctWeights = byRegion.map((services) => new Set(services.map(({ weight }) => weight)).size);
       return recordsBySeats(seats, this.#recordsMax, distinctWeights);
     }
     // Without a traffic split, the regions take turns, and a record's priority is the index of its region.
-    const interleaved = select(byRegion, this.#recordsMax);
+    const interleaved = interleave(byRegion, this.#recordsMax);
     return byRegion.map((_, regionAt) => interleaved.filter(({ priority }) => priority === regionAt).length);
   }
 }
@@ -140,6 +146,7 @@ function addressesOfTargets(services: readonly Service[], { offset, room }: Repl
     // Several records may name the same host with different ports. Its addresses are added only for the first.
     if (bytes <= bytesLeft && services.find((other) => other.host === host) === service) {
       bytesLeft -= bytes;
+      // Each address record is named by a DNS compression pointer to the target inside the SRV record.
       for (const address of addresses) additionals.push(pointerTo(recordOffset + SRV_TARGET_AT) + address);
     }
     recordOffset += record.length;

@@ -1,9 +1,9 @@
 /**
  * The network side of the DNS server, which runs on the DNS thread and listens for UDP and TCP on one port.
  *
- * 1. `#onMessage` parses a query, and `#answer` asks `Responder` for the reply, which is usually ready at once.
+ * 1. `#onMessage` parses a query, and `#replyOrHold` asks `Responder` for the reply, which is usually ready at once.
  * 2. If the reply needs data from the main thread, such as the machines of a new name, `#hold` stores the query under
- *    a ticket number. When the data arrives, `#retry` passes the query to `#answer` again.
+ *    a ticket number. When the data arrives, `#retry` passes the query to `#replyOrHold` again.
  * 3. While the main thread is stalled, all queries are held. They are retried when it resumes.
  */
 import type { RemoteInfo } from "node:dgram";
@@ -55,8 +55,7 @@ export class DnsServer {
 
   private constructor(options: DnsOptions) {
     this.#options = options;
-    const onResumed = (): void => Array.from(this.#heldQueries.keys()).forEach((ticket) => this.#retry(ticket));
-    this.#responder = new Responder({ ...options, onResumed });
+    this.#responder = new Responder({ ...options, onResumed: () => this.#retryAll() });
   }
 
   /** Throws `port-in-use` and `config-invalid`. */
@@ -98,7 +97,7 @@ export class DnsServer {
       const { names } = this.#responder;
       names.catchUp(); // Apply the main thread's latest updates first.
       const query = isQuery ? readQuery(message) : undefined;
-      if (query !== undefined) this.#answer({ query, caller, waits: 0 });
+      if (query !== undefined) this.#replyOrHold({ query, caller, waits: 0 });
       else if (!names.isStalled()) caller.send(encodeBare(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
     } catch (thrown) {
       this.#options.onFault(thrown);
@@ -109,11 +108,12 @@ export class DnsServer {
    * Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or `WAIT_FAILED` to give up with
    * SERVFAIL. The responder returns either the reply, or a function with which to wait for the missing data.
    */
-  #answer(pending: PendingQuery, awaited?: NameAnswer): void {
+  #replyOrHold(pending: PendingQuery, awaited?: NameAnswer): void {
     const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
-      // A query whose wait has failed is dropped. Any other is held until the stall ends.
+      // Hold the query until the stall ends. A failed query is dropped instead, because it may just have been pushed
+      // out by `#hold`, and holding it again would push out the next.
       if (awaited !== WAIT_FAILED) this.#hold(pending);
       return;
     }
@@ -135,12 +135,18 @@ export class DnsServer {
     return ticket;
   }
 
+  #retryAll(): void {
+    // Copy the tickets, because a retried query may be held again under a new ticket.
+    const tickets = [...this.#heldQueries.keys()];
+    for (const ticket of tickets) this.#retry(ticket);
+  }
+
   /** Releases a held query and tries to answer it. Does nothing if the ticket has already been released. */
   #retry(ticket: number, awaited?: NameAnswer): void {
     const pending = this.#heldQueries.get(ticket);
     this.#heldQueries.delete(ticket);
     try {
-      if (pending !== undefined && !this.#isClosed) this.#answer(pending, awaited);
+      if (pending !== undefined && !this.#isClosed) this.#replyOrHold(pending, awaited);
     } catch (thrown) {
       this.#options.onFault(thrown);
     }

@@ -63,7 +63,7 @@ export class KnownNames<Prepared> {
   /** The cache. The main thread enforces its size by saying which names to drop. */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
-  readonly #questions = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
+  readonly #waitersByName = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
   /** Reports cache hits to the main thread, which would otherwise take a busy name for idle, and evict it. */
   readonly #useReports = new UseReports((message) => this.#send(message));
   #heartbeatMs: number;
@@ -81,10 +81,14 @@ export class KnownNames<Prepared> {
    * right after an acknowledged write could overtake the message about that write, and get the old records.
    */
   catchUp(): void {
-    for (let next; (next = receiveMessageOnPort(this.#options.port)) !== undefined;)
-      this.#onMessage(next.message as ToDnsThread);
+    for (;;) {
+      const received = receiveMessageOnPort(this.#options.port);
+      if (received === undefined) return;
+      this.#onMessage(received.message as ToDnsThread);
+    }
   }
 
+  /** Whether the heartbeat is overdue. The first call that finds it so also asks the main thread for a heartbeat. */
   isStalled(): boolean {
     if (this.#options.nowMs() - this.#heartbeatMs < STALLED_AFTER_MS) return false;
     // The whole process may merely have been paused. In that case, the main thread answers this request at once.
@@ -106,10 +110,10 @@ export class KnownNames<Prepared> {
    * of them, because it is sent after the last of them arrived.
    */
   ask(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
-    const waiting = this.#questions.get(question.name);
+    const waiting = this.#waitersByName.get(question.name);
     if (waiting !== undefined) return void waiting.push(done);
-    if (this.#questions.size >= QUESTIONS_MAX) return done(WAIT_FAILED);
-    this.#questions.set(question.name, [done]);
+    if (this.#waitersByName.size >= QUESTIONS_MAX) return done(WAIT_FAILED);
+    this.#waitersByName.set(question.name, [done]);
     this.#send({ kind: "question", question });
     this.#useReports.noteQuestion(this.#heartbeatMs);
   }
@@ -138,8 +142,8 @@ export class KnownNames<Prepared> {
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
     // Each answer gives the cache key under which its result is now stored, or null if the lookup has failed.
     for (const [name, key] of answers) {
-      const waiting = this.#questions.get(name) ?? [];
-      this.#questions.delete(name);
+      const waiting = this.#waitersByName.get(name) ?? [];
+      this.#waitersByName.delete(name);
       for (const done of waiting) done(key === null ? WAIT_FAILED : this.#names.get(key));
     }
   }
@@ -153,7 +157,7 @@ export class KnownNames<Prepared> {
     const predecessor = before ?? this.#names.get(exactKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-    // Use is reported by key, so a name whose key has changed must be reported again.
+    // `reportedIn` notes that the main thread was told of a cache hit for this key, so a new key does not inherit it.
     this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn: before?.reportedIn });
   }
 }

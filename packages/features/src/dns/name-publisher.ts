@@ -3,12 +3,12 @@
  * caches them and answers the clients. Meanings come from the view, the agent's cache of subscribed apps. For example:
  *
  * 1. A client queries `web.internal`, which is not cached, so the DNS thread sends a question (`answer`).
- * 2. Once the view has the app `web`, `#resolve` publishes the name, and listens for changes of the app.
+ * 2. Once the view has the app `web`, `#publish` resolves the name, and listens for changes of the app.
  * 3. When `web` changes, `NameSync` tells the DNS thread that the name is outdated, and soon calls `#refresh`.
  * 4. When the name is idle or evicted, or the view drops `web`, the DNS thread evicts the name too (`#onRemoved`).
  */
 import { AppError } from "@patina/base";
-import { type AppSnapshot, defaultViewConfig } from "@patina/view";
+import { type AppChangeKind, type AppSnapshot, defaultViewConfig } from "@patina/view";
 import { NameSync, type NameSyncOptions } from "./name-sync.js";
 import { type Meaning, type NameOptions, NameResolution } from "./names.js";
 import { exactKey, type NameQuestion, type SentMeaning } from "./protocol.js";
@@ -46,12 +46,12 @@ export class NamePublisher {
   /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
   answer(question: NameQuestion, waits = 0): void {
     if (this.#isClosed) return;
-    let resolved: PublishedName | undefined;
+    const mayWait = (): boolean => waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX;
+    let resolved: PublishedName | undefined; // If this stays undefined, the client gets SERVFAIL.
     try {
       const found = this.#resolveForQuery(question);
       if (!isPending(found)) resolved = found;
-      else if (waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX)
-        return this.#waitForApp(found, question, waits);
+      else if (mayWait()) return this.#waitForApp(found, question, waits);
     } catch (thrown) {
       this.#report(thrown);
     }
@@ -85,7 +85,7 @@ export class NamePublisher {
     const isUnchanged =
       cached?.regions === this.#options.view.regions &&
       cached.dependencies.every((snapshot) => snapshot.isCurrent(nowMs));
-    if (!isUnchanged) return this.#resolve(question, cached, nowMs);
+    if (!isUnchanged) return this.#publish(question, cached, nowMs);
     cached.askedMs = nowMs;
     this.#sync.confirm(cached);
     return cached;
@@ -101,12 +101,10 @@ export class NamePublisher {
   }
 
   /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
-  #resolve(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
+  #publish(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
     const { meaning, dependencies, dependsOnCase } = new NameResolution(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
-    const app = matchedApp(dependencies);
-    const isConsulName = question.labels.own === undefined; // The name is outside the agent's own domain.
-    const sent: SentMeaning = meaning.kind === "exists" ? { ...meaning, app, isConsulName } : meaning;
+    const sent = forDnsThread(meaning, question, dependencies);
     const hasRecords = meaning.kind === "exists" && meaning.places.length > 0;
     // Cache an unknown name case-sensitively: while routers are down, `web` may be unknown although `Web` is known.
     const isCaseSensitive = dependsOnCase || meaning.kind === "unknown";
@@ -116,22 +114,25 @@ export class NamePublisher {
       dependencies,
       regions: this.#options.view.regions,
       machines: countMachines(dependencies),
-      listener: (change) => {
-        if (change === "dropped") return this.#names.delete(name.key);
-        // An app's age says how far out of date it may be, which DNS records do not state. Ages keep changing while a
-        // bulk load makes peers lag, and invalidating every name each time would make queries wait for the busy main
-        // thread. A name without records is still invalidated: a stale agent must stop denying that there are machines.
-        if (change === "age" && hasRecords) this.#sync.refreshWhileServing(name);
-        else this.#sync.invalidate(name);
-      },
+      listener: (change) => this.#onAppChanged(name, change, hasRecords),
       askedMs,
-      isCurrent: false,
+      isCurrent: false, // `#sync` manages this flag, which lets the DNS thread serve the name.
     };
     if (before !== undefined) this.#names.delete(before.key);
     this.#names.add(name, meaning.kind);
     for (const snapshot of dependencies) snapshot.dependents.add(name.listener);
     this.#sync.add(name, sent);
     return name;
+  }
+
+  #onAppChanged(name: PublishedName, change: AppChangeKind | "dropped", hasRecords: boolean): void {
+    if (change === "dropped") return this.#names.delete(name.key);
+    // `age` means that only the estimate of the data's staleness has changed, which DNS records do not state. That
+    // happens constantly during a bulk load, when invalidating would make queries wait for the busy main thread.
+    // A name without records is still invalidated, because a stale agent must stop denying that there are machines.
+    const areRecordsStillValid = change === "age" && hasRecords;
+    if (areRecordsStillValid) this.#sync.refreshWhileServing(name);
+    else this.#sync.invalidate(name);
   }
 
   /** Brings an outdated name up to date in the background, without counting that as a use of its apps. */
@@ -143,7 +144,7 @@ export class NamePublisher {
       // `recheck` succeeds if the change concerned only columns that do not affect the name.
       if (name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs())))
         return this.#sync.confirm(name);
-      const found = view.inBackground(() => this.#resolve(name.question, name, name.askedMs));
+      const found = view.inBackground(() => this.#publish(name.question, name, name.askedMs));
       if (isPending(found) && this.#names.includes(name)) this.#sync.retryAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {
       this.#names.delete(name.key);
@@ -160,6 +161,17 @@ export class NamePublisher {
   #report(thrown: unknown): void {
     if (!(thrown instanceof AppError)) this.#options.onFault(thrown);
   }
+}
+
+/** Adds what the DNS thread needs to encode the records of an existing name. */
+function forDnsThread(
+  meaning: Exclude<Meaning, Pending>,
+  question: NameQuestion,
+  dependencies: readonly AppSnapshot[],
+): SentMeaning {
+  if (meaning.kind !== "exists") return meaning;
+  const isConsulName = question.labels.own === undefined; // The name is outside the agent's own domain.
+  return { ...meaning, app: matchedApp(dependencies), isConsulName };
 }
 
 function isPending(result: PublishedName | Pending): result is Pending {

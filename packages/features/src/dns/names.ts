@@ -6,7 +6,8 @@
  *   <app>.<region>.<domain>   a given region
  *   <app>.all.<domain>        every region; SRV records prefer the nearest
  *
- * Names under `consul` are parsed by `readConsulName`.
+ * Names under `consul` are parsed by `readConsulName`. A worker (an agent in a region) knows its own region, and learns
+ * about the others from the routers, the global agents that index which regions run each app.
  *
  * An app's name may contain dots, but a region's name never does. A name that has other names below it, such as `shop`
  * above the app `api.shop`, must exist, because resolvers apply NXDOMAIN to all names below it as well (RFC 8020).
@@ -70,16 +71,20 @@ export class NameResolution {
   }
 
   #read({ own, consul }: Labels): Meaning {
-    if (own === undefined) return consul === undefined ? UNSUPPORTED : this.#readConsul(consul);
-    const agentMeaning = this.#readAgentDomain(own);
-    if (consul === undefined) return agentMeaning;
+    if (own !== undefined && consul !== undefined) return this.#readInBothDomains(own, consul);
+    if (own !== undefined) return this.#readAgentDomain(own);
+    if (consul !== undefined) return this.#readConsul(consul);
+    return UNSUPPORTED;
+  }
 
-    // The name is in both domains, because the agent's domain is under `consul`. The agent's scheme takes priority.
+  /** If the agent's domain is under `consul`, such as `service.consul`, both schemes apply. The agent's comes first. */
+  #readInBothDomains(own: readonly string[], consul: readonly string[]): Meaning {
+    const agentMeaning = this.#readAgentDomain(own);
     // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
     // interpretation of the same name, as the app `db` with the tag `primary`.
-    const isUndecided =
-      agentMeaning === UNKNOWN && this.dependencies.every(({ placement }) => placement.regions.length === 0);
-    if (agentMeaning !== ABSENT && !isUndecided) return agentMeaning;
+    const hasFoundNoApp =
+      agentMeaning === ABSENT || (agentMeaning === UNKNOWN && !this.dependencies.some(runsAnywhere));
+    if (!hasFoundNoApp) return agentMeaning;
     const consulMeaning = this.#readConsul(consul);
     return consulMeaning === ABSENT || consulMeaning === UNSUPPORTED ? agentMeaning : consulMeaning;
   }
@@ -156,7 +161,10 @@ export class NameResolution {
     return meaning === ABSENT && isParentOfAnotherApp ? PARENT_ONLY : meaning;
   }
 
-  /** How much of the app the view must subscribe to. A name in the worker's own region needs no other regions. */
+  /**
+   * How much of the app the view must subscribe to: the endpoints in this worker's region (`own`), the endpoints in all
+   * regions (`endpoints`), or every column of every machine (`rows`).
+   */
   #subscriptionNeed(scope: Scope, tags: readonly string[]): Need {
     const { view, rules, ownRegion } = this.#options;
     const usualNeed = view.needFor(rules);
@@ -173,6 +181,10 @@ export class NameResolution {
     // With tags, an unhealthy local machine is not enough, because another region may have a healthy one.
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }
+}
+
+function runsAnywhere({ placement }: AppSnapshot): boolean {
+  return placement.regions.length > 0;
 }
 
 /** An app without endpoints has the same fields as `PARENT_ONLY`, so only their identity tells them apart. */

@@ -105,12 +105,16 @@ export class Records {
 
   /** Returns the SRV records. A machine without a port gets none. */
   services(): ServiceSet {
-    if (this.#services !== undefined) return this.#services;
+    return (this.#services ??= this.#encodeServices());
+  }
+
+  #encodeServices(): ServiceSet {
     const isNew = firstOccurrenceFilter();
     const byRegion = this.#regions.map(({ machines, seats }, position) =>
       machines.flatMap(({ host, port = 0, weight }) => {
         const isListed = port > 0 && isNew(`${host} ${port}`);
         if (!isListed) return [];
+        // Clients use only the lowest priority that works, so regions that split the traffic must have the same one.
         const splitsTraffic = seats !== undefined;
         const priority = splitsTraffic ? 0 : position;
         const service = this.#encodeService(host, port, priority);
@@ -119,7 +123,7 @@ export class Records {
     );
     const isWeighted = byRegion.some((services) => services.some(({ weight }) => weight !== services[0]?.weight));
     const seats = this.#trafficSplit(byRegion);
-    return (this.#services = { id: ++lastSetId, byRegion, seats, isWeighted, count: byRegion.flat().length });
+    return { id: ++lastSetId, byRegion, seats, isWeighted, count: byRegion.flat().length };
   }
 
   /**

@@ -40,6 +40,7 @@ const OPCODE_MASK = 0x7800;
 const AUTHORITATIVE = 0x400;
 const TRUNCATED = 0x200;
 const RECURSION_DESIRED = 0x100;
+const CODE_MASK = 0xf;
 const NONE: readonly Bytes[] = [];
 /** The EDNS record for every code but BADVERS, which alone does not fit into the header's four bits. */
 const USUAL_OPT = optRecord(CODE.NOERROR);
@@ -60,7 +61,10 @@ export function roomFor(query: Query, transport: Transport): number {
 /** Returns the longest prefix of `items` that fits into `room` bytes. */
 export function fitting<T>(items: readonly T[], room: number, bytesOf: (item: T) => number): readonly T[] {
   let bytesLeft = room;
-  const firstExcessAt = items.findIndex((item) => (bytesLeft -= bytesOf(item)) < 0);
+  const firstExcessAt = items.findIndex((item) => {
+    bytesLeft -= bytesOf(item);
+    return bytesLeft < 0;
+  });
   return firstExcessAt < 0 ? items : items.slice(0, firstExcessAt);
 }
 
@@ -80,7 +84,7 @@ export function encodeReply(query: Query, reply: Reply): Buffer {
   // The header has the id, the flags with the code's lower four bits, and the numbers of questions, answers, authority
   // records and additional records.
   message.writeUInt16BE(query.id, 0);
-  message.writeUInt16BE(IS_REPLY | flags | (code & 15), 2);
+  message.writeUInt16BE(IS_REPLY | flags | (code & CODE_MASK), 2);
   message.writeUInt16BE(1, 4);
   message.writeUInt16BE(answers.length, 6);
   message.writeUInt16BE(authority === undefined ? 0 : 1, 8);
@@ -99,5 +103,9 @@ export function encodeBare(request: Buffer, code: Code): Buffer {
 
 /** Builds the OPT record that a query with EDNS must get back (RFC 6891, 6.1.1). It carries the code's upper bits. */
 function optRecord(code: Code): Bytes {
-  return ["\0", u16(TYPE.OPT), u16(EDNS_BYTES_MAX), u32((code >> 4) << 24), u16(0)].join("");
+  const rootName = "\0";
+  const upperCodeBits = code >> 4;
+  const codeVersionAndFlags = u32(upperCodeBits << 24); // The code fills the first byte, and the rest is 0.
+  const optionsLength = u16(0);
+  return [rootName, u16(TYPE.OPT), u16(EDNS_BYTES_MAX), codeVersionAndFlags, optionsLength].join("");
 }

@@ -18,7 +18,7 @@ import { answersAt, CODE, type Reply, roomFor, type Transport } from "./reply.js
 import { CLASS, decodeName, encodeAddress, TYPE } from "./wire.js";
 import { addressIn, type DnsConfig, Zone } from "./zone.js";
 
-export interface ResponderOptions extends Omit<KnownNamesOptions<Prepared>, "prepare"> {
+export interface ResponderOptions extends Omit<KnownNamesOptions<CachedName>, "prepare"> {
   readonly config: DnsConfig;
   readonly isOff: () => boolean;
   /** Reports how many machines did not fit into a response. Other responses are likely to include them. */
@@ -33,20 +33,20 @@ export interface Arrival {
   readonly self: string | undefined;
 }
 
-interface Existing {
+interface ExistingName {
   readonly kind: "exists";
   readonly records: Records;
   readonly zone: Zone;
 }
 
 /** A cached name. It exists, is `absent` or `unknown`, or is `unsupported` because only Consul can resolve it. */
-type Prepared = Existing | Exclude<SentMeaning, { kind: "exists" }>;
+type CachedName = ExistingName | Exclude<SentMeaning, { kind: "exists" }>;
 
 /** The main thread's result for a name, which is passed back in when a waiting query is retried. */
-export type NameAnswer = Answered<Prepared>;
+export type NameAnswer = Answered<CachedName>;
 
-/** Returned instead of a reply if the query has to wait. It calls `again` when the query should be retried. */
-type Wait = (again: (awaited?: NameAnswer) => void) => void;
+/** Returned instead of a reply if the query has to wait. It calls `retry` when the query should be retried. */
+type Wait = (retry: (awaited?: NameAnswer) => void) => void;
 
 /**
  * Each of these types has its own rotation counter for each transport. Clients query A and AAAA in pairs, and retry
@@ -55,11 +55,11 @@ type Wait = (again: (awaited?: NameAnswer) => void) => void;
 const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.ANY];
 
 export class Responder {
-  readonly names: KnownNames<Prepared>;
+  readonly names: KnownNames<CachedName>;
   readonly #options: ResponderOptions;
   readonly #ownZone: Zone;
   readonly #consulZone: Zone;
-  readonly #hosts: HostNames;
+  readonly #machineHostNames: HostNames;
   readonly #answers: Answers;
 
   constructor(options: ResponderOptions) {
@@ -68,7 +68,7 @@ export class Responder {
     this.names = new KnownNames({ ...options, prepare: (meaning) => this.#prepare(meaning) });
     this.#ownZone = new Zone(config);
     this.#consulZone = new Zone({ ...config, domain: CONSUL_DOMAIN, ttlSeconds: config.consulTtlSeconds ?? 0 });
-    this.#hosts = new HostNames({
+    this.#machineHostNames = new HostNames({
       domain: config.domain,
       keepMs: config.ttlSeconds * 1000,
       nowMs,
@@ -79,7 +79,7 @@ export class Responder {
   }
 
   close(): void {
-    this.#hosts.close();
+    this.#machineHostNames.close();
   }
 
   /** On a retry, `awaited` may bring the main thread's result. Without it, the name is looked up in the cache. */
@@ -97,13 +97,13 @@ export class Responder {
   #answerExisting(
     query: Query,
     { transport, client }: Arrival,
-    { records, zone }: Existing,
+    { records, zone }: ExistingName,
     rotationCounters: number[],
   ): Reply | Wait {
     const typeAt = ROTATED_TYPES.indexOf(query.type);
     if (typeAt < 0) return zone.negative(query, CODE.NOERROR);
     const { lookingUp: hostLookups } = records;
-    if (hostLookups !== undefined) return (again) => void hostLookups.then(() => again());
+    if (hostLookups !== undefined) return (retry) => void hostLookups.then(() => retry());
     records.refresh(this.#options.nowMs);
     const turn = this.#nextTurn(rotationCounters, typeAt, transport);
     const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
@@ -128,17 +128,18 @@ export class Responder {
   }
 
   /** Handles names that belong to no app, and names that are not cached yet. */
-  #answerOther(query: Query, arrival: Arrival, kind: Prepared["kind"] | "uncached"): Reply | Wait {
+  #answerOther(query: Query, arrival: Arrival, kind: CachedName["kind"] | "uncached"): Reply | Wait {
     const name = decodeName(query.name);
     // A zone returns the labels in front of its domain, such as `["web"]`, or undefined for a name outside it.
     const ownLabels = this.#ownZone.labelsOf(query, name);
     // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
-    const isMachineHost = this.#hosts.has(name.toLowerCase());
+    const isMachineHost = this.#machineHostNames.has(name.toLowerCase());
     const consulLabels = isMachineHost ? undefined : this.#consulZone.labelsOf(query, name);
     if (ownLabels !== undefined) removeServicePrefix(ownLabels);
     const labels = ownLabels ?? consulLabels;
+    // Outside both zones, the name can only be a machine's host name, such as `db1.example.com`.
     if (labels === undefined)
-      return replyForHost(query, arrival.transport, name.toLowerCase(), this.#hosts, this.#ownZone);
+      return replyForHost(query, arrival.transport, name.toLowerCase(), this.#machineHostNames, this.#ownZone);
 
     const zone = ownLabels === undefined ? this.#consulZone : this.#ownZone;
     if (labels.length === 0) return zone.apex(query, arrival.self);
@@ -148,8 +149,9 @@ export class Responder {
 
     if (kind === "uncached") {
       const labelsByZone = { own: ownLabels, consul: consulLabels };
-      return (again) => this.names.ask({ name: query.name, lowerName: query.lowerName, labels: labelsByZone }, again);
+      return (retry) => this.names.ask({ name: query.name, lowerName: query.lowerName, labels: labelsByZone }, retry);
     }
+    // A region that might have the app is unreachable.
     if (kind === "unknown") return { code: CODE.SERVFAIL };
     // SERVFAIL makes the resolver try its next server, which may be Consul.
     if (kind === "unsupported" && this.#options.config.defersToConsul === true) return { code: CODE.SERVFAIL };
@@ -157,10 +159,10 @@ export class Responder {
   }
 
   /** Converts what the main thread has sent for a name into the form that is cached. */
-  #prepare(meaning: SentMeaning): Prepared {
+  #prepare(meaning: SentMeaning): CachedName {
     if (meaning.kind !== "exists") return meaning;
     const zone = meaning.isConsulName ? this.#consulZone : this.#ownZone;
-    return { kind: "exists", records: new Records(meaning.app, meaning.places, zone, this.#hosts), zone };
+    return { kind: "exists", records: new Records(meaning.app, meaning.places, zone, this.#machineHostNames), zone };
   }
 }
 

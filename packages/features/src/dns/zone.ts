@@ -75,23 +75,28 @@ export class Zone {
   apex(query: Query, self: string | undefined): Reply {
     const isAsked = (type: number): boolean => query.type === type || query.type === TYPE.ANY;
     const answers = isAsked(TYPE.SOA) ? [this.#soa(query)] : [];
-    if (isAsked(TYPE.NS) && self !== undefined)
-      answers.push(
-        record(QUESTION_NAME, TYPE.NS, this.config.ttlSeconds, labelOf(encodeAddress(self)) + QUESTION_NAME),
-      );
+    if (isAsked(TYPE.NS) && self !== undefined) {
+      const domain = QUESTION_NAME; // A compression pointer to the queried name, which here is the domain.
+      const serverName = encodeIpLabel(encodeAddress(self)) + domain;
+      answers.push(record(domain, TYPE.NS, this.config.ttlSeconds, serverName));
+    }
     return answers.length === 0 ? this.negative(query, CODE.NOERROR) : { code: CODE.NOERROR, answers };
   }
 
   /** Returns the synthetic name `ip-<hex>.<domain>`, for use as the target of an SRV record. */
   nameOfAddress(address: Bytes): Bytes {
-    return labelOf(address) + this.#encodedDomain;
+    return encodeIpLabel(address) + this.#encodedDomain;
   }
 
   /** Builds the SOA record. Its names are pointers to the domain in the question, so it fits into any datagram. */
   #soa({ name }: Query): Bytes {
     const { ttlSeconds } = this.config;
+    // The queried name follows the header, and ends with the domain.
     const domain = pointerTo(HEADER_BYTES + name.length - this.#encodedDomain.length);
-    return record(domain, TYPE.SOA, ttlSeconds, domain + HOSTMASTER + domain + SOA_NUMBERS + u32(ttlSeconds));
+    const primaryServer = domain;
+    const mailbox = HOSTMASTER + domain;
+    const negativeTtl = u32(ttlSeconds);
+    return record(domain, TYPE.SOA, ttlSeconds, primaryServer + mailbox + SOA_NUMBERS + negativeTtl);
   }
 }
 
@@ -101,7 +106,7 @@ export function addressIn(label: string): Bytes | undefined {
   return hex === undefined ? undefined : Buffer.from(hex, "hex").toString("latin1");
 }
 
-function labelOf(address: Bytes): Bytes {
+function encodeIpLabel(address: Bytes): Bytes {
   const label = `ip-${Buffer.from(address, "latin1").toString("hex")}`;
   return String.fromCharCode(label.length) + label;
 }

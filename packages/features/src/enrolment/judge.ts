@@ -4,7 +4,8 @@
  * tells the operator what to do.
  *
  * A region has two kinds of CA: the operator's CA signs join tokens, and the signers' CA signs the certificates of
- * enrolled hosts.
+ * enrolled hosts. A signer is an agent that issues those certificates. Hosts can also be added without a signer, by
+ * `patina fleet add`. They are in the operator's "fleet list", and have certificates from the operator's CA.
  */
 import type { X509Certificate } from "node:crypto";
 import { AppError, type NodeId } from "@patina/base";
@@ -110,8 +111,9 @@ export function copiedDisk(node: NodeId, elsewhere: string): AppError {
 }
 
 /**
- * Returns the error details that tell the enrolling host whether to retry. A member may be shutting down or may just
- * have crashed, so its name and address can become free. Those of a host in the fleet list do not.
+ * Returns the error details that tell the enrolling host whether to retry. It retries if they name a `member`: a
+ * running agent, which may be shutting down or may just have crashed, so that its name and address become free. Those
+ * of a host in the fleet list never do.
  */
 function retryDetails({ node }: Holder): Record<string, string> {
   return node === undefined ? {} : { member: node };

@@ -66,20 +66,18 @@ export class Signer {
   /** Checks the join token and then the requested address, reserves the name and address, and issues a certificate. */
   async enrol(c: Context): Promise<Issued & { readonly fleet: Fleet }> {
     const from = callerAddressOf(c);
-    // The negated comparison also rejects a missing or invalid header, which gives NaN.
-    if (!(Number(c.req.header("content-length")) <= BODY_BYTES_MAX))
+    const bodyBytes = Number(c.req.header("content-length"));
+    if (Number.isNaN(bodyBytes) || bodyBytes > BODY_BYTES_MAX)
       throw new AppError("body-too-large", `an application needs a Content-Length of at most ${BODY_BYTES_MAX}`);
     const application = await readEnrolmentRequest(await c.req.text());
     const { node, name, address, publicKey } = application;
     const token = await readJoinToken(application.token);
     const trust = this.#trust();
-    checkToken(token, from, trust);
-    this.#recordToken(token);
-    // `endOf` takes any extension by an operator into account.
-    refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
+    this.#acceptToken(token, from, trust);
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
-    // Check for a copied disk first. A copy also has the original's --address, which would give a less helpful error.
+    // A host cloned from another's disk has a node id that is already running at an IP other than the applicant's.
+    // Check that first, because a clone also has the original's --address, which would give a less helpful error.
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
     await this.#claims.checkNoCopy(node, applicantIps);
     checkAddress(address, ips, from, token.networks);
@@ -111,6 +109,15 @@ export class Signer {
     const certificate = await certify(authority, node, hostNamesOf(leaf), leaf.publicKey);
     this.#daemon.log.info({ node, hasExpired }, "a host's certificate was renewed");
     return { ...keys, certificate };
+  }
+
+  /** Throws unless the token is valid. A genuine token is recorded even if it has expired. */
+  #acceptToken(token: JoinToken, from: string, trust: Trust): void {
+    checkToken(token, from, trust);
+    this.#recordToken(token);
+    // An operator may have extended the token beyond the expiry that is written in it.
+    const expiresMs = this.#daemon.access.joinTokens.endOf(token);
+    refuseExpired({ ...token, expiresMs }, trust.nowMs);
   }
 
   /** Throws `not-ready` until this agent has caught up, because it might otherwise miss revocations and members. */
@@ -176,7 +183,8 @@ async function certify(
   publicKey: KeyObject,
 ): Promise<string> {
   const validity = validityAt(systemNow().wallMs, expiryOf(new X509Certificate(authority.certificate)));
-  return certifyKey(authority, { role: "regional", node, hosts, publicKey }, validity, newNodeId());
+  const randomSerial = newNodeId();
+  return certifyKey(authority, { role: "regional", node, hosts, publicKey }, validity, randomSerial);
 }
 
 /** Requires TLS, because a signer's responses contain the secret key for gossip datagrams. */

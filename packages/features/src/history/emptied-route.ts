@@ -17,14 +17,20 @@ import type { Recorder } from "./recorder.js";
 const READ_AHEAD_EVERY_SECONDS = 2;
 const nowMs = (): number => Math.floor(safeWallMsOf(systemNow()));
 
-/** `recorder` writes the history to a journal. It is undefined if the history is turned off. */
+/**
+ * The setting `endpoints.only` lists the column values that a machine needs in order to count as an endpoint. If it
+ * uses any column but `state`, the history cannot tell which machines were endpoints. Returns the warning for that.
+ */
+function describeUnrecordedColumn(requiredColumns: readonly string[]): string | undefined {
+  const column = requiredColumns.find((name) => name.toLowerCase() !== "state");
+  return column && `endpoints.only uses the column ${column}, which the history does not record`;
+}
+
+/** `recorder` writes the history to the journal, a local SQLite file. It is undefined if the history is turned off. */
 export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
   const { daemon, routes, endpointRules, view } = context;
   const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
-  // The setting `endpoints.only` lists the column values that a machine needs in order to count as an endpoint.
-  const unrecordedColumn = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
-  const limitation =
-    unrecordedColumn && `endpoints.only uses the column ${unrecordedColumn}, which the history does not record`;
+  const limitation = describeUnrecordedColumn(Object.keys(endpointRules.only));
   // A finder remembers how far it has read. If the recorder replaces a damaged journal, a new finder starts over.
   const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
   const finderOf = (journal: HistoryJournal): EmptiedAppFinder => {

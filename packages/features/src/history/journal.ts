@@ -81,10 +81,7 @@ export class HistoryJournal {
    */
   readonly fingerprint: string | undefined;
 
-  /**
-   * A saved fingerprint is trusted only until the host reboots. Earlier releases never sync the file, so a power cut
-   * could lose rows but keep the fingerprint.
-   */
+  /** Opens or creates the file, and starts a recording period. `boot` is the operating system's boot id. */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
     this.#bootId = boot;
     this.#db = new Database(path);
@@ -94,9 +91,7 @@ export class HistoryJournal {
         `PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
-      const saved = this.#sql(SAVED_FINGERPRINT_SQL).pluck().get() as string | undefined;
-      // `save` stores the fingerprint with the host's boot id as a prefix.
-      this.fingerprint = saved?.startsWith(boot) === true ? saved.slice(boot.length) : undefined;
+      this.fingerprint = this.#readSavedFingerprint();
       this.beginRun(nowMs);
       this.#db.exec("PRAGMA synchronous = NORMAL");
     } catch (thrown) {
@@ -145,7 +140,7 @@ export class HistoryJournal {
    * Commits, and extends the current run to now. Pass the replica's fingerprint only if the journal has all its rows.
    */
   save(nowMs: number, fingerprint: string | undefined): void {
-    this.#begin();
+    this.#ensureTransaction();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
     const saved = this.#bootId + (fingerprint ?? "");
     this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(saved);
@@ -154,7 +149,7 @@ export class HistoryJournal {
 
   /** Deletes one batch of the changes that exceed the age or count limit. Returns true if more may be left. */
   prune(nowMs: number, keepMs: number, changesMax: number): boolean {
-    this.#begin();
+    this.#ensureTransaction();
     const inOldestBatch = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
     const sql = `DELETE FROM changes WHERE ${inOldestBatch} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
     const deletedTimes = this.#sql(sql)
@@ -231,7 +226,7 @@ export class HistoryJournal {
     const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
     const value = row && JSON.stringify([row.state, row.worker, row.address]);
     if (before?.app === row?.app && before?.value === value) return;
-    this.#begin();
+    this.#ensureTransaction();
     // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
     const at = Math.max(atMs, before?.at ?? 0);
     const insertChange = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
@@ -251,7 +246,16 @@ export class HistoryJournal {
     else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
   }
 
-  #begin(): void {
+  /**
+   * `save` prefixes the fingerprint with the boot id, so that it is trusted only until the host reboots. Earlier
+   * releases never sync the file, so a power cut could lose rows but keep the fingerprint.
+   */
+  #readSavedFingerprint(): string | undefined {
+    const saved = this.#sql(SAVED_FINGERPRINT_SQL).pluck().get() as string | undefined;
+    return saved?.startsWith(this.#bootId) === true ? saved.slice(this.#bootId.length) : undefined;
+  }
+
+  #ensureTransaction(): void {
     if (!this.#db.inTransaction) this.#sql("BEGIN").run();
   }
 

@@ -5,7 +5,8 @@
  *
  * 1. Open the journal if it is closed. If changes may have been missed, start a scan that compares all rows with it.
  * 2. Copy a batch of queued or scanned rows into the journal's open transaction.
- * 3. If a save is due, delete old changes ("prune") and commit. A long write-ahead log is then restarted.
+ * 3. If a save is due, delete old changes ("prune") and commit. If SQLite's write-ahead log has grown long, another
+ *    thread then "restarts" it, by moving its pages into the main file. Steps pause meanwhile.
  * 4. Schedule the next step: soon if work is left, and otherwise for the next save.
  *
  * For example, when a machine stops, its row is copied 50 ms later, and saved within a second. If a step fails, the
@@ -100,14 +101,15 @@ export class Recorder {
   readonly askAtOnce: AskJournal = async (question) => {
     const journal = this.#journal;
     const needsScan = this.#copier.isScanning || this.#copier.hasOverflowed;
-    if (journal === undefined || needsScan) throw notReady(this.#failure);
-    if (!this.#daemon.hasSynced) throw notReady(this.#failure);
+    if (journal === undefined || needsScan || !this.#daemon.hasSynced) throw notReady(this.#failure);
     try {
       return await question(journal);
     } catch (thrown) {
-      if (journal === this.#journal && isDamage(thrown)) this.#fail(thrown);
-      // During a long read, a failure elsewhere may also have closed the journal.
-      throw journal === this.#journal ? thrown : notReady(this.#failure);
+      const wasClosedDuringRead = journal !== this.#journal;
+      if (wasClosedDuringRead) throw notReady(this.#failure);
+      if (!isDamage(thrown)) throw thrown;
+      this.#closeAndRetry(thrown);
+      throw notReady(this.#failure);
     }
   };
 
@@ -145,7 +147,7 @@ export class Recorder {
       if (hasWorkLeft) this.#timer.runAfterYield(monotonicMs() - beganMs);
       else this.#timer.idleFor(this.#msUntilSaving(journal));
     } catch (thrown) {
-      this.#fail(thrown);
+      this.#closeAndRetry(thrown);
     }
   }
 
@@ -168,7 +170,8 @@ export class Recorder {
 
   #save(journal: HistoryJournal): void {
     this.#isPruning = journal.prune(nowMs(), this.#options.keepMs, this.#options.changesMax);
-    // A matching fingerprint lets the next start skip its scan, so save one only if every row has been copied.
+    // The fingerprint changes whenever any machine row does. If it still matches at the next start, the scan is
+    // skipped, so save it only if every row has been copied.
     journal.save(nowMs(), this.#copier.hasRowsLeft ? undefined : this.#copier.replicaFingerprint());
     this.#savedMs = monotonicMs();
     if (journal.hasLongLog && !this.#isClosing) this.#restartLog();
@@ -183,7 +186,7 @@ export class Recorder {
   }
 
   /** Closes the journal, deletes it if it is damaged, and schedules a retry. Only the first retry follows quickly. */
-  #fail(thrown: unknown): void {
+  #closeAndRetry(thrown: unknown): void {
     const isFirstFailure = this.#failure === undefined;
     const isDamaged = isDamage(thrown);
     const reason = messageOf(thrown);

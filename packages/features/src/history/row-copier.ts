@@ -87,7 +87,8 @@ export class RowCopier {
   /** Starts a scan, unless the replica still has the fingerprint that the journal last saved. */
   onJournalOpened(journal: HistoryJournal): void {
     this.#rowsRead = 0;
-    if (journal.fingerprint === this.#replica.fingerprint()) this.#endScan();
+    const isUpToDate = journal.fingerprint === this.#replica.fingerprint();
+    if (isUpToDate) this.#markCaughtUp();
     else this.#scan = this.#scanAllRows(journal);
     this.#hasOverflowed = false;
   }
@@ -103,7 +104,9 @@ export class RowCopier {
   /** Copies the oldest queued rows, and one page of the scan if there is one. */
   copyBatch(journal: HistoryJournal, queuedRowsMax: number): void {
     this.#copy(journal, this.#queue.splice(0, queuedRowsMax));
-    if (this.#scan?.next().done === true) this.#endScan();
+    if (this.#scan === undefined) return;
+    const { done } = this.#scan.next();
+    if (done === true) this.#markCaughtUp();
   }
 
   #copy(journal: HistoryJournal, rows: readonly Row[]): void {
@@ -144,7 +147,7 @@ export class RowCopier {
     }
   }
 
-  #endScan(): void {
+  #markCaughtUp(): void {
     this.#scan = undefined;
     this.#daemon.log.info({ rowsRead: this.#rowsRead }, "history has every machine");
     this.#rowsRead = 0;

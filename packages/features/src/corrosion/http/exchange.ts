@@ -50,6 +50,23 @@ export function jsonRefusal(status: number, error: string, headers: OutgoingHttp
 
 export const overloaded = (): Refusal => new Refusal(503, "max concurrency limit reached");
 
+/** Collects what the agent needs to authenticate a request. */
+function describeCaller({ method = "GET", url = "/", headers, socket }: Request, response: Response): Caller {
+  return {
+    method,
+    url,
+    host: headers.host ?? headers[":authority"]?.toString(), // HTTP/2 sends the host as `:authority`.
+    origin: headers.origin,
+    userAgent: headers["user-agent"],
+    authorization: headers.authorization,
+    from: socket.remoteAddress,
+    to: socket.localAddress,
+    socket,
+    // The agent destroys this response if the credential becomes invalid during the request.
+    held: response,
+  };
+}
+
 export class Exchange {
   readonly caller: Caller;
   readonly path: string;
@@ -61,30 +78,18 @@ export class Exchange {
   readonly #query: URLSearchParams;
 
   constructor(request: Request, response: Response) {
-    const { method = "GET", url = "/", headers, socket } = request;
-    const { origin, authorization, host = headers[":authority"]?.toString(), "user-agent": userAgent } = headers;
-    this.caller = {
-      method,
-      url,
-      host,
-      origin,
-      userAgent,
-      authorization,
-      from: socket.remoteAddress,
-      to: socket.localAddress,
-      socket,
-      // The agent destroys this response if the credential becomes invalid during the request.
-      held: response,
-    };
-    [this.path = "/"] = url.split("?", 1);
+    const { url = "/" } = request;
+    this.caller = describeCaller(request, response);
+    this.path = url.split("?", 1)[0] ?? "/";
     this.#query = new URLSearchParams(url.slice(this.path.length));
     this.#request = request;
     this.response = response;
     const disconnected = new AbortController();
     this.disconnected = disconnected.signal;
-    response
-      .on("error", () => disconnected.abort())
-      .once("close", () => (response.writableEnded ? undefined : disconnected.abort()));
+    response.on("error", () => disconnected.abort());
+    response.once("close", () => {
+      if (!response.writableEnded) disconnected.abort();
+    });
   }
 
   /** The authenticated caller's access for this request. It is always set before a route runs. */

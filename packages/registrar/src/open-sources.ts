@@ -74,7 +74,8 @@ export async function openSources(
   const takesTtlUpdates = consul !== undefined; // Services update their TTL checks through the imitated Consul agent.
   if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, stateLocation, takesTtlUpdates));
 
-  // This throws if a switch between the two Consul modes would delete rows that still get traffic.
+  // `--consul` and `--from-consul` write the same rows. If the operator has switched from one flag to the other,
+  // `chooseConsulSource` throws rather than let the new source delete rows that still get traffic.
   const isMirroring = fromConsul !== undefined;
   if (consul !== undefined || isMirroring) await chooseConsulSource(client, stateLocation, isMirroring);
 

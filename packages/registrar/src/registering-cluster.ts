@@ -18,7 +18,7 @@ import { Registrar } from "./registrar.js";
 import type { WorkerLocation } from "./worker-address.js";
 
 /** A placeholder for the worker's address, which is never needed, because each pod has its own. */
-const NOWHERE: WorkerLocation = { host: "", resolved: [], inner: [] };
+const UNUSED_ADDRESS: WorkerLocation = { host: "", resolved: [], inner: [] };
 
 export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
   /** The name of the rows' source, from `sourceOfCluster`. It includes the namespace if only one is watched. */
@@ -36,18 +36,21 @@ export async function keepClusterRegistered(
   // `Registrar` requires the health check components, but Kubernetes runs the checks, so they stay idle and write no
   // file.
   const reports = new TtlReports({ dir: stateDir, worker: sourceName }, say);
+  const idleHealthChecks = new HealthChecks({ worker: UNUSED_ADDRESS, earlier: new Map(), reports });
+  // Two Kubernetes clusters that are given the same name by mistake would delete each other's rows. Each row therefore
+  // records its cluster's CA (`origin`), and this check throws an `OriginError` if it finds rows with another CA.
+  const rows = new OwnRows(client, NO_WORKER, sourceName, async (columns) => {
+    const clusterName = clusterOfSource(sourceName) ?? "";
+    return refuseForeignRows(client, clusterName, cluster.origin, columns);
+  });
   const registrar = new Registrar({
     name: "kubernetes",
     source: cluster,
-    // Each row records the identity (`origin`) of its Kubernetes cluster. If another cluster has written rows under
-    // the same name, this check throws an `OriginError`, so that those rows are not deleted.
-    rows: new OwnRows(client, NO_WORKER, sourceName, async (columns) =>
-      refuseForeignRows(client, clusterOfSource(sourceName) ?? "", cluster.origin, columns),
-    ),
-    lease: new Lease(client, sourceName),
-    health: new HealthChecks({ worker: NOWHERE, earlier: new Map(), reports }),
-    earlier: new Map(),
-    worker: NOWHERE,
+    rows,
+    lease: new Lease(client, sourceName), // The heartbeat that tells the agents that the rows are current.
+    health: idleHealthChecks,
+    earlier: new Map(), // No state is carried over from the rows of an earlier run.
+    worker: UNUSED_ADDRESS,
     isOnlyPassing: false,
     isFatal: (thrown) => thrown instanceof OriginError,
     say,

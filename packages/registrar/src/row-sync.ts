@@ -78,8 +78,9 @@ export class RowSync {
       ...health.sharedIds(name), // These are warnings about checks with duplicate ids.
       ...this.#writeProblems,
     ];
-    // `write` corrects the stale rows, then calls `takeLease`, and only then adds new rows. A row that never had a
-    // lease would stay healthy forever if the registrar died.
+    // The lease is updated twice. `write` calls `takeLease` after correcting the existing rows, but before adding new
+    // ones, because a row that never had a lease would stay healthy forever if the registrar died. The second update
+    // adds the problems that this write has found.
     const takeLease = async (): Promise<void> => lease.take(leaseReportOf(failing, currentProblems()));
     this.#writeProblems = await rows.write(wantedRows, say, takeLease);
     lease.renewWith(leaseReportOf(failing, currentProblems()));

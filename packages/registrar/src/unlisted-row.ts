@@ -20,10 +20,16 @@ export class UnlistedRows {
     this.#unlistedIds = new Set(rowsAtStart.keys());
   }
 
-  /** Adds a service for each such row, for as long as the source says that it `mayHave` the service. */
+  /**
+   * Returns the listing with a reconstructed service for each tracked row. A row stops being tracked for good once the
+   * source lists its service, or once no unreadable file or container is left that could define it.
+   */
   addTo(listing: Listing): Listing {
     for (const { id } of listing.services) this.#unlistedIds.delete(id);
-    for (const id of this.#unlistedIds) if (listing.mayHave?.(id) !== true) this.#unlistedIds.delete(id);
+    for (const id of this.#unlistedIds) {
+      const mayBeUnreadable = listing.mayHave?.(id) === true;
+      if (!mayBeUnreadable) this.#unlistedIds.delete(id);
+    }
     const reconstructed = [...this.#unlistedIds].flatMap((id) => {
       const row = this.#rowsAtStart.get(id) ?? {};
       return serviceOfRow(id, row, this.#workerHostAtStart) ?? [];
@@ -41,9 +47,11 @@ export function serviceOfRow(
   const json = (cell: unknown): unknown => (typeof cell === "string" && cell !== "" ? JSON.parse(cell) : undefined);
   try {
     const { app: name, address, tags, meta, state } = row;
-    const check = typeof address === "string" && /:\d+$/.test(address) ? { tcp: true } : undefined;
+    const hasPort = typeof address === "string" && /:\d+$/.test(address);
+    const check = hasPort ? { tcp: true } : undefined;
+    // Validate the row as if it were a service definition in Patina's own format.
     const { service } = readService({ id, name, address, tags: json(tags), meta: json(meta), check }, "patina");
-    // An empty host follows changes of the worker's address.
+    // An empty host means "this worker", so that the service follows changes of the worker's address.
     const host = service.host === workerHost ? "" : service.host;
     return {
       ...service,

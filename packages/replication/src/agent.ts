@@ -3,7 +3,7 @@
  * of the data, and routes each event to the component that handles it.
  *
  *   membership changes ─► open and close streams
- *   frames ─────────────► streams (identify the sender) ─► replica ─► database
+ *   frames ─────────────► FrameRouter (checks sender) ───► replica ─► database
  *   local writes ────────────────────────────────────────► replica ─► database
  *
  * A stream is a connection to another member, and a frame is one message on it. In a small cluster, every member has a
@@ -13,8 +13,8 @@
  * `handle(input, now)` and carry out the returned effects. Failure detection (membership) is separate, and has its own
  * thread in production, because a node with a busy database must not look dead.
  */
-import { coordinatorAmong, MalformedError, type NodeId, type Now, unreachable } from "@patina/base";
-import { decodeFrame, type Frame, type ProcessStart } from "@patina/gossip";
+import { coordinatorAmong, type NodeId, type Now, unreachable } from "@patina/base";
+import type { ProcessStart } from "@patina/gossip";
 import type { Member, MemberState } from "@patina/membership";
 import { SeedDialer } from "./streams/seed-dialer.js";
 import type { AgentOptions } from "./agent-options.js";
@@ -24,18 +24,18 @@ import { PeerStreams } from "./streams/peer-streams.js";
 import { DuplicatePeerDetector } from "./streams/duplicate-peer.js";
 import { DuplicateSelfDetector } from "./streams/duplicate-self.js";
 import { SupersededState } from "./streams/superseded-state.js";
+import { FrameRouter, refusalEvent } from "./frame-router.js";
 import { FreshnessMonitor } from "./freshness/freshness-monitor.js";
 import type { Freshness } from "./freshness/verdict.js";
 import { Joining } from "./joining.js";
 import { isSameProcess, isUp, PeerSelection } from "./peer-selection.js";
-import type { AgentTimer, Effect, Input, MemberInput, StreamFault, StreamId } from "./protocol.js";
+import type { AgentTimer, Effect, Input, MemberInput, StreamId } from "./protocol.js";
 import { Reachability } from "./streams/reachability.js";
 import type { RememberedMember } from "./remembered.js";
+import type { MembersSeen } from "./replica/eviction.js";
 import { Replica } from "./replica/replica.js";
 import type { ReplicaEffect } from "./replica/replica-effect.js";
 import { RotatingSync } from "./streams/rotating-sync.js";
-
-type ReadFrame = ReturnType<typeof decodeFrame>;
 
 /**
  * The timers that look for lost changes. An overloaded host slows them down, because a missing change is then far more
@@ -62,6 +62,7 @@ export class Agent {
   /** The factor by which an overloaded host lengthens the intervals of its periodic work. */
   #slowdown = 1;
   readonly #joining: Joining;
+  readonly #frameRouter: FrameRouter;
 
   constructor({ cluster, self, seeds, isNewcomer = false, remembered = [], database, config, rng }: AgentOptions) {
     const node = self.nodeId;
@@ -89,6 +90,20 @@ export class Agent {
     this.#joining = new Joining(database, isNewcomer, seeds);
     this.#replica = new Replica(database, config, rng, { downAtLastStopMs, seeds, joining: this.#joining });
     this.#hasSynced = seeds.length === 0;
+    this.#frameRouter = new FrameRouter({
+      config,
+      streams: this.#streams,
+      peers: this.#peers,
+      duplicatePeers: this.#duplicatePeers,
+      duplicateSelf: this.#duplicateSelf,
+      supersededState: this.#supersededState,
+      reachability: this.#reachability,
+      freshnessMonitor: this.#freshnessMonitor,
+      joining: this.#joining,
+      replica: this.#replica,
+      routeReplicaEffects: (effects) => this.#routeReplicaEffects(effects),
+      releaseWrites: (now) => this.#releaseWrites(now),
+    });
   }
 
   /** All other known members, including dead ones, sorted by node id. */
@@ -182,8 +197,8 @@ export class Agent {
       case "start":
         return [
           ...this.#freshnessMonitor.start(now),
-          ...this.#toAgentEffects(this.#replica.start(now)),
-          ...this.#awaitPeers(),
+          ...this.#routeReplicaEffects(this.#replica.start(now)),
+          ...this.#scheduleAloneCheck(),
         ];
       case "member":
       case "forgotten":
@@ -192,25 +207,25 @@ export class Agent {
       case "own-seed":
         return this.#onMembershipInput(input);
       case "doubted":
-        // `isDoubted` means that the routers know agents of this region of which this database has no record.
+        // The global index servers (routers) may know agents of this region of which this database has no record.
         this.#joining.clusterMayExist = input.isDoubted;
         return [];
       case "stream-opened":
         return this.#streams.onOpened(input.stream, input.direction, input.node);
       case "stream-frame":
-        return this.#onFrame(input.stream, input.bytes, now);
+        return this.#frameRouter.onFrame(input.stream, input.bytes, now);
       case "stream-flushed": {
         // `caughtUp` is a peer whose overflowed send queue has now drained. It has missed changes, so compare with it.
         const { effects, caughtUp } = this.#streams.onFlushed(input.stream, input.bytes);
         if (caughtUp === undefined) return effects;
-        return [...effects, ...this.#toAgentEffects(this.#replica.compareWith(caughtUp, now))];
+        return [...effects, ...this.#routeReplicaEffects(this.#replica.compareWith(caughtUp, now))];
       }
       case "stream-closed":
         return this.#onClosed(input.stream, input.isRefused);
       case "refused":
-        return [refused(input.from, { reason: `${input.transport}: ${input.reason}, ${input.times}×` })];
+        return [refusalEvent(input.from, { reason: `${input.transport}: ${input.reason}, ${input.times}×` })];
       case "write":
-        return this.#toAgentEffects(this.#replica.write(input.writes, now));
+        return this.#routeReplicaEffects(this.#replica.write(input.writes, now));
       case "wake":
         return [...this.#onWake(input.timer, now), ...this.#releaseWrites(now)];
       default:
@@ -257,7 +272,7 @@ export class Agent {
   #onWake(timer: AgentTimer, now: Now): Effect[] {
     switch (timer.kind) {
       case "alone":
-        return this.#onPeerWaitOver();
+        return this.#checkIfAlone();
       case "marks": // A round of lag measurement.
         return [...this.#streams.onRound(), ...this.#freshnessMonitor.onRound(now)];
       case "greeting":
@@ -272,21 +287,21 @@ export class Agent {
           ...this.#duplicateSelf.onRound(now),
           ...this.#seedDialer.next(this.members(), this.#seesNoPeer, now),
           ...this.#updateMemberTable(now),
-          ...this.#toAgentEffects(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
+          ...this.#routeReplicaEffects(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
         ];
       default:
-        return this.#toAgentEffects(this.#replica.onWake(timer, [], now));
+        return this.#routeReplicaEffects(this.#replica.onWake(timer, [], now));
     }
   }
 
   /** An agent that has waited for its peers and found none has nobody to catch up with, so it counts as synced. */
-  #onPeerWaitOver(): Effect[] {
+  #checkIfAlone(): Effect[] {
     this.#joining.noteWaited();
-    if (this.isJoining) return this.#awaitPeers();
+    if (this.isJoining) return this.#scheduleAloneCheck();
     // If a later process with this node's id has been reported, the members may simply be ignoring this one.
     const mayBeIgnored = this.#supersededState.isContested;
     if (this.#seesNoPeer && !mayBeIgnored) this.#hasSynced = true;
-    return this.#awaitPeers();
+    return this.#scheduleAloneCheck();
   }
 
   /** Having no streams is not enough, because a live member without a stream may have newer data. */
@@ -322,13 +337,13 @@ export class Agent {
   /** Commits the writes that were deferred after a restart, once peers confirm that the database is not an old copy. */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.defersWrites) return [];
-    return this.#toAgentEffects(
+    return this.#routeReplicaEffects(
       this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.nodesThatMustConfirm()), now),
     );
   }
 
   /** Sets the timer that checks whether this agent is alone, unless it has already caught up. */
-  #awaitPeers(): Effect[] {
+  #scheduleAloneCheck(): Effect[] {
     return this.#hasSynced ? [] : [{ kind: "wake", afterMs: this.#config.aloneAfterMs, timer: { kind: "alone" } }];
   }
 
@@ -339,101 +354,26 @@ export class Agent {
    */
   #updateMemberTable(now: Now): Effect[] {
     const membersToReach = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
-    // When each live member was last heard from, without those that neither this agent nor a responding peer can reach.
-    const heardOf = this.#peers.lastHeardOfLive(now);
-    for (const node of this.#reachability.unreached(membersToReach)) heardOf.delete(node);
-    // This is asked only about nodes that `heardOf` lacks. It spares a live member that some peer may still reach.
-    const isGone = (node: NodeId): boolean =>
-      !membersToReach.includes(node) || this.#reachability.isUnreachedByAll(node);
+    const seen = this.#observeMembers(membersToReach, now);
     // Only the connected member with the lowest id asks the others which members they can reach.
     const hasLowestId = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
-    // A missed member is suspected or disconnected. A returned one has run since its departure was recorded.
-    const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
-    const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
-    const returned = this.#freshnessMonitor.returnedMembers;
-    const isStale = this.freshness.staleSinceMs !== undefined;
-    return [
-      ...(hasLowestId ? this.#reachability.ask(membersToReach) : []),
-      ...this.#toAgentEffects(
-        this.#replica.updateMemberTable({ heardOf, isGone, isMissed, stateOf, returned, isStale }, now),
-      ),
-    ];
+    const questions = hasLowestId ? this.#reachability.ask(membersToReach) : [];
+    return [...questions, ...this.#routeReplicaEffects(this.#replica.updateMemberTable(seen, now))];
   }
 
-  #onFrame(stream: StreamId, bytes: Uint8Array, now: Now): Effect[] {
-    let frame;
-    try {
-      frame = decodeFrame(bytes, this.#config.gossip);
-    } catch (thrown) {
-      if (!(thrown instanceof MalformedError)) throw thrown;
-      const reason = thrown.message;
-      return [...this.#streams.close(stream, reason), refused(stream, { code: "malformed-frame", reason })];
-    }
-    if (frame.kind === "hello") {
-      const { effects, node, refused: why } = this.#streams.onHello(stream, frame);
-      if (why !== undefined) return [...effects, refused(stream, why)];
-      if (node === undefined) return effects;
-      return [...effects, ...this.#toAgentEffects(this.#replica.greet(node, now))];
-    }
-    if (this.#streams.isRefused(stream)) return [];
-    // The other end claims this node's own id. Only the frames that settle which process is the later one matter.
-    if (this.#streams.hasOwnNodeId(stream)) {
-      if (frame.kind === "start") return this.#duplicateSelf.onStart(stream, frame, now);
-      if (frame.kind !== "outlived") return [];
-      this.#duplicateSelf.onOutlived(frame, now);
-      return this.#onLaterProcessReported(stream, frame, now);
-    }
-    const from = this.#streams.nodeOf(stream);
-    if (from === undefined) {
-      const reason = `a ${frame.kind} frame before any greeting`;
-      return [...this.#streams.close(stream, reason), refused(stream, { code: "no-greeting", reason })];
-    }
-    return this.#onMemberFrame(from, stream, frame, now);
-  }
-
-  /** Handles a frame from a member that has identified itself on this stream. */
-  #onMemberFrame(from: NodeId, stream: StreamId, frame: Exclude<ReadFrame, { kind: "hello" }>, now: Now): Effect[] {
-    const member = this.#peers.member(from);
-    switch (frame.kind) {
-      case "start":
-        return this.#duplicatePeers.onStart(stream, from, frame, member);
-      case "outlived":
-        return this.#onLaterProcessReported(stream, frame, now);
-      case "reach-want":
-        return this.#reachability.answer(from, frame.nodes);
-      case "reach":
-        this.#reachability.onAnswer(from, frame);
-        return [];
-      default: {
-        // These effects tell the failure detector that the sender is alive.
-        const signOfLife = this.#duplicatePeers.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
-        // Members measure their lag by asking for each other's latest versions ("marks"), and report expired leases.
-        if (frame.kind === "mark-want") return [...signOfLife, ...this.#freshnessMonitor.answer(from, frame, now)];
-        if (frame.kind === "mark" || frame.kind === "lapses")
-          return [...signOfLife, ...this.#freshnessMonitor.onAnswer(from, frame, now)];
-        // All other frames go to the replica. Version reports and snapshot pieces also show progress in catching up.
-        if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
-        if (frame.kind === "piece") this.#freshnessMonitor.noteSnapshotPiece(now);
-        return [
-          ...signOfLife,
-          ...this.#toAgentEffects(this.#replica.onFrame(from, frame, now)),
-          ...this.#releaseWrites(now),
-        ];
-      }
-    }
-  }
-
-  /** Handles a peer's report that a later process has this node's id. */
-  #onLaterProcessReported(
-    stream: StreamId,
-    { isThere, ...later }: Extract<Frame, { kind: "outlived" }>,
-    now: Now,
-  ): Effect[] {
-    const events = this.#supersededState.onOutlived(later, isThere, now);
-    return [
-      ...this.#streams.onRefused(stream, "outlived"),
-      ...events.map((event): Effect => ({ kind: "event", event })),
-    ];
+  #observeMembers(membersToReach: readonly NodeId[], now: Now): MembersSeen {
+    const lastHeardMsByLiveMember = this.#peers.lastHeardOfLive(now);
+    // A member does not count as live if neither this agent nor any peer that has responded can reach it.
+    for (const node of this.#reachability.unreached(membersToReach)) lastHeardMsByLiveMember.delete(node);
+    return {
+      heardOf: lastHeardMsByLiveMember,
+      // Such a member is still spared until every peer has responded, because one of them may reach it.
+      isGone: (node) => !membersToReach.includes(node) || this.#reachability.isUnreachedByAll(node),
+      isMissed: (node) => this.#peers.isMissed(node), // Suspected, or disconnected.
+      stateOf: (node) => this.#peers.member(node)?.state,
+      returned: this.#freshnessMonitor.returnedMembers, // Seen running since their departure was recorded.
+      isStale: this.freshness.staleSinceMs !== undefined,
+    };
   }
 
   #onClosed(stream: StreamId, isRefused?: boolean): Effect[] {
@@ -449,7 +389,7 @@ export class Agent {
   }
 
   /** Converts the replica's effects, which address members, into the agent's effects, which address streams. */
-  #toAgentEffects(effects: readonly ReplicaEffect[]): Effect[] {
+  #routeReplicaEffects(effects: readonly ReplicaEffect[]): Effect[] {
     // `sendFrame` uses this set to treat this step's frames for one peer and queue as one message.
     const begunMessages = new Set<string>();
     return effects.flatMap((effect): Effect[] => {
@@ -477,14 +417,11 @@ export class Agent {
   /** Handles the replica's report that it has caught up with a peer, and passes the event on if it counts. */
   #onSynced(syncedEvent: Effect): Effect[] {
     this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-    // A newcomer may only have caught up with another empty agent, so the event is withheld. If the routers know other
-    // agents of this region (`clusterMayExist`), the event counts, and `isJoining` keeps the agent from being ready.
-    if (this.isJoining && !this.#joining.clusterMayExist) return [];
+    // A newcomer may only have caught up with another empty agent, which does not count. The exception is an agent that
+    // waits because the routers know other agents of its region: `isJoining` alone keeps that one from being ready.
+    const isWaitingForClusterData = this.isJoining && !this.#joining.clusterMayExist;
+    if (isWaitingForClusterData) return [];
     this.#hasSynced = true;
     return [syncedEvent];
   }
-}
-
-function refused(from: string, why: { readonly code?: StreamFault; readonly reason: string }): Effect {
-  return { kind: "event", event: { kind: "refused", from, ...why } };
 }

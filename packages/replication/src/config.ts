@@ -1,7 +1,11 @@
 /**
- * The limits and timings of one agent's replication, including those of its membership and gossip protocols. The
- * defaults are for production, and `testAgentConfig` is for simulations. The mechanisms and their terms are explained
- * in ops/guide/inside/replication.md.
+ * The limits and timings of one agent's replication. The defaults are for production, and `testAgentConfig` is for
+ * simulations.
+ *
+ * Agents exchange messages (frames) over connections (streams). Each database writes under an id, its origin, and
+ * numbers its transactions as versions. Peers normally fetch the versions that they lack. If that is not enough, one
+ * agent merges another: it reads a snapshot of all the other's rows, piece by piece. A checkpoint is a backup of the
+ * cluster. ops/guide/inside/replication.md has the details.
  */
 import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "@patina/gossip";
 import { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "@patina/membership";
@@ -68,8 +72,8 @@ export interface AgentConfig {
   /** A member evicts nobody for this long after its own start, because it needs time to learn of all live members. */
   readonly evictSettleMs: number;
   /**
-   * A missing version that local rows depend on counts as lost when no peer has offered it for this long. No checkpoint
-   * is taken in the meantime.
+   * A peer may send version 5 without a row that version 9 has overwritten, so that the receiver depends on version 9.
+   * Such a version counts as lost when no peer has offered it for this long. No checkpoint is taken in the meantime.
    */
   readonly lostAfterMs: number;
   /** If every replica depends on lost versions, the members start their repairs this far apart. */

@@ -1,7 +1,11 @@
 /**
  * Decides when an agent that started with an empty database has finished joining its cluster. Until then, the agent is
- * not ready, publishes nothing and takes no checkpoints, because it would otherwise claim that its region has no apps.
- * An agent whose only seed is itself creates a new cluster, and normally does not wait.
+ * not ready, publishes nothing and takes no backups, because it would otherwise claim that its region has no apps.
+ *
+ * - An agent with other hosts as seeds waits until it has their data (`onSynced`).
+ * - An agent whose only seed is itself founds a new cluster, and does not wait.
+ * - That founder looks the same when it restarts with a replaced disk. It therefore waits after all if a peer has its
+ *   earlier writes (`onHoldings`), or if the global index servers (routers) know its region (`clusterMayExist`).
  */
 import { type Holdings, type NodeId, originNode } from "@patina/base";
 import type { DatabasePort } from "./ports.js";
@@ -21,6 +25,7 @@ export class Joining {
   clusterMayExist = false;
   /** A peer holds writes of this node that the database lacks. See `onHoldings`. */
   #hasLostDisk = false;
+  /** The time for hearing from every member is over, so `onSynced` settles for a majority. */
   #hasWaited = false;
 
   constructor(database: DatabasePort, isNew: boolean, seeds: readonly string[]) {
@@ -67,11 +72,11 @@ export class Joining {
    */
   onSynced(liveMembers: () => readonly NodeId[]): void {
     if (!this.#isNew) return;
-    const enlisted = new Set(this.#database.members.roster());
+    const memberTable = new Set(this.#database.members.roster());
     const live = liveMembers();
-    const enlistedCount = live.filter((node) => enlisted.has(node)).length;
-    const listsAll = enlistedCount === live.length;
-    const listsMajority = enlistedCount > live.length / 2;
+    const listedCount = live.filter((node) => memberTable.has(node)).length;
+    const listsAll = listedCount === live.length;
+    const listsMajority = listedCount > live.length / 2;
     if (listsAll || (this.#hasWaited && listsMajority)) this.#isNew = false;
   }
 }

@@ -1,7 +1,13 @@
 /**
  * Keeps the replication agent's copy of the member list, which the failure detector (membership) updates through
- * events. From this list, it chooses the peers to synchronise with, and those that must confirm after a restart that
- * this node's database is not an old copy. It also records when each member was last heard from, which eviction uses.
+ * events. It answers three questions:
+ *
+ * - With whom should this agent compare its data? (`syncPeers`)
+ * - After a restart, who could reveal that this node's disk was rolled back to an old copy? (`confirmingMembers`)
+ * - Who has gone quiet, and may have to be removed from the cluster? (`isMissed`, `lastHeardOfLive`)
+ *
+ * A stream is a connection to a member, and a frame is a message on it. In a large cluster (`isRelayed`), an agent
+ * keeps streams to only some members, so the lack of a stream says nothing about the rest.
  */
 import { isUpFor, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
@@ -130,7 +136,8 @@ export class PeerSelection {
    */
   syncPeers(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
-    const fit = this.#database.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
+    if (!this.#database.isComplete) return reachable;
+    const fit = reachable.filter((node) => this.isFit(node));
     return fit.length > 0 ? fit : reachable;
   }
 

@@ -7,7 +7,10 @@
  *
  * A peer rebuilds old changes from its current rows. If version 9 has overwritten a row of version 5, the peer sends
  * version 5 without that row. Version 9 is then a dependency: the receiver's rows are incomplete until it holds that
- * version too. ops/guide/inside/replication.md describes the whole protocol.
+ * version too. A change that arrives but cannot be applied is set aside, in quarantine.
+ *
+ * Start with `DatabasePort`, at the end: the other interfaces are its parts. ops/guide/inside/replication.md describes
+ * the whole protocol.
  */
 import type {
   ApplyOutcome,
@@ -84,7 +87,9 @@ export interface DeletionsPort {
 }
 
 /**
- * The database's part in merging a peer's snapshot (`replica/merge.ts`), which finds deleted rows by mark and sweep.
+ * The database's part in merging a snapshot of all of a peer's rows (`replica/merge.ts`). Once the peer has purged a
+ * tombstone, the only sign of that deletion is that the snapshot lacks the row. The merge therefore marks each row that
+ * it receives, and then sweeps away the unmarked rows that are old enough to have had their tombstones purged.
  * Every method may throw `store-failed`.
  */
 export interface MergesPort {

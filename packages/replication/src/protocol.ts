@@ -3,6 +3,10 @@
  * driver (the daemon or the simulator) turns socket and timer events into inputs, and carries out the effects in order.
  * Anything that an effect reports has already been committed. The agent learns who the members are from the failure
  * detector (membership), which has its own thread and socket in production.
+ *
+ * A stream is a connection to another member, and a frame is one message on it. Each database writes under an id, its
+ * origin, and numbers its transactions as versions. To merge a peer is to read a snapshot of all its rows, which is
+ * the fallback when fetching single versions cannot make two replicas equal.
  */
 import type {
   AppError,
@@ -82,6 +86,7 @@ export type MemberInput =
   /** A name lookup has shown that this seed is the node itself. */
   | { readonly kind: "own-seed"; readonly seed: string }
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
+  /** Membership has dropped the node from its member list. */
   | { readonly kind: "forgotten"; readonly node: NodeId }
   /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
@@ -106,7 +111,7 @@ export type StreamFault =
   | "second-greeting"
   | "other-release"
   | "foreign-cluster"
-  /** The peer belongs to this cluster, but to a generation from before or after a restore. */
+  /** The peer belongs to this cluster, but a restore from backup separates its data from this agent's. */
   | "other-generation"
   /** The node differs from the one in its certificate or the one that was dialed. */
   | "wrong-node"
@@ -179,13 +184,16 @@ export type AgentEvent =
     }
   /** This member's disk has lost rows, so it has rejected the peer's request for a snapshot. */
   | { readonly kind: "rows-missing"; readonly peer: NodeId }
-  /** This member stopped waiting for lost versions, after merging the rows of one complete member, or of all. */
+  /**
+   * This member has stopped waiting for versions whose writers are gone. It has recovered the affected rows instead,
+   * by merging either `one` member that had them all, or `all` members.
+   */
   | { readonly kind: "restituted"; readonly origins: readonly OriginId[]; readonly from: "one" | "all" }
   /** The database issues its next versions under a new id. */
   | { readonly kind: "renewed"; readonly origin: OriginId; readonly reason: RenewReason }
   /**
-   * The other members know a later start of this node that is gone. The driver must restart it with a higher boot
-   * number.
+   * Peers remember a process of this node with a later `boot` (start number), which is no longer running. The driver
+   * must restart this agent with a higher number.
    */
   | { readonly kind: "outlived"; readonly boot: number }
   /** A later process with this node's id is running and has superseded this one. */

@@ -71,16 +71,20 @@ export interface Change<T> {
   readonly isDeleted?: boolean;
 }
 
-/** Yields all objects page by page. The pages form one consistent snapshot, and the call throws if any page fails. */
+/**
+ * Yields all objects page by page. The pages form one consistent snapshot, and the call throws if any page fails.
+ * `version` is the `resourceVersion` to watch from, and `origin` identifies the responding cluster by its CA.
+ */
 export async function* listAll<T extends Item>(
-  place: ApiServerOptions,
+  server: ApiServerOptions,
   kind: Kind<T>,
   stop: AbortSignal,
 ): AsyncGenerator<{ readonly items: readonly T[]; readonly version: string; readonly origin: ClusterIdentity }> {
   // The server's token for the next page. It is empty before the first page, and after the last.
   let pageToken = "";
   do {
-    const lines = linesAt(place, kind, { limit: String(ITEMS_PER_PAGE), continue: pageToken, pretty: "false" }, stop);
+    const query = { limit: String(ITEMS_PER_PAGE), continue: pageToken, pretty: "false" };
+    const lines = requestLines(server, kind, query, stop);
     const { value: line } = await lines.next();
     await lines.return(undefined); // A page is one line.
     if (line === undefined) throw new Error("the answer is empty");
@@ -95,13 +99,13 @@ export async function* listAll<T extends Item>(
  * have missed changes.
  */
 export async function* watchAll<T extends Item>(
-  place: ApiServerOptions,
+  server: ApiServerOptions,
   kind: Kind<T>,
   version: string,
   stop: AbortSignal,
 ): AsyncGenerator<Change<T>> {
   const query = { watch: "true", allowWatchBookmarks: "true", timeoutSeconds: String(WATCH_SECONDS) };
-  for await (const { text } of linesAt(place, kind, { ...query, resourceVersion: version }, stop)) {
+  for await (const { text } of requestLines(server, kind, { ...query, resourceVersion: version }, stop)) {
     const event = eventSchema.parse(JSON.parse(text));
     // If `version` is too old, the server responds with status 200, and sends such an event.
     if (event.type === "ERROR") throw new Error(`the watch has ended: ${event.object.message}`);
@@ -116,13 +120,13 @@ export async function* watchAll<T extends Item>(
 /**
  * Sends one request, and yields each line of the response with the cluster's identity. Throws unless the status is 200.
  */
-async function* linesAt(
-  place: ApiServerOptions,
+async function* requestLines(
+  server: ApiServerOptions,
   { name: kind, group }: Kind<Item>,
   query: Record<string, string>,
   stop: AbortSignal,
 ): AsyncGenerator<{ readonly text: string; readonly origin: ClusterIdentity }, undefined> {
-  const { url, accountDir, namespace } = place;
+  const { url, accountDir, namespace } = server;
   const [token, ca = ""] = await Promise.all(
     ["token", "ca.crt"].map(async (name) => readFile(join(accountDir, name), "utf8")),
   );
@@ -135,26 +139,24 @@ async function* linesAt(
   const timeout = setTimeout(() => request.destroy(new Error(`no answer within ${REQUEST_MS_MAX} ms`)), REQUEST_MS_MAX);
   try {
     // The empty listener only prevents a crash. Later errors are thrown when the response is read.
-    const [response] = (await once(
-      request.on("error", () => undefined),
-      "response",
-    )) as [IncomingMessage];
+    request.on("error", () => undefined);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
     const { statusCode } = response;
     const origin = originOf(response.socket as TLSSocket, ca);
     for await (const lines of linesOf(response, LINE_BYTES_MAX)) {
       const texts = lines.map(({ bytes }) => Buffer.from(bytes).toString());
-      if (statusCode !== 200) throw refusal(resource, statusCode, texts.join(""));
+      if (statusCode !== 200) throw errorForStatus(resource, statusCode, texts.join(""));
       yield* texts.map((text) => ({ text, origin }));
     }
     // The loop does not run for an error response with an empty body.
-    if (statusCode !== 200) throw refusal(resource, statusCode, "");
+    if (statusCode !== 200) throw errorForStatus(resource, statusCode, "");
   } finally {
     clearTimeout(timeout);
     request.destroy();
   }
 }
 
-function refusal(resource: string, status: number | undefined, body: string): Error {
+function errorForStatus(resource: string, status: number | undefined, body: string): Error {
   // Quote only the field `message` of Kubernetes' JSON error, or the whole body if it has no such field.
   const reason = (/"message":\s*"((?:[^"\\]|\\.)*)"/.exec(body)?.[1] ?? body).replaceAll('\\"', '"');
   const text = `status ${status}: ${reason.slice(0, REASON_CHARS_MAX)}`;

@@ -3,7 +3,8 @@
  *
  * 1. It sends some members a `mark-want` frame, with the time of the request as its `stamp`.
  * 2. Each member echoes the stamp in a `mark` frame. A mark names a member's latest version (transaction number).
- * 3. When that version has arrived here, the mark is a proof, and the member's watermark advances to the stamp.
+ * 3. When that version has arrived here, the mark is a proof. The member's watermark, which is the time up to which
+ *    this replica has all its writes, then advances to the stamp.
  * 4. Members with overdue proofs are late. `LagEvaluator` decides from them whether the whole replica is stale.
  *
  * For example, `b` is asked at 10 s and responds "version 42". Once 42 is here, this replica has all that `b` wrote
@@ -186,15 +187,19 @@ export class FreshnessMonitor {
     const askedMs = stamp === Math.floor(this.#lastRoundMs) ? this.#lastRoundMs : stamp;
     this.#recordReportedLags(from, marks);
     this.#applyMarks(from, frame, askedMs, nowMs);
-    // If a recent writer's versions are missing here, its proof becomes due without waiting for its turn.
-    for (const [origin, head] of recentWriters) {
-      const node = originNode(origin);
-      if (this.#members.askable.has(node) && latestVersion(database, origin) < head)
-        this.#members.ensureWatermark(node).noteDue(askedMs, nowMs);
-    }
+    this.#expectProofsFrom(recentWriters, askedMs, nowMs);
     // Members become late only in a round, but a response can clear that immediately.
     const concernsLateMember = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
     return concernsLateMember ? this.#evaluator.evaluate("already-late", nowMs) : [];
+  }
+
+  /** If a peer has newer versions of a writer than this replica, that writer's proof becomes due before its turn. */
+  #expectProofsFrom(recentWriters: MarkFrame["heads"], askedMs: number, nowMs: number): void {
+    for (const [databaseId, versionAtPeer] of recentWriters) {
+      const node = originNode(databaseId);
+      if (this.#members.askable.has(node) && latestVersion(this.#agent.database, databaseId) < versionAtPeer)
+        this.#members.ensureWatermark(node).noteDue(askedMs, nowMs);
+    }
   }
 
   #recordReportedLags(reporter: NodeId, marks: readonly FreshnessMark[]): void {
@@ -241,8 +246,9 @@ export class FreshnessMonitor {
     const { delivery } = this.#agent;
     const currentAtMs = this.#members.watermarks.get(node)?.currentAtMs;
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
-    const isUnasked = delivery.isRelayed && !delivery.keepsStreamTo(node);
-    return isUnasked && !this.#lagReports.exceeds(node, this.#lastRoundMs - untilMs);
+    const isNeverAsked = delivery.isRelayed && !delivery.keepsStreamTo(node);
+    const toleratedLagMs = this.#lastRoundMs - untilMs;
+    return isNeverAsked && !this.#lagReports.exceeds(node, toleratedLagMs);
   }
 
   /** Counts a piece of a peer's snapshot as progress, because the snapshot's versions are recorded only at its end. */

@@ -50,24 +50,39 @@ export class LagEvaluator {
 
   /** With the scope `already-late`, a measured member can stop being late, but cannot become late. */
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
-    const { peers, delivery } = this.#agent;
-    // `counted` are the other members that count towards a majority. Those that are up, with a stream, are `askable`.
-    const { watermarks, askable, counted } = this.#members;
+    const { watermarks, askable: directPeers, counted: otherVoters } = this.#members;
+    const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#pruneAndListReportedLate(nowMs)];
+    const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#membersPerDirectPeer() });
+    // Peers also report on their own replicas: that they are stale, or even stuck (failing to catch up).
+    const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
+    const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
+    return this.publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
+  }
+
+  #measuredLateMembers(scope: "all" | "already-late", nowMs: number): LateMember[] {
     const late: LateMember[] = [];
-    for (const [node, watermark] of watermarks) {
+    for (const [node, watermark] of this.#members.watermarks) {
       if (scope === "already-late" && !this.freshness.late.has(node)) continue;
       if (this.#isLate(watermark, nowMs)) late.push(this.#describeLateMember(node, watermark, nowMs));
     }
+    return late;
+  }
+
+  /** A peer's report is dropped when it expires, or when this agent begins to measure the member itself. */
+  #pruneAndListReportedLate(nowMs: number): LateMember[] {
+    const late: LateMember[] = [];
     for (const [node, { currentAtMs, untilMs }] of this.#reportedLate) {
-      if (nowMs > untilMs || watermarks.has(node)) this.#reportedLate.delete(node);
+      if (nowMs > untilMs || this.#members.watermarks.has(node)) this.#reportedLate.delete(node);
       else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
     }
-    // In a large (relayed) cluster, each asked member stands for several. Asking 20 of 100 gives 2 * 100 / 20 = 10.
-    const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, askable.size) : 1;
-    // Members also report on their own replicas: that they are stale, or even stuck (failing to catch up).
-    const stuck = [...askable].filter((node) => watermarks.get(node)?.isStuck === true);
-    const isUneven = late.length > 0 || [...askable].some((node) => watermarks.get(node)?.isStale);
-    return this.publish({ ...verdictOf(late, { members: counted.length + 1, weight }), stuck, isUneven });
+    return late;
+  }
+
+  /** In a large cluster, only the connected members are `askable`. With 20 of 100, each counts 2 * 100 / 20 times. */
+  #membersPerDirectPeer(): number {
+    const { peers, delivery } = this.#agent;
+    const isLargeCluster = delivery.isRelayed;
+    return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;
   }
 
   #isLate(watermark: Watermark, nowMs: number): boolean {
@@ -96,7 +111,8 @@ export class LagEvaluator {
   #classify(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
     const member = this.#findMember(node);
     if (member === undefined) return "ended";
-    const hasExited = !isUpFor("work", member.state) && hasEnded === true;
+    const isAlive = isUpFor("work", member.state);
+    const hasExited = !isAlive && hasEnded === true;
     if (hasExited) return "ended";
     return this.#members.askable.has(node) && isUp(member) ? "asked" : "silent";
   }
@@ -135,7 +151,9 @@ export class LagEvaluator {
       return;
     }
     const isFirstRefusal = watermark.hasEnded === undefined;
-    const hasNoProof = watermark.currentAtMs === undefined;
-    if (isFirstRefusal) watermark.hasEnded = hasNoProof || !this.freshness.late.has(node);
+    if (!isFirstRefusal) return;
+    const hasEverGivenProof = watermark.currentAtMs !== undefined;
+    const wentSilentBeforeRefusal = hasEverGivenProof && this.freshness.late.has(node);
+    watermark.hasEnded = !wentSilentBeforeRefusal;
   }
 }

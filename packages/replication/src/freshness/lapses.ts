@@ -1,8 +1,13 @@
 /**
- * Tracks lapses: expired leases that an agent could not record in its database, for example because its disk is full. A
- * registrar holds a lease at its agent, and its machines become unhealthy when the lease expires. An agent that cannot
- * write the expiry reports it in its responses to the periodic lag measurement instead. `FreshnessMonitor` passes those
- * reports to this class. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
+ * Lets the cluster learn of an expired lease even if the agent that noticed it cannot write to its database.
+ *
+ * A registrar, the process that registers a host's services, keeps renewing a lease at the host's agent. Suppose that
+ * the registrar dies while the disk is full. Its services should become unhealthy, but the agent cannot record the
+ * expiry. Such an unrecorded expiry is a lapse. Members poll each other in rounds to measure replication lag, so the
+ * agent lists its lapses in its responses instead.
+ *
+ * This class keeps those reports: `onReport` takes them first-hand, `onForwarded` takes them second-hand, and `onRound`
+ * expires them. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
  */
 import type { HeldVersions, NodeId, OriginId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossip";
@@ -14,7 +19,7 @@ interface Version {
 }
 
 interface ReportedLapse {
-  /** A bit mask of the expired leases, as in `LapseReport`. */
+  /** A bit mask of the expired leases, with one bit for each kind of lease holder. */
   readonly leases: number;
   /** A lower bound for the time of the member's last report. */
   readonly reportedMs: number;
@@ -25,7 +30,7 @@ interface ReportedLapse {
   /**
    * The member's latest version when it first withdrew a lapse. The withdrawal applies once that version has arrived.
    */
-  readonly withdrawnAt?: Version;
+  readonly withdrawalVersion?: Version;
 }
 
 export class Lapses {
@@ -66,9 +71,9 @@ export class Lapses {
       this.#reports.set(node, { leases: oldAndNewLapses, reportedMs: latest.atMs });
       return;
     }
-    const withdrawnAt = previous.withdrawnAt ?? latest;
-    const lacksEarlierWrites = (held.get(withdrawnAt.origin)?.head ?? 0) < withdrawnAt.head;
-    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawnAt });
+    const withdrawalVersion = previous.withdrawalVersion ?? latest;
+    const lacksEarlierWrites = (held.get(withdrawalVersion.origin)?.head ?? 0) < withdrawalVersion.head;
+    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawalVersion });
     else if (report.leases === 0) this.#reports.delete(node);
     else this.#reports.set(node, { leases: report.leases, reportedMs: latest.atMs });
   }
@@ -77,8 +82,8 @@ export class Lapses {
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#reports]
       .filter(
-        ([node, { reportedMs, withdrawnAt }]) =>
-          node !== asker && reportedMs >= this.#oldestMs && withdrawnAt === undefined,
+        ([node, { reportedMs, withdrawalVersion }]) =>
+          node !== asker && reportedMs >= this.#oldestMs && withdrawalVersion === undefined,
       )
       .slice(0, LAPSES_MAX)
       .map(([node, { leases, reportedMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - reportedMs) }));
@@ -105,9 +110,13 @@ export class Lapses {
     this.asked = asked;
     this.#oldestMs = oldestMs;
     for (const [node, report] of this.#reports) {
-      if (isDown(node)) this.#reports.set(node, { ...report, downMs: nowMs });
-      else if (!asked.has(node) && Math.max(report.reportedMs, report.downMs ?? -Infinity) < oldestMs)
-        this.#reports.delete(node);
+      if (isDown(node)) {
+        this.#reports.set(node, { ...report, downMs: nowMs });
+        continue;
+      }
+      const isSecondHand = !asked.has(node);
+      const lastRenewedMs = Math.max(report.reportedMs, report.downMs ?? -Infinity);
+      if (isSecondHand && lastRenewedMs < oldestMs) this.#reports.delete(node);
     }
   }
 }

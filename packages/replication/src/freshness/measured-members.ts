@@ -49,7 +49,7 @@ export class MeasuredMembers {
   /** Recomputes the members at the start of a round. */
   update(freshness: Freshness, nowMs: number): void {
     const { node: self, database, peers, delivery } = this.#agent;
-    this.returned.update(this.#departed(freshness), nowMs);
+    this.returned.update(this.#describeDepartedMembers(freshness), nowMs);
     const hasLeft = (node: NodeId): boolean => peers.member(node)?.state === "left";
     const allMembers = new Set([...database.members.voters(), ...this.returned.nodes, ...peers.up().keys()]);
     this.counted = [...allMembers].filter((node) => node !== self && !hasLeft(node));
@@ -62,11 +62,12 @@ export class MeasuredMembers {
   }
 
   /**
-   * Lists the members that the cluster has recorded as departed, but has not evicted. Such a member is no longer one of
-   * the `voters()`, among which majorities are counted. `ReturnedMembers` counts it again if it has given a proof
-   * since, unless it `isGone` once more.
+   * When a member dies or leaves, the cluster records its departure, which takes it out of the `voters()` among which
+   * majorities are counted. If it comes back, it must count again even before that record is withdrawn. This lists the
+   * evidence for each departed member: when the record was written (`hlc`), when the member last provably ran, and
+   * whether it is gone again. Members that were removed from the cluster altogether (evicted) are left out.
    */
-  #departed({ late, staleSinceMs }: Freshness): DepartedMember[] {
+  #describeDepartedMembers({ late, staleSinceMs }: Freshness): DepartedMember[] {
     const { database, peers } = this.#agent;
     const isReplicaFresh = staleSinceMs === undefined;
     return [...this.watermarks].flatMap(([node, { currentAtMs }]) => {

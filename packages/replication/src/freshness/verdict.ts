@@ -1,8 +1,14 @@
 /**
- * Turns the replication lag that `FreshnessMonitor` measures for each member into a verdict on the whole replica. A
- * member is late if some of its writes may be missing here. While only a minority is late, only their rows may be out
- * of date. The whole replica is stale if half of the cluster is late, or if a third member has changes that this agent
- * has failed to fetch.
+ * Decides whether an agent's replica is out of date, from the replication lag that was measured for each other member.
+ * There are two degrees, each with a word for one member and a word for the whole replica:
+ *
+ *                          one member    the whole replica
+ *   writes may be missing  late          stale
+ *   no progress for long   stalled       stuck
+ *
+ * If one member of five is late, only its rows may be out of date. If three are late, this agent may be on the small
+ * side of a network partition, so its replica is stale. The replica is also stale if a third member has a late member's
+ * changes, and this agent has failed to fetch them.
  */
 import type { NodeId } from "@patina/base";
 
@@ -63,35 +69,44 @@ export interface MemberCounts {
   readonly weight: number;
 }
 
-export function verdictOf(
-  lateMembers: readonly LateMember[],
-  { members, weight }: MemberCounts,
-): Omit<Freshness, "stuck" | "isUneven"> {
-  const weightOfOne = ({ kind }: LateMember): number => {
-    // The weight of the asked members already represents those that this agent is only told about.
-    if (kind === "told") return 0;
-    return kind === "asked" ? weight : 1;
-  };
-  const weightOf = (late: readonly LateMember[]): number => late.reduce((sum, member) => sum + weightOfOne(member), 0);
+/** Estimates how many of the cluster's members these stand for. */
+function representedCount(lateMembers: readonly LateMember[], membersPerAsked: number): number {
+  let count = 0;
+  for (const { kind } of lateMembers) {
+    if (kind === "told") continue; // The asked members already stand for those that this agent has no stream to.
+    count += kind === "asked" ? membersPerAsked : 1;
+  }
+  return count;
+}
+
+/** Whether so many members are late that the cluster may be working without this agent. */
+function mayBeCutOff(lateMembers: readonly LateMember[], { members, weight }: MemberCounts): boolean {
+  const lateCount = representedCount(lateMembers, weight);
+  if (lateCount > members / 2) return true;
   // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
   // one of its processes has exited.
-  const excessOverHalf = weightOf(lateMembers) * 2 - members;
-  const isMajorityLate = excessOverHalf > 0;
-  const mayBeEvenSplit = excessOverHalf === 0 && lateMembers.every(({ kind }) => kind !== "ended");
-  const causesOfStaleness = isMajorityLate || mayBeEvenSplit ? lateMembers : lateMembers.filter((it) => it.isOffered);
+  return lateCount === members / 2 && lateMembers.every(({ kind }) => kind !== "ended");
+}
+
+/** Returns all of `Freshness` except the two fields that depend on what other members say about their own replicas. */
+export function verdictOf(
+  lateMembers: readonly LateMember[],
+  counts: MemberCounts,
+): Omit<Freshness, "stuck" | "isUneven"> {
+  const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter((it) => it.isOffered);
   const isStale = causesOfStaleness.length > 0;
   const stalled = lateMembers.filter(({ kind, isStalled }) => {
-    if (!isStalled || kind === "told") return false;
     // Silence is expected from a member that is down, so it is reported only if the replica is stale.
-    const isDown = kind === "silent" || kind === "ended";
-    return isDown ? isStale : true;
+    if (kind === "silent" || kind === "ended") return isStalled && isStale;
+    return isStalled && kind === "asked";
   });
   const stalledButRunning = stalled.filter(({ kind }) => kind === "asked");
+  const isMajorityStalled = representedCount(stalledButRunning, counts.weight) > counts.members / 2;
   return {
     staleSinceMs: isStale ? Math.min(...causesOfStaleness.map(({ currentAtMs }) => currentAtMs)) : undefined,
     late: new Map(lateMembers.map(({ node, currentAtMs }) => [node, currentAtMs])),
     stalled: stalled.map(({ node }) => node),
-    isStuck: weightOf(stalledButRunning) * 2 > members || stalled.some(({ isOffered }) => isOffered),
+    isStuck: isMajorityStalled || stalled.some(({ isOffered }) => isOffered),
   };
 }
 

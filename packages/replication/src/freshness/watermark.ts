@@ -49,7 +49,7 @@ export class Watermark {
   progressMs = -Infinity;
 
   // The next four fields are only stored for callers, and do not affect the watermark.
-  /** Whether the member last reported its own replica as stale or stuck. `Freshness` defines both. */
+  /** Whether the member last reported its own replica as out of date (stale), or unable to catch up (stuck). */
   isStale = false;
   isStuck = false;
   /** Whether the member's process has exited. It is set only while the member's host refuses connections. */
@@ -94,11 +94,12 @@ export class Watermark {
     this.#awaited.push({ ...announced, offeredMs: replaced?.offeredMs ?? offeredMs });
   }
 
-  /** Moves the watermark to the latest announcement that is held by now. */
+  /** Moves the watermark to the latest announcement whose version is among those that this replica has (`held`). */
   advance(held: Pick<HeldVersions, "get">, nowMs: number): void {
-    const [first] = this.#awaited;
-    if (first === undefined) return;
-    const heldHead = heldUpTo(held, first.origin);
+    const [oldestAwaited] = this.#awaited;
+    if (oldestAwaited === undefined) return;
+    // Going from version 30 to 35 is progress, even though the watermark cannot move until version 42 is here.
+    const heldHead = heldUpTo(held, oldestAwaited.origin);
     if (heldHead !== this.#heldHead) {
       this.#heldHead = heldHead;
       this.progressMs = nowMs;

@@ -1,11 +1,12 @@
 /**
- * Times, for `Eviction`, how long other members have been away. There are two degrees:
+ * Keeps two stopwatches for each member that has gone away. `Eviction` says when they run, and reads them.
  *
- * - A member is down if it is not among the live members. Downtime is carried over restarts of this agent. Otherwise,
- *   agents that restart every day would never see an outage last long enough for an eviction.
- * - A member is absent if it is down or, in a small cluster, if it is suspected or its streams have closed.
+ * - Absence starts at the first sign of trouble, which in a small cluster is a suspicion or a closed connection. It is
+ *   used to record the member's departure, after which the member no longer counts towards majorities.
+ * - Downtime starts when the member is no longer live. After a day, by default, the member is removed (evicted).
  *
- * All times are on the monotonic clock.
+ * Only downtime survives a restart of this agent: a member that was down for 20 hours continues from 20 hours.
+ * Otherwise, agents that restart every day would never evict anyone. All times are on the monotonic clock.
  */
 import type { NodeId, Now } from "@patina/base";
 
@@ -39,7 +40,9 @@ export class Absences {
       this.#downAtLastStopMs.delete(node);
     }
     for (const node of down) {
-      if (!this.#downSince.has(node)) this.#downSince.set(node, monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));
+      if (this.#downSince.has(node)) continue;
+      const carriedOverMs = this.#downAtLastStopMs.get(node) ?? 0;
+      this.#downSince.set(node, monotonicMs - carriedOverMs);
     }
   }
 

@@ -3,6 +3,9 @@
  * the same versions (transactions) as a peer, but under constant writes two members never do. This class therefore
  * takes each peer's first report of its versions as a goal, and the member has caught up once it holds all the goals.
  *
+ * For example, a peer first reports versions 1-100. At its next report it has 1-130, and this member has 1-120. The two
+ * still differ, but the goal of 100 is reached. Such a list of versions, for every writer, is called `Holdings`.
+ *
  * A peer counts only if it has everything that this member had at startup. The goals of all such peers must be reached,
  * because any one of them may have just started itself.
  */
@@ -40,8 +43,8 @@ export class CatchUp {
     const theirs = fullHoldings();
     // Only goals from earlier reports are checked, so the very first report never completes the catch-up.
     const hasHadGoal = this.#countedPeers.size > 0;
-    // The database is incomplete while it lacks rows that a version which has not arrived yet has overwritten.
-    this.#isDone = hasHadGoal && this.#database.isComplete && this.#holdsGoals();
+    // Peers send old versions without the rows that were overwritten since. `isComplete` says that those are here too.
+    this.#isDone = hasHadGoal && this.#database.isComplete && this.#checkOffGoals();
     // A peer sets a goal only once, and only if it has every version that this member had at startup.
     if (!this.#countedPeers.has(peer) && !hasVersionsBeyond(this.#holdingsAtStart, theirs)) {
       this.#countedPeers.add(peer);
@@ -57,7 +60,7 @@ export class CatchUp {
   }
 
   /** Whether all goals have been reached. Reached goals are removed, so that they are not checked again. */
-  #holdsGoals(): boolean {
+  #checkOffGoals(): boolean {
     for (const [peer, goal] of this.#goals) {
       if (hasVersionsBeyond(goal, this.#database.held)) return false;
       this.#goals.delete(peer);

@@ -1,7 +1,8 @@
 /**
  * Decides when to record that another member has gone away, which happens in two stages. First its departure is
  * recorded, so that it no longer counts towards majorities. After `evictAfterMs` it is evicted, so that the cluster no
- * longer keeps tombstones for it. A member that returns after either stage loses no data.
+ * longer keeps records of deleted rows for it. For example, a crashed host in a cluster of five is recorded as departed
+ * within seconds, and is evicted a day later. A member that returns after either stage loses no data.
  *
  * Only absent members are considered. A member is absent if it is down, which means that it is not a live member. In a
  * small cluster, it is absent as soon as it is suspected or its streams close (`isMissed`).
@@ -45,7 +46,7 @@ interface Round {
   readonly voters: readonly NodeId[];
   readonly isSmallCluster: boolean;
   /** False just after startup, when this member may not yet have heard from a node that returned while it was down. */
-  readonly isSettled: boolean;
+  readonly isPastStartup: boolean;
   /** How many present members have a lower id than this one. */
   readonly rank: number;
 }
@@ -68,8 +69,8 @@ export class Eviction {
     const round = this.#beginRound(seen, now);
     return [...this.#absences.absentSince].flatMap(([node, sinceMs]) => {
       if (!this.#isOurTurn(sinceMs, round)) return [];
-      const isReachedByPeer = !seen.heardOf.has(node) && !seen.isGone(node);
-      if (isReachedByPeer) return [];
+      const mayBeReachedByPeer = !seen.heardOf.has(node) && !seen.isGone(node);
+      if (mayBeReachedByPeer) return [];
       const hasMajority = hasHeardMajoritySince(sinceMs, round);
       const mayEvict = round.rank === 0 && hasMajority;
       if (mayEvict && this.#isEvictionDue(node, round)) return this.#database.members.eviction(node) ?? [];
@@ -91,9 +92,9 @@ export class Eviction {
     this.#absences.updateDown(new Set(others.filter((node) => !live.has(node))), live.keys(), now);
     this.#absences.updateAbsent(new Set(others.filter(isAbsent)), now);
     this.#begunMs ??= now.monotonicMs;
-    const isSettled = now.monotonicMs - this.#begunMs >= this.#settleMs;
+    const isPastStartup = now.monotonicMs - this.#begunMs >= this.#settleMs;
     const rank = [...live.keys()].filter((node) => node < self && !isAbsent(node)).length;
-    return { seen, now, self, voters, isSmallCluster, isSettled, rank };
+    return { seen, now, self, voters, isSmallCluster, isPastStartup, rank };
   }
 
   get #settleMs(): number {
@@ -110,13 +111,13 @@ export class Eviction {
     return isSmallCluster && now.monotonicMs - absentSinceMs >= waitMs;
   }
 
-  #isEvictionDue(node: NodeId, { isSettled, now }: Round): boolean {
-    const goneMs = this.goneForMs(node, now);
-    if (!isSettled || goneMs === undefined) return false;
+  #isEvictionDue(node: NodeId, { isPastStartup, now }: Round): boolean {
+    const downtimeMs = this.goneForMs(node, now);
+    if (!isPastStartup || downtimeMs === undefined) return false;
     // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
     const departure = this.#database.members.departure(node);
-    const departedMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
-    return Math.max(goneMs, departedMs) > this.#config.evictAfterMs;
+    const departureAgeMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
+    return Math.max(downtimeMs, departureAgeMs) > this.#config.evictAfterMs;
   }
 
   #dueDeparture(node: NodeId, hasMajority: boolean, round: Round): RowWrite | undefined {
@@ -134,14 +135,14 @@ export class Eviction {
   }
 
   /** A small cluster records a failure immediately. Otherwise, the node must have been down for `#settleMs`. */
-  #countsAsDead(node: NodeId, { seen, now, isSmallCluster, isSettled }: Round): boolean {
+  #countsAsDead(node: NodeId, { seen, now, isSmallCluster, isPastStartup }: Round): boolean {
     if (isSmallCluster) {
       // If the node's stream broke shortly before a partition, the majority that was heard since may no longer exist.
       if (seen.isStale === true) return false;
       if (seen.stateOf(node) === "dead" || seen.isMissed(node)) return true;
     }
-    const goneMs = this.goneForMs(node, now);
-    return isSettled && goneMs !== undefined && goneMs >= this.#settleMs;
+    const downtimeMs = this.goneForMs(node, now);
+    return isPastStartup && downtimeMs !== undefined && downtimeMs >= this.#settleMs;
   }
 
   /** How long a node has been down. Undefined if it is up, or is not in the member table. */

@@ -13,11 +13,8 @@ import type { NodeId, Now } from "@patina/base";
 export class FullReportLimiter {
   readonly #timeoutMs: number;
   readonly #postponed = new Set<NodeId>();
-  /**
-   * The current request for a full report, if any, which times out at `untilMs`. `isAwaited` is true if other peers
-   * were postponed because of the request.
-   */
-  #asked: { readonly peer: NodeId; readonly untilMs: number; isAwaited: boolean } | undefined;
+  /** The current request for a full report, if any, which times out at `untilMs`. */
+  #asked: { readonly peer: NodeId; readonly untilMs: number; hasPostponedOthers: boolean } | undefined;
 
   constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs;
@@ -30,9 +27,9 @@ export class FullReportLimiter {
    */
   onAnswered(peer: NodeId): boolean {
     if (this.#asked?.peer !== peer) return false;
-    const { isAwaited } = this.#asked;
+    const { hasPostponedOthers } = this.#asked;
     this.#asked = undefined;
-    return isAwaited;
+    return hasPostponedOthers;
   }
 
   /** Called when a peer's short report was not enough. Returns whether to request the full report now. */
@@ -41,7 +38,7 @@ export class FullReportLimiter {
     // Postpone this peer while a request to another peer is outstanding.
     if (request !== undefined && request.peer !== peer && request.untilMs > monotonicMs) {
       this.#postponed.add(peer);
-      request.isAwaited = true;
+      request.hasPostponedOthers = true;
       return false;
     }
     this.#postponed.delete(peer);
@@ -49,7 +46,7 @@ export class FullReportLimiter {
     this.#asked = {
       peer,
       untilMs: monotonicMs + this.#timeoutMs,
-      isAwaited: request?.peer === peer && request.isAwaited,
+      hasPostponedOthers: request?.peer === peer && request.hasPostponedOthers,
     };
     return true;
   }

@@ -41,7 +41,8 @@ export class LostVersions {
     const memberOrigins = new Set(members.copies()); // The origin of each current member's database.
     const isLost = (origin: OriginId, version: number): boolean => {
       if (version === LEGACY_LOSS_MARKER) return true;
-      return !memberOrigins.has(origin) || version === this.#unsupplied.get(origin);
+      const isWriterGone = !memberOrigins.has(origin);
+      return isWriterGone || version === this.#unsupplied.get(origin);
     };
     return new Map(missingDependencies(this.#database).filter(([origin, version]) => isLost(origin, version)));
   }
@@ -70,6 +71,7 @@ export class LostVersions {
   }
 
   #hasFirstMissingVersion(peerHoldings: HoldingLookup, origin: OriginId): boolean {
-    return holds(peerHoldings.get(origin), gaplessHead(this.#database.held.get(origin)) + 1);
+    const firstMissingVersion = gaplessHead(this.#database.held.get(origin)) + 1; // With 1-4 and 9 here, this is 5.
+    return holds(peerHoldings.get(origin), firstMissingVersion);
   }
 }

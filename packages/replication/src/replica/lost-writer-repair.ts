@@ -36,8 +36,8 @@ interface Repair {
   /** For each lost writer (origin), the latest version that was needed when the repair began. */
   readonly lost: Heads;
   /**
-   * The versions that a complete peer must hold. It is cleared when more rebuilt versions are applied here, and set
-   * again when the next peer is chosen.
+   * The versions applied here, any of which may have arrived with rows omitted. One peer is enough only if it has them
+   * all. This is cleared when more rebuilt versions arrive, and is read afresh when the next peer is chosen.
    */
   requiredVersions: Holdings | undefined;
   /** The peers whose rows have been merged during this repair. */
@@ -68,7 +68,7 @@ export class LostWriterRepair {
     this.#lostVersions = new LostVersions(database);
   }
 
-  /** Returns the peer to merge now, if any. */
+  /** Starts, restarts or cancels the repair as needed. Returns the peer whose rows to read (merge) now, if any. */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     const lost = this.#lostVersions.find();
     if (lost.size === 0) {
@@ -87,6 +87,11 @@ export class LostWriterRepair {
 
     const unmergedPeers = peers.filter((peer) => !repair.merged.has(peer)).sort();
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
+    return this.#takeNextCandidate(repair, unmergedPeers, rank, monotonicMs);
+  }
+
+  /** Prefers complete peers, which wait for no versions themselves, because merging one of them can be enough. */
+  #takeNextCandidate(repair: Repair, unmergedPeers: NodeId[], rank: number, monotonicMs: number): NodeId | undefined {
     const completePeers = unmergedPeers.filter((peer) => this.#completePeers.has(peer));
     const acceptsIncompletePeers = completePeers.length === 0 && monotonicMs >= repair.incompletePeersFromMs;
     const candidates = acceptsIncompletePeers ? unmergedPeers : completePeers;

@@ -1,7 +1,10 @@
 /**
- * Keeps the replicated member table up to date, once per anti-entropy round. If other members have recorded this node
- * as departed or evicted, it withdraws the departure or enlists (adds itself to the table) again. It also writes the
- * departures and evictions of other members that `Eviction` finds due.
+ * Keeps the replicated member table up to date. If a host goes offline, the other members first record its departure,
+ * so that it no longer counts towards majorities, and much later remove (evict) it. About once a second, this class:
+ *
+ * 1. undoes such records about this node, which is evidently running: it adds (enlists) itself again, and withdraws its
+ *    departure. This waits until `StaleDiskCheck`, which looks for a rolled-back disk after a restart, allows writes;
+ * 2. writes such records about other members, when `Eviction` finds them due.
  */
 import { type NodeId, type Now, originNode } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -15,7 +18,7 @@ export class MemberWrites {
   readonly #writes: LocalWrites;
   readonly #diskCheck: StaleDiskCheck;
   readonly #eviction: Eviction;
-  /** Whether the last enlistment used up the one repair that `#enlistAgain` allows. */
+  /** Whether this node last wrote its member row because another row for the same node id had won against it. */
   #hasRepairedRow = false;
 
   constructor(database: DatabasePort, writes: LocalWrites, diskCheck: StaleDiskCheck, eviction: Eviction) {
@@ -58,15 +61,16 @@ export class MemberWrites {
    */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
     const { members, origin } = this.#database;
-    // If the node was not evicted and its origin has already written, a row that is not in effect must have lost.
-    const isRepair = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
-    if (isRepair && this.#hasRepairedRow) return [];
+    // A database enlists when it starts. So if it has written anything, and the node was not evicted, the only reason
+    // to enlist again is that another row has won by having a later timestamp.
+    const wouldOverwriteRival = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
+    if (wouldOverwriteRival && this.#hasRepairedRow) return [];
     // `enlistment` returns the row to write, or undefined if the row is already in effect.
     const row = members.enlistment();
     if (row === undefined) return [];
     const effects = this.#writes.writeOwn(row, now);
     const hasTakenEffect = members.enlistment() === undefined;
-    if (hasTakenEffect) this.#hasRepairedRow = isRepair;
+    if (hasTakenEffect) this.#hasRepairedRow = wouldOverwriteRival;
     return effects;
   }
 }

@@ -66,21 +66,27 @@ export class MergePlanner {
     this.#lostWriterRepair.noteWriter(peer, theirs);
     this.#lostWriterRepair.noteOffer(theirs, now);
     this.#merge.noteOrigins(theirs.size);
-    let missingCount = 0;
-    for (const [origin, holding] of theirs) {
-      if (origin === this.#database.origin) continue;
-      const versions = versionsBeyond(holding, this.#database.held.get(origin));
-      this.offers.note(origin, versions, now);
-      missingCount += versions.size;
-    }
-    const { snapshotFromVersions, snapshotAgainFromVersions } = this.#config.gossip;
-    if (missingCount <= snapshotFromVersions) this.#isCatchingUp = false;
-    // A separate threshold applies after a merge, so that the versions written meanwhile do not start another at once.
-    const isBehind = missingCount > (this.#isCatchingUp ? snapshotAgainFromVersions : snapshotFromVersions);
-    return isBehind ? this.#merge.begin(peer, "behind", now) : [];
+    const missingCount = this.#recordAndCountMissing(theirs, now);
+    const { snapshotFromVersions: normalLimit, snapshotAgainFromVersions: limitAfterMerge } = this.#config.gossip;
+    if (missingCount <= normalLimit) this.#isCatchingUp = false;
+    // A separate limit applies after a merge, so that the versions written meanwhile do not start another at once.
+    const limit = this.#isCatchingUp ? limitAfterMerge : normalLimit;
+    return missingCount > limit ? this.#merge.begin(peer, "behind", now) : [];
   }
 
-  /** Records whether a peer has sent a digest of its rows, which only a complete replica does. */
+  #recordAndCountMissing(peerVersionsByWriter: Holdings, now: Now): number {
+    let missingCount = 0;
+    for (const [writer, peerVersions] of peerVersionsByWriter) {
+      const isThisDatabase = writer === this.#database.origin;
+      if (isThisDatabase) continue;
+      const missing = versionsBeyond(peerVersions, this.#database.held.get(writer));
+      this.offers.note(writer, missing, now);
+      missingCount += missing.size;
+    }
+    return missingCount;
+  }
+
+  /** Records whether a peer has sent a hash of its rows. It does so only if it is complete: it awaits no rows. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
     this.#lostWriterRepair.noteComparable(peer, isComparable);
   }
@@ -122,7 +128,7 @@ export class MergePlanner {
    * Called once per round of anti-entropy. Continues the running merge, or starts the next one. Throws `store-failed`.
    */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    this.#updateForks(peers);
+    this.#resumeOrClearForks(peers);
     const isMerging = this.#merge.reason !== undefined;
     const effects = isMerging ? this.#merge.onRoundDue(now) : this.#beginNext(peers, now);
     if (!this.#shouldAskPeersToMerge) return effects;
@@ -138,7 +144,7 @@ export class MergePlanner {
     if (merged.reason !== "differing" && this.#database.lineage.forks.size > 0) this.noteFork(merged.peer);
     if (merged.reason === "lost-writer") {
       this.#lostWriterRepair.onMerged(merged, now);
-      return this.#endRepair();
+      return this.#endRepairIfDone();
     }
     if (merged.reason !== "differing") return [];
     // If the merge has brought missing rows, other peers may lack them too.
@@ -151,7 +157,7 @@ export class MergePlanner {
    * Resumes an unfinished fork, or clears the record of forks once a peer has the rows of both histories. Until then,
    * the record keeps a merge from treating the forked rows as deleted just because the peer lacks them.
    */
-  #updateForks([peer]: readonly NodeId[]): void {
+  #resumeOrClearForks([peer]: readonly NodeId[]): void {
     const { lineage } = this.#database;
     if (this.#hasForkFromLastRun && peer !== undefined) this.noteFork(peer);
     const haveRowsConverged = this.#lastComparisonAgreed && this.#differingPeers.isEmpty;
@@ -162,7 +168,7 @@ export class MergePlanner {
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#database.isComplete) this.#merge.dropInterrupted(); // A complete replica need not resume a merge.
     const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
-    const repairEndEffects = this.#endRepair();
+    const repairEndEffects = this.#endRepairIfDone();
     if (repairEndEffects.length > 0) return repairEndEffects;
     if (repairPeer !== undefined) return this.#merge.begin(repairPeer, "lost-writer", now);
     const differingPeer = this.#differingPeers.takeDue(now);
@@ -178,7 +184,7 @@ export class MergePlanner {
   }
 
   /** Stops waiting for the lost versions if enough peers have been merged. Otherwise, it returns no effects. */
-  #endRepair(): ReplicaEffect[] {
+  #endRepairIfDone(): ReplicaEffect[] {
     const result = this.#lostWriterRepair.takeResult();
     if (result === undefined) return [];
     // `giveUp` returns true if rows remain whose versions are not held. Peers can get those rows only by a merge.

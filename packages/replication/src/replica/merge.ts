@@ -57,7 +57,10 @@ export interface MergeStep {
   readonly merged?: Merged;
 }
 
-/** Extra timeout for large pieces. A piece may list every origin four times, which takes this long at 4 Mbit/s. */
+/**
+ * Extra timeout for large pieces. A piece may list every origin (database that has ever written) four times, which
+ * takes this long at 4 Mbit/s.
+ */
 const WAIT_PER_1000_ORIGINS_MS = 200;
 
 /**
@@ -155,12 +158,13 @@ export class Merge {
     const effects = this.#writer.writeNewVersions(piece, progress, now);
     if (!isCatchUp(transfer.reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, progress, now));
 
-    const hasMorePieces = piece.next.length > 0;
+    const hasMorePieces = piece.next.length > 0; // `next` is the cursor at which the following piece begins.
     if (hasMorePieces) {
       progress.cursor = piece.next;
       transfer.previous = piece.number;
       return { effects: [...effects, this.#requestPiece(transfer, now)] };
     }
+    // That was the last piece. If the peer has purged deletions that never arrived here, this starts the sweep.
     progress.missedPurge = findMissedPurge(this.#database, progress);
     if (progress.missedPurge === undefined) return this.#finish(transfer, progress, effects);
     return { effects: [...effects, SWEEP_NEXT] };
@@ -178,9 +182,10 @@ export class Merge {
     const progress = this.#progress;
     if (transfer === undefined || progress?.missedPurge === undefined) return { effects: [] };
     transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
-    const { settled, horizon } = progress.missedPurge;
-    const versions = sweepableVersions(progress, settled, this.#database.lineage.forks);
-    const { rows, isDone } = this.#database.merges.sweep(versions, horizon, this.#config.sweepRowsMax);
+    // The peer can only have deleted a row that it once had, and that is no newer than its last purged deletion.
+    const { settled: peerVersionsAtPurge, horizon: newestPurgedTimestamp } = progress.missedPurge;
+    const versions = sweepableVersions(progress, peerVersionsAtPurge, this.#database.lineage.forks);
+    const { rows, isDone } = this.#database.merges.sweep(versions, newestPurgedTimestamp, this.#config.sweepRowsMax);
     progress.removed += rows.length;
     if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SWEEP_NEXT] };
     return isDone ? this.#finish(transfer, progress, []) : { effects: [SWEEP_NEXT] };

@@ -30,16 +30,24 @@ export class PieceWriter {
   }
 
   /**
-   * Recovers lost rows, without bringing deleted rows back. A deleted row's tombstone normally prevents that, but old
-   * tombstones are purged. A peer that has missed such a deletion is outdated, and may still send the row. Its rows are
-   * therefore skipped for the "settled" versions, which this replica held in full when it purged.
+   * Returns, for each origin, the version up to which the peer's rows could undo a deletion.
+   *
+   * Suppose that version 3 wrote a row, version 8 deleted it, and this replica has since purged its record of the
+   * deletion. A peer that never got version 8 (is outdated) still sends the row, and nothing here would reject it. Such
+   * a peer is therefore not trusted for the versions that this replica held in full when it purged (`settled`).
    */
+  #untrustedVersions(progress: MergeProgress): Heads {
+    const { deletions } = this.#database;
+    const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
+    const purgedHere = deletions.forgotten();
+    const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
+    return hasPeerMissedDeletions ? deletions.settled() : new Map();
+  }
+
+  /** Recovers lost rows, without bringing deleted rows back. Sets `progress.hasRecovered` if any row changes. */
   rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const database = this.#database;
-    const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
-    const purgedHere = database.deletions.forgotten();
-    const isPeerOutdated = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
-    const skipUpTo: Heads = isPeerOutdated ? database.deletions.settled() : new Map();
+    const skipUpTo = this.#untrustedVersions(progress);
     const changes = piece.changes.filter(
       (it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0),
     );
@@ -50,7 +58,10 @@ export class PieceWriter {
     return effects;
   }
 
-  /** Changes whose timestamp is too far in the future, or which a table rejects, are recorded as skipped. */
+  /**
+   * Changes whose timestamp (`hlc`) is too far in the future, or which a table rejects, are recorded as skipped.
+   * `dependencies` are later versions that have overwritten rows at the peer, and so must arrive here too.
+   */
   #write(changes: readonly Change[], dependencies: Heads, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const latestTimestamp = this.#earlyChanges.latestAccepted(now, this.#database.highWater());
     const dueChanges = changes.filter(({ hlc }) => hlc <= latestTimestamp);

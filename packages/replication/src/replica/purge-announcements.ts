@@ -1,8 +1,12 @@
 /**
- * Detects that a replica has missed a deletion which a peer has forgotten, meaning that the peer has purged its
- * tombstone. Such a replica is outdated: it may still have the deleted row, and only merging the peer's snapshot can
- * remove it (see `merge.ts`). Peers announce what they have purged before each response, and this file collects those
- * announcements.
+ * Detects that this replica has missed a deletion which a peer can no longer send.
+ *
+ * Suppose that this host is offline for days. Meanwhile, transaction 8 deletes a row, and the peers later purge their
+ * record of the deletion (its tombstone). Fetching transaction 8 now would leave the row in place. This replica is then
+ * outdated, and only a comparison with all of a peer's rows can remove the row (see `merge.ts`).
+ *
+ * A peer therefore begins each response to a request for data by announcing how far it has purged. This file builds
+ * those messages (frames), and keeps the received ones until the response ends.
  */
 import { type PurgeRecord, gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -54,16 +58,22 @@ export class PurgeAnnouncements {
    * versions, then `settled` with the versions that the peer held in full when it purged. Throws `store-failed`.
    */
   onFrame(from: NodeId, frame: Extract<Frame, { kind: "horizon" | "forgotten" | "settled" }>): void {
-    if (frame.kind === "horizon") return void this.#horizons.set(from, frame.stamp);
-    const { heads } = frame;
-    const horizon = this.#horizons.get(from);
-    const announcement = this.#announced.get(from);
-    if (frame.kind === "settled") {
-      if (announcement !== undefined) this.#announced.set(from, { ...announcement, settled: heads });
-      return;
-    }
-    this.#announced.set(from, horizon === undefined ? { heads } : { heads, horizon });
-    if (isOutdated(this.#database.held, this.#database.deletions.forgotten(), heads)) this.#outdatingPeers.add(from);
+    if (frame.kind === "horizon") this.#horizons.set(from, frame.stamp);
+    else if (frame.kind === "settled") this.#addSettledVersions(from, frame.heads);
+    else this.#recordPurgedVersions(from, frame.heads);
+  }
+
+  #recordPurgedVersions(peer: NodeId, purgedByPeer: Heads): void {
+    const horizon = this.#horizons.get(peer);
+    this.#announced.set(peer, horizon === undefined ? { heads: purgedByPeer } : { heads: purgedByPeer, horizon });
+    const { held: versionsHere, deletions } = this.#database;
+    const purgedHere = deletions.forgotten();
+    if (isOutdated(versionsHere, purgedHere, purgedByPeer)) this.#outdatingPeers.add(peer);
+  }
+
+  #addSettledVersions(peer: NodeId, settled: Heads): void {
+    const announcement = this.#announced.get(peer);
+    if (announcement !== undefined) this.#announced.set(peer, { ...announcement, settled });
   }
 
   /** Whether the peer's current response omits deletions that are missing here. If so, its changes must be ignored. */

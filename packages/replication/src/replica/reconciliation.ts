@@ -161,7 +161,7 @@ export class Reconciliation {
     // With no exceptions listed, this records that the peer has all of this member's versions on disk.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [
-      ...this.#reportSynced(from, now),
+      ...this.#announceCaughtUp(from, now),
       ...this.dependencies.remindWriter(from),
       ...this.#comparePostponed(from),
     ];
@@ -190,7 +190,7 @@ export class Reconciliation {
     const { holdings: theirs, isReply, isDurable } = frame;
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
     if (!hasVersionsBeyond(theirs, this.#database.held)) this.#fullReports.onDone(from);
-    const effects = this.#onReport(from, theirs, () => theirs, now);
+    const effects = this.#fetchMissingVersions(from, theirs, () => theirs, now);
     if (isReply) return effects;
     const isPeerBehind = hasVersionsBeyond(this.#database.holdings(), theirs);
     return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
@@ -203,13 +203,16 @@ export class Reconciliation {
     const { holdings: listed, restHash, isReply, isDurable } = frame;
     const { held } = this.#database;
     // `hash` leaves out the given origins, so this compares the origins that the report does not list.
-    if (held.hash(listed.keys()) !== restHash) {
+    const doUnlistedOriginsDiffer = held.hash(listed.keys()) !== restHash;
+    if (doUnlistedOriginsDiffer) {
       this.#antiEntropy.onAnswer(from, now);
       if (!this.#fullReports.mayAsk(from, now)) return [];
       return [{ kind: "frame", to: from, frame: { kind: "holdings-want", isReply, isDurable } }];
     }
     if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
-    const effects = this.#onReport(from, listed, () => new Map([...held.all(), ...listed]), now);
+    // The unlisted origins are equal, so this member's own entries complete the peer's report.
+    const buildFullReport = (): Holdings => new Map([...held.all(), ...listed]);
+    const effects = this.#fetchMissingVersions(from, listed, buildFullReport, now);
     effects.push(...this.#comparePostponed(from));
     if (isReply) return effects;
     const localHoldings = [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
@@ -230,7 +233,7 @@ export class Reconciliation {
    * Requests the versions that a peer's report shows to be missing. `theirs` may omit origins where the peer is not
    * ahead.
    */
-  #onReport(from: NodeId, theirs: Holdings, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
+  #fetchMissingVersions(from: NodeId, theirs: Holdings, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
     const { held } = this.#database;
     this.#hasDiffered = true;
     this.#antiEntropy.onAnswer(from, now);
@@ -241,12 +244,12 @@ export class Reconciliation {
     if (requests.length > 0) this.#revisionAtRequest = held.revision;
     const effects = [...reportEffects, ...requests];
     const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings);
-    if (hasCaughtUp) effects.push(...this.#reportSynced(from, now));
+    if (hasCaughtUp) effects.push(...this.#announceCaughtUp(from, now));
     return [...effects, ...this.dependencies.remindWriter(from)];
   }
 
   /** Reports that this member has caught up with the peer, unless a merge is still copying missing data. */
-  #reportSynced(peer: NodeId, now: Now): ReplicaEffect[] {
+  #announceCaughtUp(peer: NodeId, now: Now): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
     this.#diskCheck.onSynced(peer, now);
     return [event({ kind: "synced", peer })];

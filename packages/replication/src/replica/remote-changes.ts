@@ -106,7 +106,7 @@ export class RemoteChanges {
       );
       return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
     }
-    // While a backlog is being applied, origins that are not part of it (`fresh` ones) are still served immediately.
+    // One writer's backlog must not delay the others. The scope `fresh` takes only the writers that have no backlog.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
@@ -162,9 +162,9 @@ export class RemoteChanges {
     const { database, config, inbox, early, merge } = this.#shared;
     if (merge.isSweeping) return [];
     this.#hasGatheredChanges = false;
-    const maxHlc = early.latestAccepted(now, database.highWater());
+    const latestTimestamp = early.latestAccepted(now, database.highWater());
     const { applyBytesMax } = config;
-    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, maxHlc, scope);
+    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, latestTimestamp, scope);
     const effects: ReplicaEffect[] = [];
     const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
     const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
@@ -182,7 +182,8 @@ export class RemoteChanges {
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
     const { database, spread, reconciliation, planner } = this.#shared;
     try {
-      // Dependencies that peers have reported are saved in the same transaction as the changes.
+      // A peer may send version 5 without a row that version 9 has overwritten, and names 9 as a dependency. That 9 is
+      // still needed is saved in the same transaction as the changes.
       const { dependencies } = reconciliation;
       const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
       dependencies.clearPending();

@@ -9,6 +9,13 @@
  *
  * Each database writes under an id, its origin, and numbers its transactions as versions. A writer's latest version is
  * its head, and a member's holdings are its version vector: all the versions that it has.
+ *
+ * Two hazards explain most of the other components:
+ *
+ * - A host that starts from an old copy of its disk would reuse version numbers. After a restart, `StaleDiskCheck`
+ *   therefore defers local writes until peers confirm that they have no later versions of this database.
+ * - Records of deleted rows (tombstones) are eventually purged, by `TombstoneGc`. A member that was away for too long
+ *   learns from `PurgeAnnouncements` that it has missed deletions, and must merge.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
@@ -266,16 +273,16 @@ export class Replica {
 
   #dispatch(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
     // If the peer's current response omits purged deletions that are missing here, ignore it and merge instead.
-    const isOutdated = this.#announcements.outdates(from);
+    const hasMissedDeletions = this.#announcements.outdates(from);
     switch (frame.kind) {
       case "changes":
-        return isOutdated ? [] : this.#remoteChanges.onChanges(from, frame.changes, now);
+        return hasMissedDeletions ? [] : this.#remoteChanges.onChanges(from, frame.changes, now);
       case "relay":
         return [...this.#spread.relay(frame), ...this.#remoteChanges.onChanges(from, frame.changes, now)];
       case "heads":
         return this.#spread.onHeads(from, frame.heads, now);
       case "empty":
-        return isOutdated ? [] : this.#remoteChanges.onEmpty(frame.empties, now);
+        return hasMissedDeletions ? [] : this.#remoteChanges.onEmpty(frame.empties, now);
       // Anti-entropy: the peer reports its versions as a hash, in full, or only for recent writers.
       case "sum":
         return this.#reconciliation.onSum(from, frame, now);
@@ -289,12 +296,13 @@ export class Replica {
       case "want":
         return this.#responder.answer(from, frame.wants);
       case "repairing":
-        return isOutdated ? [] : catchDatabaseErrors(() => this.#reconciliation.onRepairing(frame.dependencies, now));
+        if (hasMissedDeletions) return [];
+        return catchDatabaseErrors(() => this.#reconciliation.onRepairing(frame.dependencies, now));
       case "repaired":
         // This frame ends the peer's response, so its purge announcement is discarded.
         this.#announcements.take(from);
         return [
-          ...(isOutdated ? this.#merge.begin(from, "outdated", now) : []),
+          ...(hasMissedDeletions ? this.#merge.begin(from, "outdated", now) : []),
           ...this.#reconciliation.onRepaired(from, frame, now),
         ];
       // The peer's hashes of this node's own history (see `greet`).

@@ -1,0 +1,125 @@
+/**
+ * Decodes each message (frame) that arrives on a connection (stream) of `Agent`, checks who sent it, and passes it to
+ * the component that handles it. A stream must begin with a `hello` frame, which identifies the sender.
+ *
+ * Two processes can claim one node id, for example after a host is cloned. Two frames settle which one may continue:
+ * `start` describes the sender's process, and `outlived` tells the receiver that a later process has its id.
+ */
+import { MalformedError, type NodeId, type Now } from "@patina/base";
+import { decodeFrame, type Frame } from "@patina/gossip";
+import type { AgentConfig } from "./config.js";
+import type { FreshnessMonitor } from "./freshness/freshness-monitor.js";
+import type { Joining } from "./joining.js";
+import type { PeerSelection } from "./peer-selection.js";
+import type { Effect, StreamFault, StreamId } from "./protocol.js";
+import type { Replica } from "./replica/replica.js";
+import type { ReplicaEffect } from "./replica/replica-effect.js";
+import type { DuplicatePeerDetector } from "./streams/duplicate-peer.js";
+import type { DuplicateSelfDetector } from "./streams/duplicate-self.js";
+import type { PeerStreams } from "./streams/peer-streams.js";
+import type { Reachability } from "./streams/reachability.js";
+import type { SupersededState } from "./streams/superseded-state.js";
+
+type FrameAfterHello = Exclude<ReturnType<typeof decodeFrame>, { kind: "hello" }>;
+
+interface AgentParts {
+  readonly config: AgentConfig;
+  readonly streams: PeerStreams;
+  readonly peers: PeerSelection;
+  readonly duplicatePeers: DuplicatePeerDetector;
+  readonly duplicateSelf: DuplicateSelfDetector;
+  readonly supersededState: SupersededState;
+  readonly reachability: Reachability;
+  readonly freshnessMonitor: FreshnessMonitor;
+  readonly joining: Joining;
+  readonly replica: Replica;
+  /** Turns the replica's effects, which address members, into effects that address streams. */
+  readonly routeReplicaEffects: (effects: readonly ReplicaEffect[]) => Effect[];
+  /** Commits the local writes that have waited since a restart, if peers have now confirmed the database. */
+  readonly releaseWrites: (now: Now) => Effect[];
+}
+
+export class FrameRouter {
+  readonly #agent: AgentParts;
+
+  constructor(agent: AgentParts) {
+    this.#agent = agent;
+  }
+
+  onFrame(stream: StreamId, bytes: Uint8Array, now: Now): Effect[] {
+    const { config, streams } = this.#agent;
+    let frame;
+    try {
+      frame = decodeFrame(bytes, config.gossip);
+    } catch (thrown) {
+      if (!(thrown instanceof MalformedError)) throw thrown;
+      return this.#closeFaultyStream(stream, "malformed-frame", thrown.message);
+    }
+    if (frame.kind === "hello") return this.#onHello(stream, frame, now);
+    if (streams.isRefused(stream)) return [];
+    if (streams.hasOwnNodeId(stream)) return this.#onFrameFromOwnNodeId(stream, frame, now);
+    const from = streams.nodeOf(stream);
+    if (from !== undefined) return this.#onMemberFrame(from, stream, frame, now);
+    return this.#closeFaultyStream(stream, "no-greeting", `a ${frame.kind} frame before any greeting`);
+  }
+
+  #closeFaultyStream(stream: StreamId, code: StreamFault, reason: string): Effect[] {
+    return [...this.#agent.streams.close(stream, reason), refusalEvent(stream, { code, reason })];
+  }
+
+  #onHello(stream: StreamId, hello: Extract<Frame, { kind: "hello" }>, now: Now): Effect[] {
+    const { streams, replica, routeReplicaEffects } = this.#agent;
+    const { effects, node: connectedPeer, refused: refusal } = streams.onHello(stream, hello);
+    if (refusal !== undefined) return [...effects, refusalEvent(stream, refusal)];
+    if (connectedPeer === undefined) return effects;
+    return [...effects, ...routeReplicaEffects(replica.greet(connectedPeer, now))];
+  }
+
+  /** The other end claims this node's own id. Only the frames that settle which process is the later one matter. */
+  #onFrameFromOwnNodeId(stream: StreamId, frame: FrameAfterHello, now: Now): Effect[] {
+    const { duplicateSelf } = this.#agent;
+    if (frame.kind === "start") return duplicateSelf.onStart(stream, frame, now);
+    if (frame.kind !== "outlived") return [];
+    duplicateSelf.onOutlived(frame, now);
+    return this.#onLaterProcessReported(stream, frame, now);
+  }
+
+  #onMemberFrame(from: NodeId, stream: StreamId, frame: FrameAfterHello, now: Now): Effect[] {
+    const { peers, duplicatePeers, reachability, freshnessMonitor, joining, replica } = this.#agent;
+    const member = peers.member(from);
+    if (frame.kind === "start") return duplicatePeers.onStart(stream, from, frame, member);
+    if (frame.kind === "outlived") return this.#onLaterProcessReported(stream, frame, now);
+
+    // The question "which of these members can you reach?", and its answer.
+    if (frame.kind === "reach-want") return reachability.answer(from, frame.nodes);
+    if (frame.kind === "reach") {
+      reachability.onAnswer(from, frame);
+      return [];
+    }
+
+    // The remaining frames also tell the failure detector that their sender is alive.
+    const signOfLife = duplicatePeers.isSignOfLife(stream, member) ? peers.heard(from, now) : [];
+
+    // Lag measurement: "what is your latest transaction?", and its answer, which may list expired leases (`lapses`).
+    if (frame.kind === "mark-want") return [...signOfLife, ...freshnessMonitor.answer(from, frame, now)];
+    if (frame.kind === "mark" || frame.kind === "lapses")
+      return [...signOfLife, ...freshnessMonitor.onAnswer(from, frame, now)];
+
+    // Everything else is for the replica. Lists of a peer's transactions, and snapshot pieces, have a second reader.
+    if (frame.kind === "holdings" || frame.kind === "recent") joining.onHoldings(frame.holdings);
+    if (frame.kind === "piece") freshnessMonitor.noteSnapshotPiece(now);
+    const replicaEffects = this.#agent.routeReplicaEffects(replica.onFrame(from, frame, now));
+    return [...signOfLife, ...replicaEffects, ...this.#agent.releaseWrites(now)];
+  }
+
+  #onLaterProcessReported(stream: StreamId, report: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
+    const { streams, supersededState } = this.#agent;
+    const { isThere: isStillRunning, ...laterProcess } = report;
+    const events = supersededState.onOutlived(laterProcess, isStillRunning, now);
+    return [...streams.onRefused(stream, "outlived"), ...events.map((event): Effect => ({ kind: "event", event }))];
+  }
+}
+
+export function refusalEvent(from: string, why: { readonly code?: StreamFault; readonly reason: string }): Effect {
+  return { kind: "event", event: { kind: "refused", from, ...why } };
+}

@@ -18,7 +18,7 @@ export async function serveApi(
   tierRoutes: Hono,
   handlers: ExtraHandlers | undefined,
 ): Promise<void> {
-  const { config, database, driver, access, listeners, log } = parts;
+  const { database, driver, access } = parts;
   const { guard } = access;
   const hasCaughtUp = (): boolean => driver.agent.hasSynced;
   const app = agentRoutes({
@@ -39,13 +39,19 @@ export async function serveApi(
     access,
     guard,
   });
-  // `direct` is the tier's fast path around the routes. It is skipped until the agent has caught up with its peers,
-  // because only the normal routes can report that state.
+
+  // For speed, `handlers.direct` answers some requests before they reach Hono. Undefined leaves a request to Hono.
+  // Until the agent has caught up with its peers, Hono gets every request, because only its routes can report that.
   const direct: DirectRoute = (url, request) => (hasCaughtUp() ? handlers?.direct?.(url, request) : undefined);
   // `anonymous` is the permission that a listener gives to callers without a credential.
   const protocol: Listener["protocol"] = ({ anonymous }) =>
     httpProtocol(app, { ...handlers, direct, guard, anonymous });
 
+  await openListeners(parts, protocol);
+}
+
+async function openListeners(parts: DaemonParts, protocol: Listener["protocol"]): Promise<void> {
+  const { config, database, listeners, log } = parts;
   const { address, local } = config.api;
   await listeners.listen({ name: "the API", address, protocol });
   if (local === undefined) return;
@@ -62,8 +68,9 @@ export async function serveApi(
 }
 
 /**
- * Reports the rows that the agent saved to files before a restore replaced its data. Rows that an operator rolled back
- * on purpose get only a `reminder`. Any others are a `fault`, because they may be writes that nobody meant to lose.
+ * Before a backup replaces an agent's data, the agent saves ("salvages") its newer rows to files. This returns those
+ * files for the API, and registers two health warnings (findings) about them. Rows that an operator rolled back on
+ * purpose get only a `reminder`. Any others are a `fault`, because they may be writes that nobody meant to lose.
  */
 function watchSavedRows({ findings, dataDir, database }: DaemonParts): SalvageFiles {
   const files = new SalvageFiles(dataDir.path, database.cluster.name, () => findings.checkAll());

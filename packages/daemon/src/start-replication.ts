@@ -22,9 +22,8 @@ export async function openTime(
   security: Security | undefined,
   closing: CleanupStack,
 ): Promise<Timekeeper> {
-  const peerAddresses = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
-    isUpFor("work", state) ? address : [],
-  );
+  const lastLivePeers = DataDir.peersIn(config.node_dir).filter(({ state }) => isUpFor("work", state));
+  const peerAddresses = lastLivePeers.map(({ address }) => address);
   const time = await Timekeeper.open([...config.gossip.seeds, ...peerAddresses], security?.credentials);
   closing.add(() => time.close());
   return time;
@@ -67,9 +66,12 @@ export async function startDriver(parts: {
   const { config, dataDir, database, apiUrl, blackBox, security, time } = parts;
   const isDatabaseEmpty = database.held.size === 0;
   const isJoining = dataDir.isJoining || isDatabaseEmpty;
-  // This host's clock may be far ahead. Until a member confirms it, timestamps stay near a time that has certainly
-  // passed: the last write, or the start of the certificate. A lone host that is not joining anyone gets no such limit.
-  time.limitTimestamps(database, isJoining, security?.credentials.validFromMs ?? 0);
+  // The later write wins a conflict, so a clock that is far ahead must not date any writes. Until a member confirms the
+  // clock, timestamps stay near a time that has certainly passed: the last write, or when the certificate became valid.
+  // A lone host that is not joining anyone gets no such limit, because nobody could confirm its clock.
+  const certificateValidFromMs = security?.credentials.validFromMs ?? 0;
+  time.limitTimestamps(database, isJoining, certificateValidFromMs);
+
   const { address, advertise = address, seeds } = config.gossip;
   return AgentDriver.start({
     dataDir,

@@ -30,12 +30,17 @@ const PEERS_FILE = "peers.json";
 
 export class DataDir {
   readonly path: string;
+  /**
+   * The node's id and its start number, `boot`, by which peers tell a restarted agent from its previous process. The
+   * number comes from the clock, but is always above the one in `node.json`.
+   */
   readonly identity: Identity;
   /** The database to open. */
   readonly databasePath: string;
   readonly #lock: Database;
   /** The files that could not be saved. `text` is the content to write, or undefined if the file is to be deleted. */
   readonly #unsaved = new Map<string, { readonly text: string | undefined; readonly reason: string }>();
+  /** Only `peers.json` is written in the background, so the next two fields track its retries instead of `#unsaved`. */
   readonly #peersFile: BackgroundFile;
   /** The latest list of peers that was passed to `#peersFile`, whether or not it has been saved. */
   #peersText: string | undefined;
@@ -43,7 +48,7 @@ export class DataDir {
 
   /**
    * Locks the directory for this process. `nodeId` is the id in the agent's certificate: a new directory adopts it, and
-   * an existing one must match it. `databasePath` is given when the agent runs on a `FallbackCopy`.
+   * an existing one must match it. `databasePath` is given when the agent runs on a copy of `state.db`.
    *
    * Throws `data-dir-in-use`, `config-invalid` for another node's directory, and `store-failed` if a new directory
    * cannot be written.
@@ -60,14 +65,14 @@ export class DataDir {
       const file = join(path, IDENTITY_FILE);
       this.identity = nextIdentity(file, wallMs, nodeId);
       // A new node id must be on disk before any peer learns of it, so only an existing file may be saved later.
-      if (existsSync(file)) this.#save(IDENTITY_FILE, JSON.stringify(this.identity));
+      if (existsSync(file)) this.#tryWriteOrDelete(IDENTITY_FILE, JSON.stringify(this.identity));
       else writeText(file, JSON.stringify(this.identity));
     } catch (thrown) {
       this.#lock.close();
       throw thrown;
     }
     // Delete the file with which an earlier release flagged a database that it could not merge.
-    this.#save("abandoned", undefined);
+    this.#tryWriteOrDelete("abandoned", undefined);
   }
 
   /** The directory's inode, which helps to detect clones. A copy has a different inode, unless the disk was copied. */
@@ -83,7 +88,7 @@ export class DataDir {
 
   /** Retries the files that could not be saved. */
   saveAgain(): void {
-    for (const [name, { text }] of this.#unsaved) this.#save(name, text);
+    for (const [name, { text }] of this.#unsaved) this.#tryWriteOrDelete(name, text);
     if (this.#whyPeersUnsaved !== undefined && this.#peersText !== undefined) this.#peersFile.write(this.#peersText);
   }
 
@@ -96,13 +101,13 @@ export class DataDir {
   }
 
   noteJoining(isJoining: boolean): void {
-    this.#save(JOINING_FILE, isJoining ? "" : undefined);
+    this.#tryWriteOrDelete(JOINING_FILE, isJoining ? "" : undefined);
   }
 
   /** Makes the next start use a number above `boot`, a start that the cluster has declared dead. */
   startAbove(boot: number): void {
     const { nodeId } = this.identity;
-    this.#save(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
+    this.#tryWriteOrDelete(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
   }
 
   /**
@@ -150,7 +155,7 @@ export class DataDir {
   }
 
   /** Writes a file, or deletes it if `text` is undefined. A failure is recorded for `saveAgain`, and is not thrown. */
-  #save(name: string, text: string | undefined): void {
+  #tryWriteOrDelete(name: string, text: string | undefined): void {
     const path = join(this.path, name);
     try {
       if (text === undefined) removeDurably(path);

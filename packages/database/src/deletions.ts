@@ -48,22 +48,23 @@ export class Deletions {
   }
 
   /**
-   * Starts a purge of the deletions up to `heads`. The caller guarantees that every member has them, and also has every
+   * Starts to purge the deletions in `receivedByAll`. The caller guarantees that every member has them, and also every
    * older write that could bring one of their rows back. A tombstone is purged if it is older than `before`, or older
    * than `beforeIfMany` when there are too many.
    *
-   * `settled` are the versions that this replica holds in full. They are recorded with the purge, for `settled()`.
+   * `receivedHere` does not affect what is purged. It is only stored with the purge, and `settled()` returns it later.
    */
-  noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
-    const { origins, quarantine } = this.#context;
+  noteStable(receivedByAll: Heads, before: Hlc, beforeIfMany: Hlc, receivedHere = receivedByAll): void {
+    const { origins, quarantine, engine } = this.#context;
     // A quarantined change could not be applied yet, and a retry must not bring back a row that was deleted since.
     // Neither cutoff may therefore be later than the oldest such change.
     const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : before);
     const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
-    // A merge of a peer's rows can deliver a row whose transaction this replica does not hold yet. The tombstones of
-    // these `unheld` rows are kept too.
-    const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
-    this.collector.begin(origins.byIndex(heads), cutoff, cutoffIfMany, { heads: settled, unheld });
+    // While this replica copies all rows of a peer, rows arrive before their transactions count as received. Their
+    // tombstones are kept too, because the received versions do not show that this replica ever had those rows.
+    const earlyRowIds = new Set(engine.log.unheld().map(({ table, key }) => rowId(table, key)));
+    const localState = { heads: receivedHere, unheld: earlyRowIds };
+    this.collector.begin(origins.byIndex(receivedByAll), cutoff, cutoffIfMany, localState);
   }
 
   /** Whether the number of tombstones has passed half of its limit. */

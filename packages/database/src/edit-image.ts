@@ -51,12 +51,12 @@ export function queryImage(path: string, sql: string): SqlValue[][] {
 
 /**
  * A host with a wrong clock can write rows with future timestamps, which then win even against later deletions. This
- * returns the deletions that such rows in `path` have overridden. It finds them in `soundPath`, a database without
+ * returns the deletions that such rows in `path` have overridden. It finds them in `correctlyDatedPath`, which has no
  * future timestamps.
  */
-export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number): RowWrite[] {
+export function deletionsBeatenIn(path: string, correctlyDatedPath: string, nowMs: number): RowWrite[] {
   return withConnection(path, (db) =>
-    withConnection(soundPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))),
+    withConnection(correctlyDatedPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))),
   );
 }
 
@@ -75,10 +75,13 @@ export function restampImage(path: string, rows: readonly RowWrite[], { node, wa
  * database, `formerPath`, so that its agent can write them again.
  */
 export function keepDroppedRows(path: string, formerPath: string): void {
-  // Each drop is recorded in `ORDERS`, the table of administrative state. Without such a record, there is no work.
-  const ordersTables = queryImage(path, `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`);
-  if (ordersTables.length === 0) return;
-  const dropRecords = queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`);
-  if (dropRecords.length === 0) return;
+  if (!hasDroppedAnyHost(path)) return;
   withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.keepFrom(former)));
+}
+
+/** Deleting a host's rows leaves a `drop` record in `ORDERS`, the table of administrative state, if that exists. */
+function hasDroppedAnyHost(path: string): boolean {
+  const findTable = `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`;
+  const findDropRecord = `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`;
+  return queryImage(path, findTable).length > 0 && queryImage(path, findDropRecord).length > 0;
 }

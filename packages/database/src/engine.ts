@@ -59,10 +59,13 @@ export interface EngineParts {
   /** The sums of the row hashes, which replicas compare. */
   readonly digest: Digest;
   readonly clock: HlcClock;
+  /** Whether everything committed so far would survive a power loss. */
   readonly sync: SyncState;
-  /** The origin of local writes. It changes if the database turns out to be an old copy. */
+  /** The writer id of local writes. It changes if the database turns out to be an old copy. */
   self: OriginId;
+  /** Tracks which host owns each row, and the conflicts between hosts that claim the same row. */
   readonly owners: Owners;
+  /** The machines that have moved between regions. Their old hosts must not recreate their rows. */
   readonly moves: MoveNotes;
   readonly limits: DatabaseLimits;
   /** Called before each remote row is merged, for the watchdog. */
@@ -75,6 +78,13 @@ export interface EngineParts {
 export interface DatabaseContext extends EngineParts {
   readonly guard: WriteGuard;
   engine: Engine;
+}
+
+/** Prepares one connection's statements for running transactions, and for reading and writing each table's rows. */
+function prepareAccess(db: Database, tables: Table[], { origins, digest, quarantine, sync, unknownData }: EngineParts) {
+  // These objects cache tables in memory. Each transaction saves them on commit, and reloads them on rollback.
+  const caches = [origins, digest, quarantine];
+  return { transactions: new Transactions(db, caches, sync), rows: rowsOf(db, tables, unknownData) };
 }
 
 export class Engine {
@@ -95,78 +105,63 @@ export class Engine {
   readonly #tables: ReadonlyMap<string, Table>;
 
   constructor(schema: Schema, drops: Drops, parts: EngineParts) {
-    const { sql, plain: db, unknownData, origins, quarantine, digest, clock, sync, self, owners, limits } = parts;
+    const { sql: userDb, plain: plainDb, unknownData, origins, quarantine, digest, clock, owners, limits } = parts;
+    const { fence, needsStamp, onRow } = parts;
     this.schema = schema;
     // Remove the previous engine's triggers and temporary tables.
-    dropTemporaryObjects(sql);
-    dropTemporaryObjects(db);
-    // `tables` includes system tables and hidden tables. Users' SQL can write only to those in the schema.
-    const tables = tablesOf(db, schema);
-    const tablesByName = byName(tables);
+    dropTemporaryObjects(userDb);
+    dropTemporaryObjects(plainDb);
+
+    // `allTables` includes system tables, and hidden tables, which have left the schema but still have their data.
+    const allTables = tablesOf(plainDb, schema);
+    const tablesByName = byName(allTables);
     const userTables = schema.tables.flatMap(({ name }) => tablesByName.get(name) ?? []);
     this.#tables = byName(userTables);
 
-    // Each connection gets its own transactions and row statements. `captured` is the connection with the triggers.
-    // These objects mirror tables in memory. Each transaction saves them on commit, and reloads them on rollback.
-    const mirrors = [origins, digest, quarantine];
-    const captured = { transactions: new Transactions(sql, mirrors, sync), rows: rowsOf(sql, tables, unknownData) };
-    const plain = { transactions: new Transactions(db, mirrors, sync), rows: rowsOf(db, tables, unknownData) };
-    this.rows = plain.rows;
-    const statements = new StatementCache(sql, (name) => this.findTable(name), limits);
-    this.transactions = plain.transactions;
-    const reader = new LogReader(db, plain.rows, unknownData.rows, owners.marks);
-    this.log = new ChangeLog(db, reader, origins);
-    const droppedNames = new DroppedNames(drops);
-    const sharedParts = { log: this.log, origins, digest, clock, owners, dropped: droppedNames, limits };
+    const userAccess = prepareAccess(userDb, allTables, parts);
+    const plainAccess = prepareAccess(plainDb, allTables, parts);
+    this.rows = plainAccess.rows;
+    this.transactions = plainAccess.transactions;
+    const statementCache = new StatementCache(userDb, (name) => this.findTable(name), limits);
+    const logReader = new LogReader(plainDb, this.rows, unknownData.rows, owners.marks);
+    this.log = new ChangeLog(plainDb, logReader, origins);
+    const dropped = new DroppedNames(drops);
+    // What every write needs, whether it is local or replicated.
+    const writeParts = { log: this.log, origins, digest, clock, owners, dropped, limits };
 
     // Local writes: whole rows (objects), changes of owner (handoffs), and users' SQL (statements).
-    const capture = new Capture(sql, userTables, limits.touchesMax);
+    const triggers = new Capture(userDb, userTables, limits.touchesMax);
     this.writer = new LocalWriter({
-      ...sharedParts,
-      captured,
-      plain,
-      objects: new ObjectWrites(clock, origins, parts.needsStamp),
+      ...writeParts,
+      captured: userAccess,
+      plain: plainAccess,
+      objects: new ObjectWrites(clock, origins, needsStamp),
       handoffs: new HandoffWrites(owners),
-      statements: new CapturedWrites(capture, statements, origins, captured.rows, parts.needsStamp),
-      counter: new WriteCounter(sql, this.cheap),
+      statements: new CapturedWrites(triggers, statementCache, origins, userAccess.rows, needsStamp),
+      counter: new WriteCounter(userDb, this.cheap),
       moves: parts.moves,
-      self,
+      self: parts.self,
     });
 
-    // Housekeeping: erasing dropped tables and columns, and sweeping the quarantine.
-    this.eraser = new Eraser({ db, rows: plain.rows, unknownData, digest, origins }, drops);
-    const { rows: unknownRows } = unknownData;
-    const rowsMax = limits.transactionRowsMax;
-    const supersededRows = new SupersededRows({
-      db,
-      rows: plain.rows,
-      unknownRows,
-      dropped: droppedNames,
-      origins,
-      rowsMax,
-    });
-    this.quarantineSweep = new QuarantineSweep({ db, supersededRows, origins, quarantine });
+    // Housekeeping: erasing dropped data, and discarding quarantined changes that later writes have superseded.
+    const storage = { db: plainDb, rows: this.rows, origins };
+    const unknownRows = unknownData.rows;
+    this.eraser = new Eraser({ ...storage, unknownData, digest }, drops);
+    const supersededRows = new SupersededRows({ ...storage, unknownRows, dropped, rowsMax: limits.transactionRowsMax });
+    this.quarantineSweep = new QuarantineSweep({ db: plainDb, supersededRows, origins, quarantine });
 
     // Replication: applying peers' changes, and reading single transactions (extractor) or all rows (snapshot).
     this.applier = new RemoteApplier({
-      ...sharedParts,
-      ...plain,
-      fence: parts.fence,
-      onRow: parts.onRow,
-      db,
+      ...writeParts,
+      ...plainAccess,
+      fence,
+      onRow,
+      db: plainDb,
       unknownRows,
       quarantine,
     });
-    this.extractor = new Extractor(reader, origins, quarantine, parts.fence, supersededRows);
-    this.snapshot = new SnapshotReader({
-      db,
-      rows: plain.rows,
-      unknownData,
-      marks: owners.marks,
-      origins,
-      fence: parts.fence,
-      schemaSql: schema.sql,
-    });
+    this.extractor = new Extractor(logReader, origins, quarantine, fence, supersededRows);
+    this.snapshot = new SnapshotReader({ ...storage, unknownData, marks: owners.marks, fence, schemaSql: schema.sql });
   }
 
   /** The schema's tables by name. */

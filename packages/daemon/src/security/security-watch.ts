@@ -42,9 +42,9 @@ export class SecurityWatch {
   readonly #options: SecurityWatchOptions;
   #security: Security;
   /** Identifies the files that `#security` was read from, because reading them at every check takes milliseconds. */
-  #fingerprint: string | undefined;
+  #loadedFingerprint: string | undefined;
   /** Why the files could not be loaded at the last check. Undefined if they could. */
-  #problem: string | undefined;
+  #loadError: string | undefined;
   readonly #expiryLog: ExpiryLog;
   readonly #stopChecking: Stop;
   #isClosed = false;
@@ -75,16 +75,16 @@ export class SecurityWatch {
       authorityExpiresMs: credentials.authorityExpiresMs,
       sealingEpoch: keyring.primary,
       newestEpoch: newestEpoch(keyring),
-      areFilesGood: this.#problem === undefined,
+      areFilesGood: this.#loadError === undefined,
     };
   }
 
-  /** The text of the finding `expiring-certificate`, if this agent's certificate or a CA is about to expire. */
+  /** The health warning `expiring-certificate`, if this agent's certificate or a CA is about to expire. */
   get fault(): string | undefined {
     return urgentExpiryText(this.credentials, this.#options.cluster, this.#options.now().wallMs);
   }
 
-  /** The text of the finding `expiring-authority`, an earlier warning about a CA. */
+  /** The health warning `expiring-authority`, which announces a CA's expiry before `fault` does. */
   get authorityWarning(): string | undefined {
     return earlyCaExpiryText(this.credentials, this.#options.cluster, this.#options.now().wallMs);
   }
@@ -105,19 +105,19 @@ export class SecurityWatch {
     const { paths, cluster, role, log } = this.#options;
     try {
       const fingerprint = await securityFingerprint(paths);
-      if (fingerprint !== this.#fingerprint) {
+      if (fingerprint !== this.#loadedFingerprint) {
         const security = await readSecurity(paths, cluster, role);
         if (this.#isClosed) return;
         if (!isDeepStrictEqual(security, this.#security)) this.#replace(security);
         // The fingerprint was taken before the read, so the next check notices a change during the read.
-        this.#fingerprint = fingerprint;
+        this.#loadedFingerprint = fingerprint;
       }
-      this.#problem = undefined;
+      this.#loadError = undefined;
     } catch (thrown) {
       const problem = messageOf(thrown);
-      if (problem !== this.#problem)
+      if (problem !== this.#loadError)
         log.warn({ problem }, "cannot load the security files: the agent keeps using the loaded ones");
-      this.#problem = problem;
+      this.#loadError = problem;
     }
     this.#expiryLog.warnIfDue(this.credentials);
   }
@@ -131,7 +131,8 @@ export class SecurityWatch {
     const { credentials, keyring } = security;
     const { wallMs } = now();
     const whyInvalid = validityProblem(credentials, wallMs);
-    if (whyInvalid !== undefined && validityProblem(this.#security.credentials, wallMs) === undefined) {
+    const isLoadedCertificateValid = (): boolean => validityProblem(this.credentials, wallMs) === undefined;
+    if (whyInvalid !== undefined && isLoadedCertificateValid()) {
       throw new AppError(
         "config-invalid",
         `the new certificate was not loaded, because the current one is still valid: ${whyInvalid}`,

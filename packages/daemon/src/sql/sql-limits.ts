@@ -29,16 +29,22 @@ export interface SqlLimits {
 export function sqlLimits(query: DaemonConfig["query"], hostBytes = hostMemory()): SqlLimits {
   const memoryBytesMax = processMemoryLimit(query, defaultReaderPoolConfig.memoryBytesMax, hostBytes);
   const readers = { ...defaultReaderPoolConfig, workers: query.readers, deadlineMs: query.deadline_ms, memoryBytesMax };
+  return { readers, writer: writerLimits(query, readers), live: liveQueryLimits(query, hostBytes) };
+}
+
+/** The writer runs in the same kind of process pool as the readers, but its pool has a single process. */
+function writerLimits(query: DaemonConfig["query"], readers: SqlLimits["readers"]): SqlLimits["writer"] {
   // The deadline includes the time in the queue, so it must let a write wait behind another that uses all its time.
-  const deadlineMs = Math.max(defaultReaderPoolConfig.deadlineMs, query.deadline_ms, 2 * query.write_deadline_ms);
-  // `runBytesMax` limits the memory for running a live query, and `bytesTotalMax` the rows of all live queries.
-  const runBytesMax = processMemoryLimit(query, defaultLiveQueriesConfig.runBytesMax, hostBytes);
-  const bytesTotalMax = liveRowsLimit(query, hostBytes);
-  return {
-    readers,
-    writer: { ...readers, workers: 1, spareWorkers: 0, queriesQueuedMax: WRITES_QUEUED_MAX, deadlineMs },
-    live: { ...defaultLiveQueriesConfig, runBytesMax, bytesTotalMax },
-  };
+  const waitAndRunMs = 2 * query.write_deadline_ms;
+  const deadlineMs = Math.max(defaultReaderPoolConfig.deadlineMs, query.deadline_ms, waitAndRunMs);
+  return { ...readers, workers: 1, spareWorkers: 0, queriesQueuedMax: WRITES_QUEUED_MAX, deadlineMs };
+}
+
+/** A live query is a subscription to a query's result. Running it takes memory, and so does keeping its rows. */
+function liveQueryLimits(query: DaemonConfig["query"], hostBytes: number): SqlLimits["live"] {
+  const bytesForOneRun = processMemoryLimit(query, defaultLiveQueriesConfig.runBytesMax, hostBytes);
+  const bytesForAllRows = liveRowsLimit(query, hostBytes);
+  return { ...defaultLiveQueriesConfig, runBytesMax: bytesForOneRun, bytesTotalMax: bytesForAllRows };
 }
 
 /** On a host with 512 MiB, a process may use up to 128 MiB, so the rows of live queries get at most 32 MiB. */

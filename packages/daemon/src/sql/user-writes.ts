@@ -14,12 +14,8 @@ import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
 import type { Requester, ReaderPool, Rehearse } from "@patina/queries";
 import { monotonicMs } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
+import { commitDeadline } from "./commit-deadline.js";
 
-/**
- * The total time for all countable transactions of one commit. Those that are not finished by then are rolled back, and
- * run in the child process instead.
- */
-const COUNTED_MS = 2000;
 /**
  * After a rehearsal that took more than `LONG_MS`, the next one waits for this share of its duration, so that
  * replication can catch up.
@@ -33,6 +29,7 @@ export class UserWrites {
   readonly #runMs: number;
   /** The monotonic time before which no transaction may start in the child process. See `REST_SHARE`. */
   #nextRehearsalMs = 0;
+  /** Tells the database when the countable transactions of one commit have blocked the main thread for too long. */
   readonly #isCommitLate = commitDeadline();
   /**
    * The previous rehearsal, for which the next one waits. The pool's queue is not enough, because a killed process
@@ -47,7 +44,7 @@ export class UserWrites {
     this.#runMs = runMs;
   }
 
-  /** Like `AgentDriver.write`. The outcome may also be `sql-deadline` or `sql-memory`. */
+  /** Runs the statements as one transaction. If it exceeds a limit, the outcome is `sql-deadline` or `sql-memory`. */
   async write(statements: readonly Statement[], client: Requester | undefined): Promise<WriteOutcome> {
     const driver = this.#driver;
     if (driver.database.isCountable(statements)) {
@@ -59,14 +56,17 @@ export class UserWrites {
     if (driver.agent.defersWrites) await driver.earlierWrites();
     try {
       // `rehearsing` waits for the child process, and passes the function that runs statements in it.
-      return await this.#rehearsalPool.rehearsing(async (rehearse) => {
-        const outcome = this.#previousRehearsal.then(async () => this.#rehearseAndCommit(statements, rehearse));
-        this.#previousRehearsal = outcome.catch(() => undefined);
-        return outcome;
-      }, client);
+      return await this.#rehearsalPool.rehearsing(async (rehearse) => this.#enqueue(statements, rehearse), client);
     } catch (thrown) {
       return { ok: false, error: asAppError(thrown) };
     }
+  }
+
+  /** Starts a rehearsal once the previous one has succeeded or failed. */
+  #enqueue(statements: readonly Statement[], rehearse: Rehearse): Promise<WriteOutcome> {
+    const outcome = this.#previousRehearsal.then(async () => this.#rehearseAndCommit(statements, rehearse));
+    this.#previousRehearsal = outcome.catch(() => undefined);
+    return outcome;
   }
 
   /** Rehearses the transaction while all other writes wait, and then commits the rows that it changed. */
@@ -75,8 +75,10 @@ export class UserWrites {
     const beganMs = monotonicMs();
     let rowsAffected: readonly number[] = [];
     try {
-      const outcome = await this.#driver.writeAlone(async (queueFull) => {
-        const rehearsed = await rehearse(statements, this.#runMs, queueFull);
+      // `writeAlone` pauses other writes, and commits what the callback returns: generated statements that store the
+      // recorded rows. Its signal aborts the rehearsal if too much other work queues up.
+      const outcome = await this.#driver.writeAlone(async (queueFullSignal) => {
+        const rehearsed = await rehearse(statements, this.#runMs, queueFullSignal);
         rowsAffected = rehearsed.rowsAffected;
         return { kind: "statements", statements: rehearsed.statements };
       });
@@ -87,18 +89,4 @@ export class UserWrites {
       if (tookMs > LONG_MS) this.#nextRehearsalMs = monotonicMs() + tookMs * REST_SHARE;
     }
   }
-}
-
-/**
- * Returns a function that tells whether the current commit has used up `COUNTED_MS`. Its first call starts the clock. A
- * commit is synchronous, so the microtask resets the clock only after the commit has finished.
- */
-function commitDeadline(): () => boolean {
-  let beganMs: number | undefined;
-  return () => {
-    if (beganMs !== undefined) return monotonicMs() - beganMs > COUNTED_MS;
-    beganMs = monotonicMs();
-    queueMicrotask(() => (beganMs = undefined));
-    return false;
-  };
 }

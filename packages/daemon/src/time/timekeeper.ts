@@ -6,21 +6,23 @@
  *    which corrects the time for the whole process. The time is _confirmed_ once other agents agree with it.
  * 2. `limitTimestamps` caps the timestamps of writes until then.
  * 3. `run` repeats the round every ten minutes, and sooner while the time is uncertain.
+ *
+ * `hostNow()` reads the host's own clock, which may be wrong. `systemNow()` returns the corrected time.
  */
-import { AppError, asAppError, type ClockFault, hlcToMs, isUpFor, Rng, TrustedClock } from "@patina/base";
+import { type AppError, type ClockFault, hlcToMs, isUpFor, type Now, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
-import { defaultMembershipConfig } from "@patina/membership";
 import { type Credentials, MemberTls } from "@patina/security";
 import { everySeconds, hostNow, newNodeId, newSeed, type Stop, systemNow, useClock } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
 import { askTime, timeHeaderOf } from "../io/time-question.js";
 import { RoundSchedule } from "./round-schedule.js";
+import { isStartNumberAhead, resetStartNumber } from "./start-number.js";
 
 export interface RunningParts {
   readonly driver: AgentDriver;
   readonly dataDir: DataDir;
   readonly credentials: () => Credentials | undefined;
-  /** The checkpoint store, if there is one. */
+  /** The object store for backups, if there is one. Its clock is independent of this host's. */
   readonly objects: { now(): Promise<number> } | undefined;
   readonly onFatal: (error: AppError) => void;
 }
@@ -64,7 +66,7 @@ export class Timekeeper {
   /** Returns the header value with which this agent responds when a member asks for the time. */
   readonly header = (): string => timeHeaderOf(this.#processId, this.#clock.report(hostNow()));
 
-  /** Marks the time as confirmed. Call it when the other tier and this agent have agreed on the time of a signature. */
+  /** Marks the time as confirmed. Call it when a regional agent and a router agree on the time of a signature. */
   confirm(): void {
     this.#clock.confirm();
   }
@@ -88,15 +90,16 @@ export class Timekeeper {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
       const hasMemberToAsk = isMemberUp || event.kind === "synced";
       if (event.kind === "clock-ahead") {
-        // Changes with future timestamps can reveal a suspension so long that the members have forgotten this host.
+        // A peer's writes seem to come from the future. This host may have been suspended, which stops its clock, for
+        // so long that the members have forgotten it.
         this.#schedule.suspectSuspension();
-        this.#askIfDue(parts);
+        this.#checkClock(parts);
       } else if (hasMemberToAsk) {
         this.#schedule.resetBackoff();
-        this.#askIfDue(parts);
+        this.#checkClock(parts);
       }
     });
-    this.#stops.push(everySeconds(1, () => this.#askIfDue(parts)));
+    this.#stops.push(everySeconds(1, () => this.#checkClock(parts)));
     // If no member has confirmed the time, the object store's clock shows how long this agent was down. Errors are
     // ignored here, because another finding reports a failing store.
     const areTimestampsLimited = systemNow().safeWallMs !== undefined;
@@ -131,15 +134,23 @@ export class Timekeeper {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  #askIfDue({ driver, dataDir, credentials, onFatal }: RunningParts): void {
+  /** Acts on what is known about the time so far, and then starts a round if one is due. */
+  #checkClock(parts: RunningParts): void {
+    const { driver, dataDir, onFatal } = parts;
     const host = hostNow();
-    // Each start of an agent is numbered with its time (`boot`), and members reject a number from the future. Once the
-    // time is confirmed, restart to get a correct number.
-    const isStartNumberAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
-    if (isStartNumberAhead && this.#clock.isConfirmed) return onFatal(resetStartNumber(dataDir));
-    // Nobody could confirm the clock of a cluster's only member, so remove the limit on its timestamps.
-    if (!driver.agent.isJoining && !hasOtherMembers(driver.database)) this.#clock.limitTo(undefined, host);
+    // Members reject an agent whose start time is in the future. A restart fixes that once the correct time is known.
+    const mustRestart = isStartNumberAhead(dataDir, systemNow().wallMs) && this.#clock.isConfirmed;
+    if (mustRestart) return onFatal(resetStartNumber(dataDir));
 
+    // Nobody could confirm the clock of a cluster's only member, so remove the limit on its timestamps.
+    const isOnlyMember = !driver.agent.isJoining && !hasOtherMembers(driver.database);
+    if (isOnlyMember) this.#clock.limitTo(undefined, host);
+    this.#startRoundIfDue(parts, host);
+  }
+
+  #startRoundIfDue({ driver, credentials }: RunningParts, host: Now): void {
+    // A new fault brings the next round forward. So does a new gossip incarnation: the members had lost contact with
+    // this host, which may have been suspended.
     this.#schedule.noteFault(this.#clock.fault(host)?.kind);
     this.#schedule.noteIncarnation(driver.membership.self.incarnation);
     if (this.#isAsking || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
@@ -163,31 +174,14 @@ export class Timekeeper {
     peerTimes.delete(this.#processId);
     const host = hostNow();
     this.#schedule.onRoundFinished(host.monotonicMs, peerTimes.size);
-    // The host's clock is accepted only if there is nobody to ask. If live members cannot be asked, the clock may be
-    // wrong, because TLS uses it to check their certificates.
-    if (peerTimes.size === 0 && liveAddresses.length === 0) this.#clock.followHost(host);
+    // Only an agent that is alone falls back to its host's clock. If members are alive but none has responded, a wrong
+    // clock may be the cause, because TLS then rejects their certificates.
+    const isAlone = peerTimes.size === 0 && liveAddresses.length === 0;
+    if (isAlone) this.#clock.followHost(host);
     else this.#clock.onReports([...peerTimes.values()], host);
   }
 }
 
 function hasOtherMembers({ members, owners }: AgentDriver["database"]): boolean {
   return members.roster().some((node) => node !== owners.self.node);
-}
-
-/**
- * Discards a start number that came from a clock that was ahead, and returns the error with which the process exits.
- */
-function resetStartNumber(dataDir: DataDir): AppError {
-  try {
-    dataDir.forgetStart();
-  } catch (thrown) {
-    return asAppError(thrown);
-  }
-  return new AppError(
-    "member-outlived",
-    "this agent has started while its clock was ahead, so members refuse its start number",
-    {
-      hint: "Start it again.",
-    },
-  );
 }

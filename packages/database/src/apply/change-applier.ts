@@ -5,7 +5,8 @@
  * 2. In a savepoint, merge each row, and append the keys of the rows that won to the change log.
  * 3. Update what a savepoint could not undo: the in-memory row count, clock and digest (the sum of all row hashes).
  *
- * A change that is rejected, for example because a row violates a CHECK, is put into quarantine for a later retry.
+ * A change that is rejected, for example because a row violates a CHECK, is stored in the quarantine, a table from
+ * which it can be retried. A row "wins" if its timestamp is later than that of the local row with the same key.
  */
 import { type Change, type ChangedRow, type HlcClock, messageOf, type OwnershipConflict } from "@patina/base";
 import type { ChangeLog } from "../log/change-log.js";
@@ -46,7 +47,7 @@ type ApplyMode = "complete" | "snapshot" | "retry";
 
 interface Refusal {
   readonly reason: string;
-  /** The quarantine had no room: the version is not held, and will be fetched again. */
+  /** The quarantine had no room, so the change does not count as received, and will be fetched again. */
   readonly isDeferred: boolean;
 }
 
@@ -61,7 +62,7 @@ export class ChangeApplier {
 
   /** Adds the change's effects to `batchEffects` and returns undefined, or returns why the change was rejected. */
   tryApply(change: Change, batchEffects: Effects, mode: ApplyMode): Refusal | undefined {
-    const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
+    const { db, origins, transactions, fence } = this.#parts;
     // Rows name their writer (origin) by a number, which `indexOf` assigns on first use. That must happen outside the
     // savepoint, so that rolling the change back does not undo it.
     const origin = origins.indexOf(change.origin, db);
@@ -72,20 +73,27 @@ export class ChangeApplier {
       // The in-memory state and the batch's effects are updated only once all rows of the change are written.
       const effects: Effects = { rows: [], conflicts: [] };
       const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, mode));
-      for (const { table, key, observed: rowHlc, difference: hashDifference, growth } of merged) {
-        log.noteGrowth(growth);
-        clock.observe(rowHlc);
-        digest.add(table, key, hashDifference);
-      }
+      this.#updateMemory(merged);
       for (const row of effects.rows) batchEffects.rows.push(row);
       for (const conflict of effects.conflicts) batchEffects.conflicts.push(conflict);
       return undefined;
     } catch (thrown) {
+      // An error that aborts the whole batch's transaction is for the caller. Any other rejects only this change.
       if (transactions.isAbortedBy(thrown)) throw thrown;
       return this.#refuse(change, origin, messageOf(thrown), mode);
     }
   }
 
+  #updateMemory(written: readonly MergedRow[]): void {
+    const { log, clock, digest } = this.#parts;
+    for (const { table, key, observed: timestamp, difference: hashDifference, growth: rowsAdded } of written) {
+      log.noteGrowth(rowsAdded);
+      clock.observe(timestamp);
+      digest.add(table, key, hashDifference);
+    }
+  }
+
+  /** Writes the rows that win, and logs their keys under the transaction's sequence number (`version`). */
   #applyRows(change: Change, origin: number, effects: Effects, mode: ApplyMode): MergedRow[] {
     const { log, db, limits, onRow } = this.#parts;
     const written: MergedRow[] = [];

@@ -32,14 +32,16 @@ export interface RowMergerParts {
 export interface IncomingRow {
   /** The row as it was received, with its key and its values (`state`) still encoded. */
   readonly row: RowChange;
+  /** Decides which row wins: its changes of owner (`epoch`), time (`hlc`), writer and transaction number. */
   readonly stamp: Stamp;
   /** The number by which this replica refers to the database (origin) that wrote the row. */
   readonly originIndex: number;
   readonly key: readonly SqlValue[];
   /** The row's local table. Undefined if this schema has no such table, or its key has another number of columns. */
   readonly rows: TableRows | undefined;
-  /** The state without dropped columns, decoded and as bytes; both undefined for a deletion. */
+  /** The row's values, without those of dropped columns. Undefined for a deletion. */
   readonly decoded: DecodedState | undefined;
+  /** The same values as bytes. Unlike `row.state`, they lack the dropped columns. */
   readonly state: Uint8Array | undefined;
 }
 
@@ -62,15 +64,16 @@ export function decodeIncoming(
 ): IncomingRow | undefined {
   const key = decodeKey(row.key, limits.rowBytesMax);
   const tableOfSameName = tables.get(row.table);
-  const rows = tableOfSameName?.table.key.length === key.length ? tableOfSameName : undefined;
-  assertKeyForm(rows, key, row.key);
+  const doesKeyFit = tableOfSameName?.table.key.length === key.length;
+  const localTable = doesKeyFit ? tableOfSameName : undefined;
+  assertKeyForm(localTable, key, row.key);
   // The state is decoded even if it will lose, so that every replica rejects a malformed change, whatever rows it has.
-  const shape = rows?.table ?? NO_TABLE;
+  const shape = localTable?.table ?? NO_TABLE;
   const receivedState = row.state && decodeState(shape, row.state, limits.rowBytesMax);
   if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
   const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
-  // `strip` removes the dropped columns, and supplies the fields `decoded` and `state`.
-  return { row, stamp, originIndex, key, rows, ...dropped.strip(row, shape, receivedState) };
+  const { decoded, state } = dropped.strip(row, shape, receivedState);
+  return { row, stamp, originIndex, key, rows: localTable, decoded, state };
 }
 
 /** A key must have the same bytes on every member, or one row would become two. */
@@ -85,8 +88,10 @@ export function readLocal({ db, unknownRows }: RowMergerParts, { row, key, rows 
   const { table, key: keyBytes } = row;
   const stored = rows?.read(key, keyBytes);
   const unknown = stored === undefined ? unknownRows.read(db, table, keyBytes) : undefined;
-  const hasClock = (stored?.clock ?? unknown?.clock) !== undefined;
-  return { stored, unknown, tombstone: hasClock ? undefined : readTombstone(db, table, keyBytes) };
+  const liveRowTimestamp = stored?.clock ?? unknown?.clock;
+  if (liveRowTimestamp !== undefined) return { stored, unknown, tombstone: undefined };
+  // The row is absent, or was inserted directly into the SQLite file. In both cases, its key may have a tombstone.
+  return { stored, unknown, tombstone: readTombstone(db, table, keyBytes) };
 }
 
 /**

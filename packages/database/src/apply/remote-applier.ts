@@ -1,7 +1,7 @@
 /**
  * Applies the changes that other members have replicated to this database. A change holds the rows of one transaction,
  * and is identified by its origin (the writer) and its version (a sequence number). A batch is applied in one
- * transaction, with a savepoint for each change.
+ * transaction, in which each change can be rolled back alone. "NORMAL" and "FULL" are SQLite's `synchronous` levels.
  *
  * A change that cannot be applied, for example because it violates a CHECK, goes into quarantine and does not delay the
  * others. Its version still counts as held (received), because requesting it again would return the same bytes. If the
@@ -18,8 +18,10 @@ import {
   type OriginId,
   Ranges,
 } from "@patina/base";
-import { nextLink } from "../log/hash-chain.js";
 import { ChangeApplier, type ChangeApplierParts, type Effects } from "./change-applier.js";
+import { advanceHashChain } from "./fork-check.js";
+
+const NO_TIMESTAMP = 0n;
 
 export class RemoteApplier {
   readonly #parts: ChangeApplierParts;
@@ -59,17 +61,13 @@ export class RemoteApplier {
           continue;
         }
         // The change is now either applied or in quarantine. In both cases, its version counts as held.
-        const followsPreviousVersion = this.#advanceHashChain(change);
-        if (!followsPreviousVersion) forked.push(change);
+        // Each change carries a running hash of its origin's history. A mismatch (fork) reveals a second writer.
+        if (advanceHashChain(origins, change) === "forked") forked.push(change);
         origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
         clock.observe(change.hlc);
         applied++;
       }
-      // An empty version has no timestamp and no bytes, so the end of its origin's hash chain becomes unknown.
-      for (const { origin, versions } of empties) {
-        origins.hold(origin, versions, 0n, db);
-        if (!versions.isEmpty) origins.setLink(origin, undefined);
-      }
+      this.#holdEmptyVersions(empties);
       for (const [origin, head] of dependencies) origins.dependOn(origin, head, db);
       return { applied, quarantined, forked, ...effects };
     });
@@ -117,20 +115,12 @@ export class RemoteApplier {
     });
   }
 
-  /**
-   * Advances the origin's hash chain, in which each version's link is a hash of its bytes and of the previous link.
-   * Returns false only if the change provably does not follow from the previous version. The origin has then forked:
-   * two databases have written under it.
-   */
-  #advanceHashChain(change: Change): boolean {
-    const { origins } = this.#parts;
-    const previousLink = origins.link(change.origin);
-    const { origin, version, chain } = change;
-    const fillsEarlierGap = previousLink !== undefined && previousLink.version >= version;
-    if (fillsEarlierGap) return true;
-    origins.setLink(origin, chain === undefined ? undefined : { version, chain });
-    // The chain can be checked only if the change directly follows the known link, and carries a hash itself.
-    if (previousLink?.version !== version - 1 || chain === undefined) return true;
-    return nextLink(previousLink, change).chain === chain;
+  /** An empty version has no timestamp and no bytes, so its origin's running hash (link) becomes unknown. */
+  #holdEmptyVersions(empties: readonly EmptyVersions[]): void {
+    const { origins, db } = this.#parts;
+    for (const { origin, versions } of empties) {
+      origins.hold(origin, versions, NO_TIMESTAMP, db);
+      if (!versions.isEmpty) origins.setLink(origin, undefined);
+    }
   }
 }

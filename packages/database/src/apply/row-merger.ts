@@ -5,6 +5,10 @@
  * 2. Let `resolve` decide which state wins. It is the one with the greater timestamp (`stamp`).
  * 3. Record any conflict between the owners of the two states, such as two workers that both claimed the row.
  * 4. Write the incoming state if it has won.
+ *
+ * A row can belong to a worker (host), and its `epoch` counts its changes of owner. Suppose that worker A writes a row
+ * at times 10 and 20, and that B takes the row over after seeing only the first write. The row's `cut` is then 10, from
+ * which `resolve` can tell that B never saw the write at 20, and report a conflict.
  */
 import type { Change, OwnershipConflict } from "@patina/base";
 import { resolve, type RowState } from "../owners/resolve.js";
@@ -46,11 +50,8 @@ export class RowMerger {
     return { merged: incomingWins ? this.#writer.write(incoming, local) : undefined, conflicts };
   }
 
-  /**
-   * Converts the local row to the form that `resolve` compares. `rows` gives access to the row's table. It is undefined
-   * if the local schema lacks the table or gives it another key, and the owner of a live row is then unknown.
-   */
-  #localState(local: LocalRow, { row: { table, key }, rows }: IncomingRow): RowState | undefined {
+  /** Converts the local row to the form that `resolve` compares. Undefined if no write of this key is recorded. */
+  #localState(local: LocalRow, { row: { table, key }, rows: localTable }: IncomingRow): RowState | undefined {
     // A live row is either `stored` in its table, or is kept as `unknown` because the schema has no place for it.
     const { stored, unknown } = local;
     const clock = localClock(local);
@@ -58,18 +59,23 @@ export class RowMerger {
     const { db, owners, origins } = this.#parts;
     const { epoch, hlc, origin, version } = clock;
     const stamp = { epoch, hlc, origin: origins.originOf(origin), version };
-    // The ownership mark holds the last owner of a deleted row. If the row has changed owners, it also holds the `cut`:
-    // the timestamp of the last write that the new owner had seen.
-    const mark = owners.marks.read(db, table, key, epoch);
-    if (stored === undefined && unknown === undefined) {
-      return { stamp, owner: mark?.owner, cut: mark?.cut, isDeleted: true };
-    }
-    const owner = unknown === undefined ? rows?.ownerOf(stored?.values) : rows?.ownerOfUnknown(unknown);
-    return { stamp, owner, cut: mark?.cut, isDeleted: false };
+    // A side table keeps the `cut`, and the last owner of a deleted row.
+    const ownership = owners.marks.read(db, table, key, epoch);
+    const isDeleted = stored === undefined && unknown === undefined;
+    const owner = isDeleted ? ownership?.owner : ownerOfLiveRow(local, localTable);
+    return { stamp, owner, cut: ownership?.cut, isDeleted };
   }
 }
 
-function incomingState({ row, stamp, rows, decoded, state }: IncomingRow): RowState {
-  const isDeleted = state === undefined;
-  return { stamp, owner: isDeleted ? row.owner : rows?.ownerOf(decoded?.values), cut: row.cut, isDeleted };
+/** A live row names its owner in a column, which can be found only if the local schema has a matching table. */
+function ownerOfLiveRow({ stored, unknown }: LocalRow, localTable: IncomingRow["rows"]): RowState["owner"] {
+  if (localTable === undefined) return undefined;
+  return unknown === undefined ? localTable.ownerOf(stored?.values) : localTable.ownerOfUnknown(unknown);
+}
+
+function incomingState({ row, stamp, rows: localTable, decoded, state: encodedValues }: IncomingRow): RowState {
+  const isDeleted = encodedValues === undefined;
+  // A deletion has no column values, so it carries its owner separately.
+  const owner = isDeleted ? row.owner : localTable?.ownerOf(decoded?.values);
+  return { stamp, owner, cut: row.cut, isDeleted };
 }

@@ -5,6 +5,9 @@
  * The digest (the sum of all row hashes) and the local clock are in memory, and are not updated here. The caller
  * updates them from the returned `MergedRow` once all rows of the change are written, because the change can still be
  * rolled back until then.
+ *
+ * A row's `stamp` describes its last write: the time (`hlc`), the writer (`origin`), the writer's transaction number
+ * (`version`), and how often the row has changed owners (`epoch`). Its `clock` is the stored form of that stamp.
  */
 import type { ChangedRow, Hlc } from "@patina/base";
 import { keepIfOwn } from "../rows/kept-rows.js";
@@ -45,7 +48,7 @@ export class WinnerWriter {
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: origin, state } = incoming;
     const { epoch, hlc, version } = stamp;
-    // Update the ownership records. The epoch counts the row's changes of owner, and a new one ends any dispute.
+    // Update the ownership records. A higher epoch ends any dispute between two hosts that both claimed the row.
     this.#parts.owners.noteMerged(this.#parts.db, row, localClock(local)?.epoch);
     const hash = state === undefined ? 0n : rowHash(row.table, row.key, stamp, state);
     const oldHash = (local.stored?.clock ?? local.unknown?.clock)?.hash ?? 0n;
@@ -58,36 +61,44 @@ export class WinnerWriter {
   }
 
   /** Stores the row or its tombstone. Returns the change as readers see it, or undefined if the table is unknown. */
-  #writeState(
-    { row, key, rows, decoded, state }: IncomingRow,
-    { stored, tombstone }: LocalRow,
-    clock: HashedClock,
-  ): ChangedRow | undefined {
-    const isTableUnknown = rows === undefined;
-    if (isTableUnknown) {
+  #writeState(incoming: IncomingRow, local: LocalRow, clock: HashedClock): ChangedRow | undefined {
+    const { row, key, rows: localTable, decoded, state } = incoming;
+    const { stored, tombstone } = local;
+    if (localTable === undefined) {
       this.#writeUnknown(row, state, clock, tombstone);
       return undefined;
     }
-    const table = rows.table.name;
-    const appBefore = rows.appOf(key, stored?.values);
-    // If the row moves to another app, `noteAppLeft` preserves the latest timestamp of the app that it leaves.
-    const lastApp = appBefore ?? tombstone?.app;
-    const isDeletion = decoded === undefined;
-    // If another node deletes or overwrites one of this worker's rows, save the row so that it can be rewritten.
-    if (isDeletion || this.#overwritesOwnRow(rows, stored?.clock, clock))
-      keepIfOwn(this.#parts.db, this.#parts.owners.self.worker, { rows, key, keyBytes: row.key, stored });
-    if (isDeletion) {
-      rows.noteAppLeft(lastApp, row.app, clock.hlc);
-      if (stored !== undefined) rows.delete(key);
-      rows.clearUnknown(row.key);
-      rows.putTombstone(row.key, clock, row.app);
-      return { table, key, kind: "delete", appBefore, app: undefined };
-    }
-    const values = rows.putState(key, row.key, decoded, clock, stored);
-    if (tombstone !== undefined) rows.dropTombstone(row.key);
-    const app = rows.appOf(key, values);
-    rows.noteAppLeft(lastApp, app, clock.hlc);
-    return { table, key, kind: "upsert", appBefore, app };
+    if (decoded === undefined) return this.#deleteRow(localTable, incoming, local, clock);
+
+    const appBefore = localTable.appOf(key, stored?.values);
+    if (this.#overwritesOwnRow(localTable, stored?.clock, clock)) this.#saveCopyIfOwn(localTable, incoming, local);
+    const values = localTable.putState(key, row.key, decoded, clock, stored);
+    if (tombstone !== undefined) localTable.dropTombstone(row.key);
+    const app = localTable.appOf(key, values);
+    // An app's (service's) latest timestamp must never decrease. If the row has moved from the app `blog` to `shop`,
+    // it no longer counts for `blog`, so this records the timestamp for `blog` separately.
+    localTable.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);
+    return { table: localTable.table.name, key, kind: "upsert", appBefore, app };
+  }
+
+  #deleteRow(localTable: TableRows, incoming: IncomingRow, local: LocalRow, clock: HashedClock): ChangedRow {
+    const { row, key } = incoming;
+    const appBefore = localTable.appOf(key, local.stored?.values);
+    this.#saveCopyIfOwn(localTable, incoming, local);
+    localTable.noteAppLeft(appBefore ?? local.tombstone?.app, row.app, clock.hlc);
+    if (local.stored !== undefined) localTable.delete(key);
+    localTable.clearUnknown(row.key);
+    localTable.putTombstone(row.key, clock, row.app);
+    return { table: localTable.table.name, key, kind: "delete", appBefore, app: undefined };
+  }
+
+  /**
+   * Another node may delete or overwrite this host's row by mistake, for example by removing a host that still runs.
+   * The copy lets this host write the row again.
+   */
+  #saveCopyIfOwn(localTable: TableRows, { row, key }: IncomingRow, { stored }: LocalRow): void {
+    const { db, owners } = this.#parts;
+    keepIfOwn(db, owners.self.worker, { rows: localTable, key, keyBytes: row.key, stored });
   }
 
   /**
@@ -109,12 +120,13 @@ export class WinnerWriter {
     if (tombstone !== undefined) dropTombstone(db, table, key);
   }
 
-  /** Whether another node is overwriting an owned row that this node wrote, without a claim or a hand-over. */
+  /** Whether another node is overwriting an owned row that this node wrote, without becoming its owner. */
   #overwritesOwnRow(rows: TableRows, before: Clock | undefined, after: Clock): boolean {
     if (!rows.hasOwners || before === undefined) return false;
     const hasChangedOwner = before.epoch !== after.epoch;
     if (hasChangedOwner || before.origin === after.origin) return false;
     const { origins, owners } = this.#parts;
+    // A writer's id begins with the id of its node.
     const isWrittenByThisNode = ({ origin }: Clock): boolean => origins.originOf(origin).startsWith(owners.self.node);
     return isWrittenByThisNode(before) && !isWrittenByThisNode(after);
   }

@@ -7,7 +7,7 @@
  * versions 1-40 and the database has 1-55, the delta covers 41-55. They are rebuilt from the current rows. Versions
  * whose rows have all been overwritten are only listed by number, so a delta is no larger than the rows that changed.
  *
- *   file := magic, (length u32, part)…
+ * The file begins with `MAGIC`. Then follow its parts, each a batch of one origin's changes after a 32-bit length.
  */
 import { closeSync, fsyncSync, openSync, readSync, writeSync } from "node:fs";
 import {
@@ -27,7 +27,7 @@ import { Origins } from "../log/origins.js";
 import { horizonOf } from "../log/purge-history.js";
 import { decodePart, type DeltaPart, encodePart, MAGIC, PART_BYTES_MAX } from "./delta-format.js";
 import { extractorOf, NO_CACHED_CHANGES } from "./read-only-extractor.js";
-import { isErasing } from "../migration/eraser.js";
+import { obstacleTo } from "./delta-obstacles.js";
 import { type ImageFacts, readFacts } from "./image-facts.js";
 
 export interface DeltaLimits {
@@ -72,27 +72,6 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
   }
 }
 
-/** Returns the reason why no delta can be taken on top of `since` (see `Delta`), or undefined if one can. */
-function obstacleTo(db: Database, origins: Origins, since: Holdings): "behind" | "collected" | undefined {
-  if (!origins.isComplete || isErasing(db)) return "behind";
-  for (const [origin, holding] of since) {
-    const versionsOnlyInCheckpoint = heldVersions(holding).subtract(heldVersions(origins.holding(origin)));
-    if (!versionsOnlyInCheckpoint.isEmpty) return "behind";
-  }
-  // This table has each origin's latest version with a purged tombstone. The earlier checkpoint must have all versions
-  // up to that one, because the delta can no longer carry their deletions.
-  const collected = db.prepare("SELECT origin, version FROM _patina_collected").all() as {
-    origin: number;
-    version: number;
-  }[];
-  const needsPurgedTombstone = collected.some(({ origin, version }) => {
-    const checkpointHolding = since.get(origins.originOf(origin)) ?? NO_HOLDING;
-    const hasGapBefore = !Ranges.of(1, version).intersect(checkpointHolding.gaps).isEmpty;
-    return checkpointHolding.head < version || hasGapBefore;
-  });
-  return needsPurgedTombstone ? "collected" : undefined;
-}
-
 function writeChanges(
   db: Database,
   origins: Origins,
@@ -100,15 +79,15 @@ function writeChanges(
   writer: DeltaWriter,
   limits: DeltaLimits,
 ): Delta {
-  const latestPurgedHlc = horizonOf(db);
+  const latestPurgedTimestamp = horizonOf(db);
   const { extractor } = extractorOf(db, origins);
   for (const [origin, holding] of origins.holdings()) {
     let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
     while (!remainingVersions.isEmpty) {
       const { changes, empty } = extractor.extract(origin, remainingVersions, PART_BYTES, NO_CACHED_CHANGES);
-      // This write may be older than a tombstone that was purged here, but that the earlier checkpoint still has.
-      // The write would then lose during a restore, and the restored rows would differ from this database's.
-      if (changes.some(({ hlc }) => hlc <= latestPurgedHlc)) return { kind: "collected" };
+      // Suppose that a row was deleted at 12:00, its tombstone was purged here, and a write dated 11:00 then recreated
+      // it. The earlier checkpoint may still have the tombstone, so a restore would lose a row that this database has.
+      if (changes.some(({ hlc }) => hlc <= latestPurgedTimestamp)) return { kind: "collected" };
       writer.part(changes, empty.isEmpty ? undefined : { origin, versions: empty });
       if (writer.changes > limits.changesMax) return { kind: "too-long" };
       const writtenVersions = Ranges.from(changes.map(({ version }) => [version, version]));

@@ -20,7 +20,7 @@ import { parseSchema } from "../tables/schema.js";
  */
 export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
   const origins = new Origins(db);
-  // A host writes under one or more origins, whose ids all begin with its node id.
+  // A host writes under one or more writer ids (origins), which all begin with its node id.
   const lastCorrectTimestamp = sound
     .prepare("SELECT max(hlc) FROM _patina_origins WHERE origin LIKE ? || '%'")
     .pluck()
@@ -33,11 +33,13 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
       if (tombstone === undefined) continue; // The row was not deleted.
       // A row's epoch rises when its owner changes. The higher epoch always wins, so the wrong clock played no part.
       if (tombstone.epoch !== clock.epoch) continue;
-      // If the writer's clock was still correct at 11:00, it wrote this row later, and rightly overrode a deletion from
-      // 10:00. The time is null if `sound` has no write of that host, and the row is then kept too.
+      // The row's true time is unknown, but it is after its host's last correctly dated write, say at 11:00.
       const writerNode = originNode(origins.originOf(clock.origin));
       const correctUntil = lastCorrectTimestamp.get(writerNode) as Hlc | null;
-      if (correctUntil === null || tombstone.hlc <= correctUntil) continue;
+      if (correctUntil === null) continue; // The host has no such write to compare with, so the row stays.
+      // A deletion at 10:00 certainly came before the row, which has rightly won. A deletion at 12:05 is repeated.
+      const wasDeletedBeforeWrite = tombstone.hlc <= correctUntil;
+      if (wasDeletedBeforeWrite) continue;
       const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
       deletions.push({ table: table.name, values, deleted: true, asOwner: true });
     }
@@ -45,6 +47,7 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
   return deletions;
 }
 
+/** Yields the rows dated after `now`. A row's `clock` records when (`hlc`) and by whom it was last written. */
 export function* rowsFromFuture(db: Database, table: Table, now: Hlc) {
   for (const { clock, ...row } of eachRow(db, table, new UnknownColumns(db)))
     if (clock !== undefined && clock.hlc > now) yield { ...row, clock };

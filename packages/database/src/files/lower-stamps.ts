@@ -1,8 +1,9 @@
 /**
- * Repairs a restored database that contains timestamps from the future, as written by a host with a wrong clock. Rows
- * with such timestamps would win against later writes, so a restore lowers the timestamps to the present. This changes
- * rows without creating versions that could be replicated, so the result may only be used to start a new generation of
- * the cluster.
+ * Repairs a restored database that contains timestamps from the future. If a host with a wrong clock dates a row next
+ * year, that row wins against every write until then, so a restore lowers such timestamps to the present.
+ *
+ * The repair edits the file directly, and is not replicated. The result may therefore only be used for a restore that
+ * replaces the database of every member.
  */
 import { type Hlc, must } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -67,11 +68,13 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   const digest = new Digest(db);
   const unknownRows = new UnknownRows(db);
   // Replaces the row's old hash in the digest, and returns the new hash for the caller to store.
-  const replaceHash = (table: string, key: Uint8Array, clock: Omit<Clock, "hash">, state: Uint8Array): bigint => {
-    const stamp = { ...clock, origin: origins.originOf(clock.origin) };
-    const hash = rowHash(table, key, { ...stamp, hlc: lowered(stamp.hlc) }, state);
-    digest.add(table, key, hash - rowHash(table, key, stamp, state));
-    return hash;
+  const updateDigest = (table: string, key: Uint8Array, clock: Omit<Clock, "hash">, state: Uint8Array): bigint => {
+    // A row stores its writer (origin) as a local number, but the hash covers the writer's full id.
+    const oldStamp = { ...clock, origin: origins.originOf(clock.origin) };
+    const newHash = rowHash(table, key, { ...oldStamp, hlc: lowered(oldStamp.hlc) }, state);
+    const oldHash = rowHash(table, key, oldStamp, state);
+    digest.add(table, key, newHash - oldHash);
+    return newHash;
   };
   for (const table of tablesIn(db)) {
     const keyCondition = table.key.map((name) => `${quoteName(name)} = ?`).join(" AND ");
@@ -79,7 +82,7 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
     // Collect all updates first, because the connection cannot write while it iterates over rows.
     const updates: unknown[][] = [];
     for (const { key, keyBytes, clock, values, unknownColumns } of rowsFromFuture(db, table, now)) {
-      const hash = replaceHash(table.name, keyBytes, clock, encodeState(table, values, unknownColumns));
+      const hash = updateDigest(table.name, keyBytes, clock, encodeState(table, values, unknownColumns));
       updates.push([hash, ...key]);
     }
     for (const params of updates) update.run(...params);
@@ -88,7 +91,7 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   const update = db.prepare("UPDATE _patina_aside SET hash = ? WHERE tbl = ? AND key = ?");
   for (const table of unknownRows.tables()) {
     for (const { key, row } of Array.from(unknownRows.rows(db, table)))
-      if (row.clock.hlc > now) update.run(replaceHash(table, key, row.clock, row.state), table, key);
+      if (row.clock.hlc > now) update.run(updateDigest(table, key, row.clock, row.state), table, key);
   }
   digest.flush(db);
 }

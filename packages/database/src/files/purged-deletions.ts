@@ -27,6 +27,7 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
   if (horizon === 0n) return;
   const { tables } = extractorOf(db, origins);
   const quarantine = new Quarantine(db, origins);
+  // The time of each deletion was purged with its tombstone, so the latest possible time is reported.
   const at = new Date(hlcToMs(horizon)).toISOString();
   db.prepare("ATTACH ? AS restored").run(restored);
   const findUnknownRow = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
@@ -40,7 +41,8 @@ export function* purgedDeletions(db: Database, restored: string, onUnreadable: O
       const version = Number(storedVersion);
       const keyBytes = encodeKey(key);
       // The row's absence proves nothing if its version never arrived, or could not be applied (is quarantined).
-      if (!holds(origins.holding(origin), version) || quarantine.versions(origin).has(version)) continue;
+      const wasAppliedHere = holds(origins.holding(origin), version) && !quarantine.versions(origin).has(version);
+      if (!wasAppliedHere) continue;
       // Nothing was purged if the tombstone is still there, or if the row was set aside for not fitting the schema.
       if (readTombstone(db, name, keyBytes) !== undefined || findUnknownRow.get(name, keyBytes) !== undefined) continue;
       const values = Object.fromEntries(table.key.map((column, i) => [column, valueToJson(key[i] ?? null)]));
@@ -56,7 +58,10 @@ function isComparable(db: Database, { name, rowsTable, key, isHidden }: Table): 
   return key.every((column) => restoredColumns.includes(column));
 }
 
-/** The writer, version, epoch and key of each row that only the restored database has, up to the time `horizon`. */
+/**
+ * Returns the writer (origin), version, number of owner changes (epoch) and key of each row that only the restored
+ * database has. Rows written after `horizon` are left out, because no deletion that late has been purged.
+ */
 function rowsOnlyInRestored(db: Database, table: Table, horizon: bigint): Iterable<SqlValue[]> {
   const rows = quoteName(table.rowsTable);
   const keyOf = (alias: string): string => table.key.map((it) => `${alias}.${quoteName(it)}`).join();

@@ -27,8 +27,10 @@ export type { SalvagedRow };
 export interface SalvageOptions {
   /**
    * The path of the database that replaces the old one. Comparing the two is the only way to find deletions whose
-   * tombstones were purged. A row that both have with the same timestamp is not saved, even if its version differs, as
-   * happens when a rebuild of the index copies the users' rows.
+   * tombstones were purged.
+   *
+   * A row that both databases have with the same timestamp is not lost, and is not saved. For example, a rebuild of the
+   * global index copies users' rows into the new database, under other transaction numbers.
    */
   readonly restored?: string | undefined;
   /** Tables that are left out, because their rows will be written again. */
@@ -48,7 +50,7 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
   const part = `${toPath}.part`;
   rmSync(part, { force: true });
   const file = openSync(part, "wx", 0o600);
-  const rows = writeBeyond(path, since, file, options);
+  const rows = writeLostRowsAndClose(path, since, file, options);
   moveDurably(part, toPath);
   return rows;
 }
@@ -56,14 +58,14 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
 /** Counts the rows of each table that `path` has beyond `since`. It blocks, so run it in a worker thread. */
 export function countBeyond(path: string, since: Holdings): Record<string, number> {
   const counts: Record<string, number> = {};
-  forEachBeyond(path, since, (lines) => {
+  forEachLostBatch(path, since, (lines) => {
     for (const { table } of lines) counts[table] = (counts[table] ?? 0) + 1;
   });
   return counts;
 }
 
 /** Writes the lost rows and deletions to `file`, closes it, and returns their number. */
-function writeBeyond(path: string, since: Holdings, file: number, options: SalvageOptions): number {
+function writeLostRowsAndClose(path: string, since: Holdings, file: number, options: SalvageOptions): number {
   const { restored, except = [], onUnreadable = throwUnlessMalformed } = options;
   let restoredDb: Database | undefined;
   try {
@@ -74,8 +76,8 @@ function writeBeyond(path: string, since: Holdings, file: number, options: Salva
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
     };
-    const isLost = restoredDb === undefined ? undefined : isMissingIn(restoredDb);
-    forEachBeyond(path, since, writeLines, onUnreadable, isLost);
+    const isLost = restoredDb === undefined ? undefined : missingRowTest(restoredDb);
+    forEachLostBatch(path, since, writeLines, onUnreadable, isLost);
     if (restored !== undefined) {
       const deletions = readable(() => readPurgedDeletions(path, restored, onUnreadable), onUnreadable);
       for (const line of deletions) writeLines([line]);
@@ -89,7 +91,7 @@ function writeBeyond(path: string, since: Holdings, file: number, options: Salva
 }
 
 /** Returns a test for whether `db` lacks exactly this state of a row, or this deletion. */
-function isMissingIn(db: Database): IsLost {
+function missingRowTest(db: Database): IsLost {
   // One cached query per table. It is undefined if `db` lacks the table or its key, so all rows count as missing.
   const lookups = new Map<Table, PreparedStatement | undefined>();
   const prepare = ({ rowsTable, key }: Table): PreparedStatement | undefined => {
@@ -102,12 +104,15 @@ function isMissingIn(db: Database): IsLost {
     const isDeletion = state === undefined;
     if (isDeletion) return readTombstone(db, table.name, key)?.hlc !== hlc;
     if (!lookups.has(table)) lookups.set(table, prepare(table));
-    return lookups.get(table)?.get(...decodeKey(key, defaultDatabaseLimits.rowBytesMax), hlc) === undefined;
+    const findByKeyAndTimestamp = lookups.get(table);
+    if (findByKeyAndTimestamp === undefined) return true;
+    const keyValues = decodeKey(key, defaultDatabaseLimits.rowBytesMax);
+    return findByKeyAndTimestamp.get(...keyValues, hlc) === undefined;
   };
 }
 
 /** Calls `take` with each batch of rows that `path` has beyond the version vector `since`. */
-function forEachBeyond(
+function forEachLostBatch(
   path: string,
   since: Holdings,
   take: (lines: readonly SalvagedRow[]) => void,

@@ -42,6 +42,7 @@ export class ChangeLog {
       .prepare("SELECT coalesce(max(part), -1) FROM _patina_log WHERE origin = ? AND version = ?")
       .pluck();
     this.#keyCount = Number(db.prepare("SELECT coalesce(sum(count), 0) FROM _patina_log").pluck().get());
+    // Only a sweep can count the live keys. Until then, assume that the log has its full share of dead keys.
     this.#liveKeyCount = this.#keyCount / (1 + DEAD_SHARE);
   }
 
@@ -51,7 +52,7 @@ export class ChangeLog {
   }
 
   /**
-   * Logs additional rows of a version, for example from a snapshot. They get separate part numbers, because the
+   * Logs only some rows of a version, as a peer's snapshot delivers them. They get high part numbers, because the
    * complete version may still arrive, and its entries must not replace these.
    */
   appendMore(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {

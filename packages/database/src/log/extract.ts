@@ -4,7 +4,8 @@
  * are sent. A version with no such rows left is reported as empty. For example, if version 5 wrote rows A and B,
  * version 6 wrote B and version 7 wrote B again, then 5 is sent with A alone, 6 is empty, and 7 is sent whole.
  *
- * A version that this database could not apply has no rows here, so it is read from the quarantine instead.
+ * Each writer (origin) numbers its own versions. A version that this database received but could not apply has no rows
+ * here, so it is read from the quarantine, the table of rejected changes.
  *
  * Overwritten or deleted rows must never be sent. If a row was deleted and its tombstone purged, an old change that
  * still contained the row would bring it back at a new peer. A change's original bytes are therefore reused only while
@@ -29,7 +30,7 @@ interface RebuiltVersion {
 }
 
 /** Returns a version's original change, if it is still cached. */
-type Recent = (version: number) => Change | undefined;
+type ReadCached = (version: number) => Change | undefined;
 
 export interface Extract {
   readonly changes: readonly Change[];
@@ -61,25 +62,25 @@ export class Extractor {
   /**
    * Returns those of the `wanted` versions that the database holds, oldest first. It stops after the version that
    * reaches `bytesMax` or uses up the budget of row `lookups`. A byte limit alone would not bound the work, because an
-   * overwritten row costs a lookup but adds no bytes. `recent` supplies a version's original bytes if they are still
-   * cached.
+   * overwritten row costs a lookup but adds no bytes. The cost is subtracted from `lookups.left`.
    */
   extract(
     origin: OriginId,
     wanted: Ranges,
     bytesMax: number,
-    recent: Recent,
+    readCached: ReadCached,
     lookups: LookupBudget = { left: Infinity },
   ): Extract {
     const availableVersions = wanted.intersect(heldVersions(this.#origins.holding(origin)));
     const changes: Change[] = [];
     let bytes = 0;
     let lastIncluded = Number.MAX_SAFE_INTEGER;
-    for (const rebuilt of this.#rebuildVersions(origin, availableVersions, recent)) {
+    for (const rebuilt of this.#rebuildVersions(origin, availableVersions, readCached)) {
       if (rebuilt.change !== undefined) changes.push(rebuilt.change);
       bytes += rebuilt.change?.body.length ?? 0;
       lookups.left -= rebuilt.lookups;
-      if (bytes < bytesMax && lookups.left > 0) continue;
+      const hasRoomForMore = bytes < bytesMax && lookups.left > 0;
+      if (hasRoomForMore) continue;
       lastIncluded = rebuilt.version; // The rest is for the next request.
       break;
     }
@@ -92,7 +93,7 @@ export class Extractor {
   *#rebuildVersions(
     origin: OriginId,
     availableVersions: Ranges,
-    recent: Recent,
+    readCached: ReadCached,
   ): Generator<RebuiltVersion, void, void> {
     const originIndex = this.#origins.knownIndex(origin);
     if (originIndex === undefined) return;
@@ -102,13 +103,13 @@ export class Extractor {
       // For the range 1-9 with 4-5 in quarantine, read 1-3 from the log, 4-5 from the quarantine, and 6-9 from the log.
       let next = first;
       for (const [from, to] of quarantinedSpans) {
-        yield* this.#fromLog(origin, originIndex, [next, from - 1], recent);
+        yield* this.#fromLog(origin, originIndex, [next, from - 1], readCached);
         // The log may list some rows of a quarantined version, if a snapshot brought them. Each version is sent only
         // once, so the quarantined change is sent instead of those rows.
         for (let version = from; version <= to; version++) yield this.#fromQuarantine(origin, originIndex, version);
         next = to + 1;
       }
-      yield* this.#fromLog(origin, originIndex, [next, last], recent);
+      yield* this.#fromLog(origin, originIndex, [next, last], readCached);
       // This entry only charges one lookup for the range, so that many empty ranges also use up the budget.
       yield { version: last, change: undefined, lookups: 1 };
     }
@@ -118,20 +119,21 @@ export class Extractor {
     origin: OriginId,
     originIndex: number,
     [low, high]: Range,
-    recent: Recent,
+    readCached: ReadCached,
   ): Generator<RebuiltVersion, void, void> {
     for (const { version, keys } of this.#log.versions(originIndex, low, high)) {
       const rows = keys.flatMap((key) => this.#log.readIfCurrent(originIndex, version, key) ?? []);
-      const change = rows.length === 0 ? undefined : this.#toChange(origin, originIndex, version, rows, recent);
+      const change = rows.length === 0 ? undefined : this.#toChange(origin, originIndex, version, rows, readCached);
       yield { version, change, lookups: keys.length };
     }
   }
 
-  #toChange(origin: OriginId, originIndex: number, version: number, rows: RowChange[], recent: Recent): Change {
-    const change = recent(version);
+  #toChange(origin: OriginId, originIndex: number, version: number, rows: RowChange[], readCached: ReadCached): Change {
+    const change = readCached(version);
     // If the original has as many rows as are still current, none of its rows has been overwritten.
     if (change !== undefined && bodyRowCount(change.body) === rows.length) return change;
-    // This is the rows' latest timestamp, raised if a peer would take it for a write from before a restore.
+    // A change is dated by its latest row. After a restore, peers reject changes dated before it, but a new write can
+    // give its rows such old timestamps explicitly. The fence then returns the earliest timestamp that peers accept.
     const hlc = this.#fence.stampOf(originIndex, rows);
     return { origin, version, hlc, body: encodeBody(rows, hlc) };
   }

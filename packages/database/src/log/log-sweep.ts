@@ -53,19 +53,21 @@ export class LogSweep {
   nextBatch(keysMax: number): BatchResult {
     const { after, kept } = this.#sweepProgress ?? { after: BEFORE_FIRST_ENTRY, kept: 0 };
     const { entries, checkedCount } = this.#readBatch(after, keysMax);
-    const liveKeysByEntry = entries.map((entry) => this.#keysToKeep(entry));
-    const liveCount = liveKeysByEntry.reduce((total, { length }) => total + length, 0);
+    const prunedEntries = entries.map((entry) => ({ entry, keys: this.#keysToKeep(entry) }));
+    const liveCount = prunedEntries.reduce((total, { keys }) => total + keys.length, 0);
     const [origin, version, part] = entries.at(-1) ?? after;
-    if (liveCount < checkedCount) {
-      this.#deleteRange.run(...after, origin, version, part);
-      entries.forEach((entry, i) => this.#putBack(entry, liveKeysByEntry[i] ?? []));
+    const batchEnd: LogPosition = [origin, version, part];
+    const hasDeadKeys = liveCount < checkedCount;
+    if (hasDeadKeys) {
+      this.#deleteRange.run(...after, ...batchEnd);
+      for (const { entry, keys } of prunedEntries) this.#putBack(entry, keys);
     }
     // A batch that is not full has reached the end of the log.
     if (checkedCount < keysMax) {
       this.#sweepProgress = undefined;
       return { isLast: true, liveKeysInLog: kept + liveCount };
     }
-    this.#sweepProgress = { after: [origin, version, part], kept: kept + liveCount };
+    this.#sweepProgress = { after: batchEnd, kept: kept + liveCount };
     return { isLast: false, removedKeys: checkedCount - liveCount };
   }
 
@@ -82,8 +84,9 @@ export class LogSweep {
   }
 
   #keysToKeep([origin, version, , , bytes]: Entry): LoggedKey[] {
-    // While this replica is copying a peer's snapshot, rows are logged under versions that it does not yet hold in
-    // full. `ChangeLog.unheld` must list every row that arrived in this way, so even their dead keys are kept.
+    // While this replica is copying a peer's snapshot, it may get a row of version 12 although it has only received the
+    // versions up to 9. Only the log shows that this row has arrived, which stops its tombstone from being purged too
+    // early. Such keys are therefore kept even if they are dead.
     const latestHeldVersion = this.#origins.holding(this.#origins.originOf(origin)).head;
     if (version > latestHeldVersion) return decodeKeys(bytes);
     return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));

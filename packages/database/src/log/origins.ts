@@ -39,7 +39,7 @@ export class Origins {
   #lastFlushed: readonly OriginState[] = [];
   /** The holdings of all origins, in the read-only form that the replication code uses. */
   readonly #held = new HeldTable();
-  /** Origins with a dependency that is not held. */
+  /** The origins for which this replica is still waiting for versions up to `dependsOn`. */
   readonly #incomplete = new Set<OriginState>();
 
   constructor(db: Database) {
@@ -84,7 +84,7 @@ export class Origins {
     return this.#byOrigin.get(origin)?.holding ?? NO_HOLDING;
   }
 
-  /** Returns the latest timestamp of any held version or merged row, optionally ignoring one node's writes. */
+  /** Returns the latest timestamp of any write that has arrived here, optionally ignoring one node's writes. */
   highWater(exceptOfNode?: string): Hlc {
     let high = 0n;
     for (const [origin, { hlc }] of this.#byOrigin) {
@@ -104,7 +104,7 @@ export class Origins {
     return this.#byOrigin.get(origin)?.index;
   }
 
-  /** Re-keys `heads` by local index, and leaves out unknown origins. */
+  /** Converts a map of origin id → version to one of local index → version, and leaves out unknown origins. */
   byIndex(heads: Heads): Map<number, number> {
     const headsByIndex = new Map<number, number>();
     for (const [origin, head] of heads) {
@@ -135,13 +135,16 @@ export class Origins {
     this.#unflushed.add(state);
   }
 
-  /** The end of the origin's hash chain; undefined if it is not known. */
+  /**
+   * Returns the running hash of the origin's transactions, with the last version that it covers. It reveals when two
+   * databases write under one id. Undefined if the hash is not known.
+   */
   link(origin: OriginId): Link | undefined {
     const state = this.#byOrigin.get(origin);
     return state === undefined ? FIRST_LINK : state.link;
   }
 
-  /** Records the hash chain's link for the version just applied. Pass undefined if the version arrived without one. */
+  /** Records the running hash for the version just applied. Pass undefined if the version arrived without one. */
   setLink(origin: OriginId, link: Link | undefined): void {
     const state = must(this.#byOrigin.get(origin), "an origin that is held");
     state.link = link;

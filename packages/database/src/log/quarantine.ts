@@ -5,7 +5,10 @@
  *
  *   apply fails ─► quarantined ─┬─► retried after a schema change or on request ─► applied
  *                               ├─► later versions overwrite all its rows ─► dropped
- *                               └─► discarded on request ─► held as an empty version
+ *                               └─► discarded on request ─► still counts as received, but has no rows
+ *
+ * A change is one transaction: its writer (`origin`), sequence number (`version`), timestamp (`hlc`) and encoded rows
+ * (`body`). The table stores a small local number, the origin's index, in place of the writer's long id.
  */
 import { type Change, type Hlc, type OriginId, type Range, Ranges } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -83,7 +86,7 @@ export class Quarantine implements Mirror {
     return true;
   }
 
-  /** Like `drop`, for an origin that may be unknown. */
+  /** Like `drop`, but takes the origin's id instead of its index. */
   discard({ origin, version }: QuarantineCursor): boolean {
     const index = this.#origins.knownIndex(origin);
     return index !== undefined && this.drop(index, version);
@@ -112,7 +115,7 @@ export class Quarantine implements Mirror {
     this.#size = undefined;
   }
 
-  /** Required by `Mirror`. There is nothing to flush, because `put` and `drop` write to the table directly. */
+  /** Called before each commit. There is nothing to flush, because `put` and `drop` write to the table directly. */
   flush(): void {}
 
   #currentSize(): { readonly count: number; readonly bytes: number } {

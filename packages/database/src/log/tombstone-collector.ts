@@ -2,8 +2,9 @@
  * Purges tombstones, the records of deleted rows, during the database's maintenance. `begin` starts a pass over all
  * tombstones, and each call of `sweep` handles one batch. Every tombstone is of one of three kinds:
  *
- * - Permanent: its row has changed its owner. A member without the tombstone would recreate the row in epoch 0 (no
- *   change of owner yet), and that write would lose to the other members' tombstones.
+ * - Permanent: its row was handed from one host to another. A row counts its handovers (`epoch`), and the higher count
+ *   always wins. A member that had purged the tombstone would recreate the row with a count of 0, and that write would
+ *   lose at every member that still has the tombstone.
  * - Needed: it is very recent, or its version (transaction) is not stable yet, which means that some member lacks it.
  * - Unneeded: all others. These are still kept for replicas that start from a checkpoint, and are purged when they are
  *   old, or earlier if `TombstoneQuota` finds that there are too many.
@@ -21,8 +22,9 @@ import { TombstoneQuota } from "./tombstone-quota.js";
 
 /** The versions that the replica holds when a pass begins. */
 export interface Held {
+  /** For each writer, the number up to which all its transactions have arrived. It is recorded with each purge. */
   readonly heads: Heads;
-  /** The `rowId`s of the rows that arrived in a merge and whose version is not held yet. */
+  /** The `rowId`s of rows that were copied from a peer's snapshot, and whose transactions have not arrived yet. */
   readonly unheld: ReadonlySet<string>;
 }
 
@@ -47,7 +49,7 @@ export class TombstoneCollector extends PurgeHistory {
   /** Unneeded tombstones from before this time are always purged. */
   #purgeBefore: Hlc = 0n;
   /** Tombstones from this time on are kept, even if there are too many. */
-  #keepFrom: Hlc = 0n;
+  #alwaysKeepFrom: Hlc = 0n;
   /** Where the current pass continues; undefined between passes. */
   #cursor: readonly [tbl: string, key: Uint8Array] | undefined;
 
@@ -94,7 +96,7 @@ export class TombstoneCollector extends PurgeHistory {
     this.#held = held;
     this.#stableVersions = stable;
     this.#purgeBefore = before;
-    this.#keepFrom = beforeIfMany;
+    this.#alwaysKeepFrom = beforeIfMany;
     this.#cursor ??= ["", new Uint8Array()]; // Sorts before every tombstone.
   }
 
@@ -106,7 +108,7 @@ export class TombstoneCollector extends PurgeHistory {
     for (const row of rows) {
       const [tbl, key, hlc, origin, version, , hasChangedOwner] = row;
       if (hasChangedOwner !== 0n) this.#quota.countPermanent();
-      else if (!this.#isUnneeded(tbl, key, hlc, origin, version)) this.#quota.countNeeded();
+      else if (this.#isNeeded(tbl, key, hlc, origin, version)) this.#quota.countNeeded();
       else if (!this.#isOld(hlc)) this.#quota.countUnneeded(hlc);
       else {
         this.#purge(row);
@@ -119,23 +121,24 @@ export class TombstoneCollector extends PurgeHistory {
     const isLastBatch = last === undefined || rows.length < rowsMax;
     if (isLastBatch) {
       this.#cursor = undefined;
-      this.#quota.endPass(this.#keepFrom);
+      this.#quota.endPass(this.#alwaysKeepFrom);
     } else {
       const [tbl, key] = last;
       this.#cursor = [tbl, key];
     }
   }
 
-  #isUnneeded(tbl: string, key: Uint8Array, hlc: Hlc, origin: bigint, version: bigint): boolean {
-    if (hlc >= this.#keepFrom) return false;
-    // Merging a peer's snapshot can deliver a row before this replica holds the version that wrote it. Such a row keeps
-    // its tombstone, because the list of held versions does not show that the row was ever received.
-    if (this.#held.unheld.size > 0 && this.#held.unheld.has(rowId(tbl, key))) return false;
-    return Number(version) <= (this.#stableVersions.get(Number(origin)) ?? 0);
+  #isNeeded(tbl: string, key: Uint8Array, deletedAt: Hlc, origin: bigint, version: bigint): boolean {
+    if (deletedAt >= this.#alwaysKeepFrom) return true;
+    // A row that arrived ahead of its transaction keeps its tombstone, because `heads` does not show that it arrived.
+    const { unheld: earlyRowIds } = this.#held;
+    if (earlyRowIds.size > 0 && earlyRowIds.has(rowId(tbl, key))) return true;
+    const latestVersionAtAllMembers = this.#stableVersions.get(Number(origin)) ?? 0;
+    return Number(version) > latestVersionAtAllMembers;
   }
 
   #isOld(hlc: Hlc): boolean {
-    return hlc < this.#purgeBefore || this.#quota.isPastRetention(hlc, this.#keepFrom);
+    return hlc < this.#purgeBefore || this.#quota.isPastRetention(hlc, this.#alwaysKeepFrom);
   }
 
   #purge([tbl, key, hlc, origin, version, app]: Row): void {

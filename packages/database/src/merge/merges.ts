@@ -91,8 +91,12 @@ export class Merges {
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
       // The peer cannot have purged the deletion of a row that is newer than its horizon, or that it never had.
-      if (hlc > horizon || versions.get(origin)?.has(version) !== true) return false;
-      return !this.#received.has(table, key, origin, version) && !this.#undecodable.has(`${origin}:${version}`);
+      if (hlc > horizon) return false;
+      const didPeerHaveRow = versions.get(origin)?.has(version) === true;
+      if (!didPeerHaveRow) return false;
+      const mayHaveBeenSent =
+        this.#received.has(table, key, origin, version) || this.#undecodable.has(`${origin}:${version}`);
+      return !mayHaveBeenSent;
     });
     this.#onRemoved(rows);
     return { rows, isDone: this.#sweep.isDone };
@@ -103,19 +107,26 @@ export class Merges {
    * this replica also adopts the peer's record of purged tombstones.
    */
   finish(peerVersions: ReadonlyMap<OriginId, Ranges>, purgeRecord: PurgeRecord | undefined): void {
-    const { origins, plain, clock } = this.#context;
+    const { origins, clock } = this.#context;
     this.#write("NORMAL", () => {
       for (const [origin, versions] of peerVersions) {
         const alreadyHeld = heldVersions(origins.holding(origin));
         this.#holdWithoutChanges(origin, versions.subtract(alreadyHeld));
       }
       if (purgeRecord === undefined) return;
-      for (const [origin, version] of purgeRecord.heads)
-        this.#tombstones.recordPurged(origins.indexOf(origin, plain), version);
-      this.#tombstones.raiseHorizon(purgeRecord.horizon, purgeRecord.settled);
+      this.#adoptPurgeRecord(purgeRecord);
       for (const [origin, versions] of peerVersions) this.#discardQuarantined(origin, versions);
     });
     clock.observe(purgeRecord?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
+  }
+
+  /** This replica cannot pass on the deletions that the peer has purged, so it records them as purged here too. */
+  #adoptPurgeRecord(record: PurgeRecord): void {
+    const { heads: lastPurgedVersions, horizon: lastPurgedTimestamp, settled: versionsHeldAtPurge } = record;
+    const { origins, plain } = this.#context;
+    for (const [origin, version] of lastPurgedVersions)
+      this.#tombstones.recordPurged(origins.indexOf(origin, plain), version);
+    this.#tombstones.raiseHorizon(lastPurgedTimestamp, versionsHeldAtPurge);
   }
 
   /**
@@ -126,7 +137,7 @@ export class Merges {
     const { origins, engine } = this.#context;
     this.#write("FULL", () => {
       for (const origin of lost) {
-        // The gaps are closed, because the versions after a gap could otherwise never be forwarded to peers.
+        // With versions 1-3 and 6-9, count the gap 4-5 as received. Otherwise 6-9 could never be forwarded to peers.
         this.#holdWithoutChanges(origin, origins.holding(origin).gaps);
         origins.dropDependency(origin);
       }

@@ -21,9 +21,7 @@ import { parseSchema, type Schema } from "../tables/schema.js";
 import { listedNames, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
 import { type DropEventKind, recordText } from "../tables/drop-events.js";
 import { namesIn } from "../tables/next-schema-version.js";
-
-/** Maps each name that the previous version lists as dropped to whether its drop has a record. */
-type EarlierDrops = ReadonlyMap<string, boolean>;
+import { prepareDroppedList } from "./dropped-list.js";
 
 /** Adds the records of dropped and added names to each schema version in a local write. */
 export function withRecords(db: Database, current: Schema, write: Write): Write {
@@ -44,39 +42,17 @@ function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWr
     return { table: SCHEMAS_TABLE_NAME, values };
   };
   const earlierDrops = listedNames(db);
-  const givenNames = text("dropped")
-    .split(",")
-    .filter((name) => name !== "");
-  const newDrops = findNewDrops(givenNames, earlierDrops);
-  const storedList = listToStore(givenNames, earlierDrops, newDrops);
+  const { newDrops, storedList } = prepareDroppedList(text("dropped"), earlierDrops);
   // Before the first version nothing can have been dropped.
   const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));
   return [
     { ...row, values: { ...row.values, dropped: storedList } },
     // All drops of a name share one key, so the latest drop wins.
     ...newDrops.map((name) => record("dropped", name, name)),
-    // Each addition has its own key, because the one that counts is the first after the drop.
+    // A reused column shows the values written since its first addition after the drop. Each addition therefore has
+    // its own key, so that a later one cannot replace the first.
     ...additions.map((name) => record("added", name, `${name} ${version} ${author}`)),
   ];
-}
-
-/**
- * The caller builds its list by appending the names that it drops to the earlier ones. A name is therefore being
- * dropped now if it is new, or if it appears twice, which means that it is dropped again.
- */
-function findNewDrops(givenNames: readonly string[], earlierDrops: EarlierDrops): string[] {
-  const isDroppedAgain = (name: string): boolean => givenNames.indexOf(name) < givenNames.lastIndexOf(name);
-  return [...new Set(givenNames)].filter((name) => !earlierDrops.has(name) || isDroppedAgain(name));
-}
-
-/**
- * Unlike the caller's list, the stored list repeats a name to say that its drop has a record. For example, "a,b,b" says
- * that both are dropped, and that only `b` has a record. Releases without records ignore the repetition.
- */
-function listToStore(givenNames: readonly string[], earlierDrops: EarlierDrops, newDrops: readonly string[]): string {
-  const distinctNames = [...new Set(givenNames)];
-  const hasRecord = (name: string): boolean => earlierDrops.get(name) === true || newDrops.includes(name);
-  return [...distinctNames, ...distinctNames.filter(hasRecord)].join(",");
 }
 
 /** Each `table.column` that a schema adds to the existing tables. */

@@ -99,15 +99,17 @@ export class BatchEraser {
     const row = rows.read(key, keyBytes);
     if (row?.clock === undefined) return;
     const { table } = rows;
+    // `table.values` defines the non-key columns, and `row.values` has their values in the same order.
     const values = table.values.map(({ name, defaultValue }, i) =>
       name === column ? defaultValue : (row.values[i] ?? null),
     );
     const unknownColumns = row.unknownColumns.filter(([name]) => name !== column);
     const stamp = { ...row.clock, origin: this.#parts.origins.originOf(row.clock.origin) };
     const hash = rowHash(table.name, keyBytes, stamp, encodeState(table, values, unknownColumns));
-    if (hash === row.clock.hash) return;
-    const changed = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
-    rows.update(key, changed, values, { ...row.clock, hash });
+    if (hash === row.clock.hash) return; // The row has no value to erase.
+    // This is empty if the table lacks the column. The update then stores only the new hash.
+    const changedColumnIndexes = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
+    rows.update(key, changedColumnIndexes, values, { ...row.clock, hash });
     // Columns that this member's schema lacks are kept in a side table. This replaces them with those that remain.
     rows.clearUnknown(keyBytes, unknownColumns);
     this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);

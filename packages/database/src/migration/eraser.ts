@@ -47,9 +47,7 @@ export class Eraser {
     this.#batches = new BatchEraser(parts);
     const finishedIds = readFinishedDropIds(parts.db);
     const unfinishedDrops = drops.names.filter((it) => !finishedIds.includes(dropId(it)));
-    // A member that has not adopted the latest schema may still show the dropped data to users, so that drop waits.
-    // Under the latest schema, a dropped name is shown only if it has been reused, and its old data can be erased.
-    this.#pending = unfinishedDrops.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
+    this.#pending = unfinishedDrops.filter((drop) => canEraseNow(drop, drops.isAdopted, parts.rows));
     this.#isWaitingForSchema = this.#pending.length < unfinishedDrops.length;
     // Forget finished drops that the history no longer lists, for example because the name was dropped again.
     const stillListedIds = finishedIds.filter((id) => drops.names.some((it) => dropId(it) === id));
@@ -110,6 +108,14 @@ export class Eraser {
     db.prepare("DELETE FROM _patina_hidden WHERE tbl = ?").run(table);
     this.hasErasedTable = true;
   }
+}
+
+/**
+ * Suppose that `machines.zone` was dropped, but users still see a column of that name. Under the latest schema, it must
+ * be a new column, so the old values can be erased. Under an outdated schema, it may be the old column, which stays.
+ */
+function canEraseNow({ name }: Drop, hasLatestSchema: boolean, tables: ReadonlyMap<string, TableRows>): boolean {
+  return hasLatestSchema || !isShown(tables, name);
 }
 
 /** Whether users can see the table or `table.column` of this name. */

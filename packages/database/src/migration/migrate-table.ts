@@ -45,6 +45,19 @@ export function migrateTable(
     for (const { name } of hidden) deleteHiddenRecord(db, before.name, name);
     return createTable(db, wanted);
   }
+  alterColumns(db, { before, hidden, wanted }, { unknownData, indexes });
+}
+
+interface TableChange {
+  readonly before: TableSchema;
+  /** The columns that earlier migrations have hidden. */
+  readonly hidden: Column[];
+  readonly wanted: TableSchema;
+}
+
+function alterColumns(db: Database, change: TableChange, { unknownData, indexes }: MigrationContext): void {
+  const { before, hidden, wanted } = change;
+  // `unchanged` also includes hidden columns that return with their old definition.
   const { unchanged, removed, redefined, generatedToDrop, recreatesColumn } = compareColumns(before, hidden, wanted);
   if (recreatesColumn) {
     // The caller recreates the indexes afterwards.
@@ -57,7 +70,7 @@ export function migrateTable(
   // writes of members that no longer have the column.
   const movedOut = [...redefined, ...removed.filter(hasCheck)];
   moveColumnsOut(db, tableOf(before, hidden), movedOut, unknownData);
-  // Add the new and redefined columns, and give hidden columns that return their names back.
+  // Add the new and redefined columns, and rename each returning hidden column to its original name.
   for (const column of wanted.columns) {
     const existing = unchanged.find(({ name }) => name === column.name);
     if (existing === undefined) addColumn(db, wanted, column);

@@ -29,7 +29,7 @@ export function moveTableOut(
   for (const { keyBytes, values, clock, unknownColumns: unknownValues } of [...eachRow(db, table, unknownColumns)]) {
     const rowClock = must(clock, "the clock of a row that the engine wrote");
     unknownRows.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, unknownValues) });
-    unknownColumns.put(db, table.name, keyBytes, []);
+    unknownColumns.put(db, table.name, keyBytes, []); // These values are now part of the encoded row.
   }
   db.exec(`DROP TABLE ${quoteName(table.rowsTable)}`);
 }
@@ -51,6 +51,7 @@ export function moveColumnOut(
       unknownColumns.put(db, table.name, keyBytes, withUnknownColumn(unknownValues, [name, value]));
     }
   }
+  // A column that has left the schema is stored under a reserved name.
   const nameInFile = stored?.column ?? name;
   db.exec(`ALTER TABLE ${quoteName(table.rowsTable)} DROP COLUMN ${quoteName(nameInFile)}`);
 }
@@ -65,13 +66,13 @@ export function moveStaleDataOut(
   unknownData: UnknownData,
   drops: readonly Drop[],
 ): void {
-  // `before` is the timestamp of the drop, and `shownFrom` the one from which a re-added column's values count.
-  for (const { name, before, shownFrom } of drops) {
+  // If `machines.port` was dropped at 10:00 and added again at 11:00, values from before 11:00 are stale.
+  for (const { name, before: droppedAt, shownFrom: addedAgainAt } of drops) {
     const [table, column] = splitName(name);
     const rows = tables.get(table);
     if (rows === undefined || rows.table.isHidden) continue;
-    if (column === undefined) moveStaleRowsOut(db, rows, before, unknownData);
-    else moveStaleValuesOut(db, rows.table, column, shownFrom, unknownData);
+    if (column === undefined) moveStaleRowsOut(db, rows, droppedAt, unknownData);
+    else moveStaleValuesOut(db, rows.table, column, addedAgainAt, unknownData);
   }
 }
 
@@ -80,7 +81,7 @@ function moveStaleRowsOut(db: Database, rows: TableRows, before: Hlc, { rows: un
   for (const key of keysBefore(db, table, before)) {
     const keyBytes = encodeKey(key);
     const { values, clock, unknownColumns } = must(rows.read(key, keyBytes), "a row just found");
-    if (clock === undefined) continue; // The row was inserted directly into the file. A scrub will report it.
+    if (clock === undefined) continue; // The row was inserted directly into the file. An integrity check reports it.
     rows.delete(key);
     rows.clearUnknown(keyBytes);
     unknownRows.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, unknownColumns) });

@@ -17,19 +17,27 @@ const FOUND_MAX = 20;
 
 type Notice = ClusterReport["notices"][number];
 
+type Tile = readonly [workerName: string, state: WorkerState];
+
+/** Finds the workers whose names contain `text`. The shortest names are the closest matches. */
+function closestMatches(tiles: readonly Tile[], text: string): Tile[] {
+  const found = tiles.filter(([name]) => name.toLowerCase().includes(text.toLowerCase()));
+  return found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX);
+}
+
 export class ClusterReporter {
   readonly #daemon: Daemon;
   /** Whether a node's replica is known to differ from this agent's. */
-  readonly #differs: (node: string) => boolean;
+  readonly #replicaDiffers: (node: string) => boolean;
   /** Returns the routers' URLs on a worker. Undefined on a router. */
-  readonly #routers: (() => readonly string[]) | undefined;
+  readonly #routerUrls: (() => readonly string[]) | undefined;
   readonly #readiness = new ReadinessPoller();
   readonly #changedRows: ChangeCounter;
 
   constructor(daemon: Daemon, differs: (node: string) => boolean, routers?: () => readonly string[]) {
-    this.#routers = routers;
+    this.#routerUrls = routers;
     this.#daemon = daemon;
-    this.#differs = differs;
+    this.#replicaDiffers = differs;
     this.#changedRows = new ChangeCounter(daemon);
   }
 
@@ -40,7 +48,8 @@ export class ClusterReporter {
   report(isDetailed: boolean, named?: string): ClusterReport {
     const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
     this.#readiness.pollIfDue(roster.running);
-    const routerHosts = routerHostsAmong(roster.apis, this.#routers?.());
+    // The hosts of this cluster on which a router (a server of the global index) runs.
+    const routerHosts = routerHostsAmong(roster.apis, this.#routerUrls?.());
     const summary = {
       ...roster.summary((node) => this.#readiness.byNode.get(node)?.reasons),
       notices: this.#notices(roster),
@@ -48,11 +57,7 @@ export class ClusterReporter {
     };
     if (!isDetailed && named === undefined) return summary;
     const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
-    if (named !== undefined) {
-      const found = tiles.filter(([name]) => name.toLowerCase().includes(named.toLowerCase()));
-      // The shortest names are the closest matches.
-      return { ...summary, tiles: found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX) };
-    }
+    if (named !== undefined) return { ...summary, tiles: closestMatches(tiles, named) };
     return { ...summary, tiles, events: this.events(), changes: this.#changedRows.perSecond() };
   }
 
@@ -61,12 +66,13 @@ export class ClusterReporter {
   }
 
   #stateOfRunning(node: string): WorkerState {
-    if (this.#differs(node)) return "differs";
+    if (this.#replicaDiffers(node)) return "differs";
     return this.#readiness.byNode.get(node)?.ready === false ? "behind" : "alive";
   }
 
   /**
-   * Collects the members' findings, most severe first. Identical texts from several agents are merged into one notice.
+   * Collects the health warnings that members report about themselves, and their reasons for not being ready, most
+   * severe first. Identical texts from several agents are merged into one notice.
    */
   #notices(roster: Roster): Notice[] {
     const byText = new Map<string, Notice>();
@@ -76,8 +82,10 @@ export class ClusterReporter {
       );
       for (const { name, severity, text } of [...reportedIn(readiness), ...reasons]) {
         // A merged notice names the first worker that reported the text, and counts all the agents that did.
-        const { worker = roster.nameOf(node), agents = 0 } = byText.get(text) ?? {};
-        byText.set(text, { worker, text, isProblem: severity === "problem", name, severity, agents: agents + 1 });
+        const earlier = byText.get(text);
+        const worker = earlier?.worker ?? roster.nameOf(node);
+        const agents = (earlier?.agents ?? 0) + 1;
+        byText.set(text, { worker, text, isProblem: severity === "problem", name, severity, agents });
       }
     }
     const rankOf = ({ severity = "warning" }: Notice): number => SEVERITIES.indexOf(severity);

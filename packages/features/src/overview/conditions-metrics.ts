@@ -1,10 +1,18 @@
 /**
- * Exports the metric `patina_conditions`, which makes the findings of `patina status` available for alerting. It
- * applies the same rules as that command (`judgeFleet`), but only to facts that this agent already has. A scrape
- * therefore causes no requests to other agents.
+ * Lets operators alert on the health warnings ("findings") that `patina status` prints. For example, an agent that is
+ * not ready shows up as `patina_conditions{finding="unready-agent"}`. The metric applies the same rules as the command
+ * (`judgeFleet`), but only to facts that this agent already has, so a scrape causes no requests to other agents.
  */
 import type { Daemon } from "@patina/daemon";
-import { type ClusterFacts, factsOfReport, judgeFleet, reportedIn, tallyOf, withEffects } from "@patina/health";
+import {
+  type ClusterFacts,
+  factsOfReport,
+  type Finding,
+  judgeFleet,
+  reportedIn,
+  tallyOf,
+  withEffects,
+} from "@patina/health";
 import { Gauge } from "prom-client";
 import type { RegionUnhealthyApps } from "../overview-documents.js";
 import { Roster } from "./roster.js";
@@ -29,16 +37,23 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
         ...ownFacts(daemon, cluster),
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
       };
-      // Findings form a tree. A finding's `effects` are those that it causes, and the same finding at other agents.
-      // `withEffects` flattens the tree.
-      const findings = withEffects(judgeFleet({ clusters: [ownCluster, ...regions] }));
-      for (const { name, severity, cluster: about, count, effects } of findings) {
-        // Skip a finding that summarises several agents. Each agent is also among its effects, and would count twice.
-        const isSum = count > 1 && effects.some((it) => it.name === name);
-        if (!isSum) this.inc({ finding: name, severity, about }, count);
+      const findings = judgeFleet({ clusters: [ownCluster, ...regions] });
+      for (const { name, severity, cluster: about, count } of individualFindings(findings)) {
+        this.inc({ finding: name, severity, about }, count);
       }
     },
   });
+}
+
+/**
+ * Flattens the tree of findings, in which a finding's children are called its `effects`. A parent is either the cause
+ * of its children, or a summary such as "3 agents are not ready" with one child per agent. Summaries are left out,
+ * because their agents would count twice.
+ */
+function individualFindings(roots: readonly Finding[]): Finding[] {
+  const isSummary = ({ name, count, effects }: Finding): boolean =>
+    count > 1 && effects.some((child) => child.name === name);
+  return withEffects(roots).filter((finding) => !isSummary(finding));
 }
 
 /** Describes this agent's cluster. Only this agent's readiness is known, so other running members count as healthy. */
@@ -46,6 +61,7 @@ function ownFacts(daemon: Daemon, cluster: string): ClusterFacts {
   const readiness = daemon.agent.readiness();
   const roster = new Roster(daemon, (node) => (node === daemon.nodeId && !readiness.ready ? "behind" : "alive"));
   const summary = roster.summary(() => readiness.reasons);
-  const notices = reportedIn(readiness).map((it) => ({ ...it, worker: summary.by }));
+  const ownName = summary.by;
+  const notices = reportedIn(readiness).map((finding) => ({ ...finding, worker: ownName }));
   return factsOfReport(cluster, { ...summary, notices });
 }

@@ -1,31 +1,29 @@
 /**
  * Finds the fleet's unhealthy apps, and lists apps with their health, for `patina status`, the dashboard and the
- * metrics. Each region reports the apps that have no healthy machine there. The global index then shows whether another
- * region still serves such an app (`degraded`) or none does (`down`). The work is done only on request; it writes
- * nothing to the index, and subscribes to no app. The API's name for unhealthy apps is `hurt`.
+ * metrics. Suppose that the region `iad` reports that `blog` has no healthy machine. If the global index of apps shows
+ * that another region still serves `blog`, the app is `degraded`, and otherwise it is `down`.
+ *
+ * The work is done only on request; it writes nothing to the index, and subscribes to no app.
  */
-import { API, type GivenAnswer } from "@patina/contract";
-import { type AppPlace, type AppState, appStateOf, AppTally, type UnhealthyApps } from "@patina/health";
-import { LRUCache } from "lru-cache";
-import type { RegionUnhealthyApps } from "../overview-documents.js";
+import type { API, GivenAnswer } from "@patina/contract";
+import { type AppPlace, appStateOf, AppTally, type UnhealthyApps } from "@patina/health";
 import { namesForPage } from "./app-paging.js";
 import type { AppsQuestion } from "./apps-question.js";
 import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
-import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
-import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
-import { UnreachableApps } from "./unreachable-apps.js";
+import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS } from "./region-lists.js";
+import { type AppListSource, UnhealthyAppLists } from "./unhealthy-app-lists.js";
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
 
-export interface FleetAppsParts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index"> {
-  /** Whether the region is unreachable. */
-  readonly isSilent: (region: string) => Promise<boolean>;
+/** `map` looks up an app's regions in the global index, and `index` tells whether that index has loaded. */
+export interface FleetAppsParts extends AppListSource {
   /** Finds apps that recently lost their last endpoint. If it is omitted, the regions' histories are not read. */
   readonly emptied?: FleetEmptied;
 }
 
 interface HealthCount {
+  /** The totals of unhealthy apps, which the API calls `hurt`. `uncounted` lists the regions without complete data. */
   readonly hurt: UnhealthyApps;
   /** Why each unhealthy app is unhealthy, by region and then by app. */
   readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
@@ -37,14 +35,13 @@ interface HealthCount {
 
 export class FleetApps {
   readonly #source: FleetAppsParts;
-  readonly #unreachableApps: UnreachableApps;
+  readonly #regionLists: UnhealthyAppLists;
   /** A `Latest` caches the last result of a slow request, which `refresh` repeats if it is due. */
   readonly #latestCount = new Latest(async () => this.#count(), COUNT_EVERY_MS);
-  readonly #listByRegion = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
 
   constructor(parts: FleetAppsParts) {
     this.#source = parts;
-    this.#unreachableApps = new UnreachableApps(parts);
+    this.#regionLists = new UnhealthyAppLists(parts);
   }
 
   /** Summarises the unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a newer one. */
@@ -100,11 +97,12 @@ export class FleetApps {
 
   /** Collects the regions' lists, indexes their causes by app, and classifies each listed app as down or degraded. */
   async #count(): Promise<HealthCount> {
-    const [lists] = await Promise.all([this.#fetchRegionLists(), this.#source.emptied?.refresh()]);
-    // A region is uncounted if its list is missing or truncated, or if the index is still loading.
-    const uncounted = [...lists].flatMap(([region, list]) =>
-      list?.isWhole === true && this.#source.index.isLoaded ? [] : region,
-    );
+    const [lists] = await Promise.all([this.#regionLists.fetchByRegion(), this.#source.emptied?.refresh()]);
+    const uncounted = [...lists.keys()].filter((region) => {
+      const isMissingOrTruncated = lists.get(region)?.isWhole !== true;
+      return isMissingOrTruncated || !this.#source.index.isLoaded;
+    });
+
     const causes = new Map<string, Map<string, string>>();
     const names = new Set<string>();
     for (const [region, list] of lists) {
@@ -117,16 +115,18 @@ export class FleetApps {
       }
       if (causeByApp.size > 0) causes.set(region, causeByApp);
     }
-    const newGroup = () => ({ tally: new AppTally(), names: [] as string[] });
-    const down = newGroup();
-    const degraded = newGroup();
-    const groupByState: Partial<Record<AppState, typeof down>> = { down, degraded };
+
+    const down = { tally: new AppTally(), names: [] as string[] };
+    const degraded = { tally: new AppTally(), names: [] as string[] };
     await forEachInBatches([...names].sort(), (app) => {
-      const places = this.#regionsWithCauses(app, causes);
-      const group = groupByState[appStateOf(places, uncounted)];
-      group?.tally.add(app, places);
-      group?.names.push(app);
+      const regions = this.#regionsWithCauses(app, causes);
+      const health = appStateOf(regions, uncounted);
+      if (health !== "down" && health !== "degraded") return;
+      const group = health === "down" ? down : degraded;
+      group.tally.add(app, regions);
+      group.names.push(app);
     });
+
     const emptied = await this.#source.emptied?.find(names);
     const hurt = {
       down: down.tally.apps,
@@ -135,28 +135,6 @@ export class FleetApps {
       uncounted,
     };
     return { hurt, causes, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
-  }
-
-  /** Collects each region's list of unhealthy apps. The value is undefined for a region without a recent response. */
-  async #fetchRegionLists(): Promise<Map<string, RegionUnhealthyApps | undefined>> {
-    const { indexedRegions, agents, isSilent } = this.#source;
-    const unreachable: string[] = [];
-    const requests = indexedRegions().map(async (region) => {
-      const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
-      const latestList = this.#listByRegion.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
-      this.#listByRegion.set(region, latestList);
-      // Every region is asked, but an unreachable one is not waited for.
-      const refreshed = latestList.refresh(REGION_PATIENCE_MS);
-      if (await isSilent(region)) unreachable.push(region);
-      else await refreshed;
-      return [region, latestList.ageMs < RECENT_MS ? latestList.last?.value : undefined] as const;
-    });
-    const lists = await Promise.all(requests);
-    if (unreachable.length === 0) return new Map(lists);
-    // Every app that the index shows as serving in an unreachable region counts as unhealthy there. That list replaces
-    // any earlier response of the region.
-    const listsFromIndex = await this.#unreachableApps.listByRegion(unreachable);
-    return new Map([...lists, ...listsFromIndex]);
   }
 
   /** Lists an app's regions and its problem in each. A region may report an app before the index lists it there. */

@@ -34,11 +34,11 @@ export class RegionBackups {
    * usually has them.
    */
   async restorePoints(region: string): Promise<RestorePoints> {
-    const ownStore = async (): Promise<RestorePoints> => (await this.#openOwnStore()).list(region);
+    const listFromOwnStore = async (): Promise<RestorePoints> => (await this.#openOwnStore()).list(region);
     return this.#cached(region, WHOLE_LIST, async () =>
       this.#regions
         .askIfReachable(region, async (client) => client.call(API.listRestorePoints, OBJECT_STORE_CALL))
-        .then(async (found) => found ?? ownStore()),
+        .then(async (found) => found ?? listFromOwnStore()),
     );
   }
 
@@ -53,10 +53,11 @@ export class RegionBackups {
         this.#regions.askIfReachable(region, async (client) => client.call(API.previewRestore, options)),
         this.#regions.askIfReachable(region, async (client) => client.call(API.countBeyondCheckpoint, options)),
       ]);
-      return {
-        ...(sizes ?? (await (await this.#openOwnStore()).preview(region, id))),
-        beyond: beyond?.rows ?? null,
-      };
+      const rowsWrittenSince = beyond?.rows ?? null;
+      if (sizes) return { ...sizes, beyond: rowsWrittenSince };
+      const ownStore = await this.#openOwnStore();
+      const sizesFromOwnStore = await ownStore.preview(region, id);
+      return { ...sizesFromOwnStore, beyond: rowsWrittenSince };
     });
   }
 
@@ -64,22 +65,23 @@ export class RegionBackups {
   async #cached<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
     this.#regions.assertExists(region);
     const key = `${region} ${id}`;
-    const made = this.#storeResults.get(key) ?? make();
-    this.#storeResults.set(key, made, { noUpdateTTL: true });
-    return made as Promise<T>;
+    const pendingResult = this.#storeResults.get(key) ?? make();
+    this.#storeResults.set(key, pendingResult, { noUpdateTTL: true });
+    return pendingResult as Promise<T>;
   }
 
   /**
-   * Finds out why an unreachable region's agents are waiting to start. They leave a note in their object store, which
+   * Finds out why an unreachable region's agents are waiting to start. They write the reason to their store, which
    * is usually this agent's too.
    */
   async waitingReason(region: string): Promise<string | undefined> {
     const read = async () => (await this.#openOwnStore()).waiting(region, systemNow().wallMs);
-    const note = this.#waitingReasons.get(region) ?? new Latest(read, WAITING_EVERY_MS);
-    this.#waitingReasons.set(region, note);
-    await note.refresh(PATIENCE_MS);
+    const cachedReason = this.#waitingReasons.get(region) ?? new Latest(read, WAITING_EVERY_MS);
+    this.#waitingReasons.set(region, cachedReason);
+    // This reads the store again if the interval has passed, and waits at most `PATIENCE_MS` for it.
+    await cachedReason.refresh(PATIENCE_MS);
     // If the store is slow or failing, the previous result is shown for one more interval.
-    const isRecent = note.ageMs < 2 * WAITING_EVERY_MS;
-    return isRecent ? note.last?.value : undefined;
+    const isRecent = cachedReason.ageMs < 2 * WAITING_EVERY_MS;
+    return isRecent ? cachedReason.last?.value : undefined;
   }
 }

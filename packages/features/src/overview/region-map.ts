@@ -1,7 +1,7 @@
 /**
- * Presents a worker's apps in the form of a router's map of apps to regions. A standalone fleet has one region and no
- * routers, so its workers need this to serve the dashboard and `patina status`. The apps are read from the worker's
- * tables, and only on request.
+ * The dashboard and `patina status` normally get their list of apps from a router, a server that indexes which regions
+ * run each app. A standalone fleet has one region and no routers, so an ordinary agent (a worker) builds the same index
+ * from its own tables, on request. For example, `lookup("blog")` returns `[{ region: "iad", class: "serving" }]`.
  */
 import { monotonicMs } from "@patina/system";
 import type { StandaloneRegion } from "../context.js";
@@ -19,9 +19,9 @@ export class RegionMap implements AppMap {
   #classes: ReadonlyMap<string, string> = new Map();
   /** The apps' names, sorted for the binary search in `appsAfter`. */
   #names: readonly string[] = [];
-  #wasWholeFleet = false;
+  #wasCompleteWhenRead = false;
   #reading: Promise<void> | undefined;
-  #keptUntilMs = -Infinity;
+  #nextReadDueMs = -Infinity;
 
   constructor(region: string, tables: StandaloneRegion) {
     this.#region = region;
@@ -33,7 +33,7 @@ export class RegionMap implements AppMap {
    * that there is no other region. That must be true now, and must have been true when the apps were read.
    */
   get isComplete(): boolean {
-    return this.#wasWholeFleet && this.#tables.isWholeFleet();
+    return this.#wasCompleteWhenRead && this.#tables.isWholeFleet();
   }
 
   get size(): number {
@@ -42,8 +42,9 @@ export class RegionMap implements AppMap {
 
   /** Reads the apps again if that is due. Concurrent callers share one reading. */
   async refresh(): Promise<void> {
-    if (monotonicMs() < this.#keptUntilMs) return;
-    await (this.#reading ??= this.#read().finally(() => (this.#reading = undefined)));
+    if (monotonicMs() < this.#nextReadDueMs) return;
+    this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
+    await this.#reading;
   }
 
   appsIn(region: string): number {
@@ -71,7 +72,7 @@ export class RegionMap implements AppMap {
     const wasWholeFleet = this.#tables.isWholeFleet();
     this.#classes = await this.#tables.appClasses();
     this.#names = [...this.#classes.keys()].sort();
-    this.#wasWholeFleet = wasWholeFleet;
-    this.#keptUntilMs = beganMs + REUSE_FACTOR * (monotonicMs() - beganMs);
+    this.#wasCompleteWhenRead = wasWholeFleet;
+    this.#nextReadDueMs = beganMs + REUSE_FACTOR * (monotonicMs() - beganMs);
   }
 }

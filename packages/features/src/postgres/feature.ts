@@ -28,8 +28,11 @@ const sections = {
     .describe("A listener for read-only queries from PostgreSQL clients."),
 };
 
-/** The listener can also be configured in the `[corrosion]` section, which existing configurations rely on. */
-const olderKeys = z.object({ corrosion: z.object({ postgres_address: z.string(), token: z.string().optional() }) });
+/**
+ * Existing configurations rely on setting the listener in `[corrosion]`, the section for compatibility with Fly.io's
+ * Corrosion. Another feature declares that section. If both sections have an address, two listeners start.
+ */
+const corrosionKeys = z.object({ corrosion: z.object({ postgres_address: z.string(), token: z.string().optional() }) });
 
 export const postgres: Feature<AgentContext, typeof sections> = {
   sections,
@@ -40,14 +43,15 @@ export const postgres: Feature<AgentContext, typeof sections> = {
       const { address, token } = config.postgres;
       await listen({ name: "postgres.address", address, token: { key: "postgres.token", text: token } });
     }
-    const older = olderKeys.safeParse(config).data?.corrosion;
-    if (older === undefined) return;
-    const token = { key: "corrosion.token", text: older.token };
+    const corrosion = corrosionKeys.safeParse(config).data?.corrosion;
+    if (corrosion === undefined) return;
+    const token = { key: "corrosion.token", text: corrosion.token };
     await listen({
       name: "corrosion.postgres_address",
-      address: older.postgres_address,
+      address: corrosion.postgres_address,
       token,
-      // Existing configurations expect this listener to inherit `api.anonymous`, even at another IP address.
+      // `api.anonymous` says what callers without a token may do. Existing configurations expect it to apply to this
+      // listener too, even if it listens at another IP address than the HTTP API.
       inheritsAnywhere: true,
     });
   },

@@ -1,6 +1,7 @@
 /**
- * Builds the encoded endpoint list (in xDS, an "assignment") for one requested name and one client region.
- * `assignments.ts` shares it between clients, and calls `update` when it may be outdated. An update:
+ * Builds the endpoint list (in xDS, an "assignment") that Envoy and gRPC clients in one region get for one name, such
+ * as the list of `blog` for clients in `fra`. `assignments.ts` shares it between those clients. When the list may be
+ * outdated, this class calls `requestUpdate`, and `assignments.ts` then calls `update`, which:
  *
  * 1. Takes a snapshot of the app from the view, the agent's cache of subscribed apps.
  * 2. Groups its endpoints into xDS localities, and waits if new host names must be resolved to IP addresses.
@@ -48,7 +49,7 @@ export class Assignment {
   /** The host names among the machines' addresses. */
   hostNames: ReadonlySet<string> = new Set();
   readonly #context: AssignmentContext;
-  readonly #hosts: HostNames;
+  readonly #resolver: HostNames;
   readonly #requestUpdate: () => void;
   readonly #cancelWatches: Cancel[];
   readonly #cancelWarmUp: Cancel;
@@ -57,9 +58,10 @@ export class Assignment {
   #encoded: Uint8Array | undefined;
   /** The view keeps returning this same object if only irrelevant columns change. */
   #builtFrom: AppSnapshot | undefined;
+  /** `just-ended` lets the update after a wait proceed, even if further new host names have appeared meanwhile. */
   #hostNameWait: "none" | "waiting" | "just-ended" = "none";
-  #isWarm = false;
-  /** See `WARMING_MS`. Once true, it stays true. */
+  #hasWarmUpElapsed = false;
+  /** Whether this list may replace one that a client connected with (see `WARMING_MS`). Once true, it stays true. */
   #mayReplaceEarlierList = false;
   /** Set if the last update failed. */
   #cancelRetry: Cancel | undefined;
@@ -68,11 +70,11 @@ export class Assignment {
   constructor(requested: RequestedList, context: AssignmentContext, hosts: HostNames, requestUpdate: () => void) {
     this.requested = requested;
     this.#context = context;
-    this.#hosts = hosts;
+    this.#resolver = hosts;
     this.#requestUpdate = requestUpdate;
     this.#cancelWatches = watchApps(context.view, requested.readings, requestUpdate);
     this.#cancelWarmUp = context.clock.after(WARMING_MS, () => {
-      this.#isWarm = true;
+      this.#hasWarmUpElapsed = true;
       this.invalidate();
     });
   }
@@ -116,18 +118,20 @@ export class Assignment {
     const hostNames = new Set<string>();
     const addressesOf = (host: string): readonly string[] => {
       hostNames.add(host);
-      return this.#hosts.addressesOf(host, name);
+      return this.#resolver.addressesOf(host, name);
     };
     const client = { near: clientRegion, ownRegion, places: view.regions, rules, addressesOf };
     const localities = localitiesOf(snapshot, client, reading);
     this.hostNames = hostNames;
-    const isWaiting = this.#waitForNewHostNames();
+    const isWaiting = this.#advanceHostNameWait();
     if (isWaiting || localities === undefined) return;
 
-    const encoded = encodeAssignment(name, this.#returnedRegions.named(localities, clock.now().wallMs));
+    // A region that has come back gets a new locality name, which makes clients reconnect to it.
+    const renamedLocalities = this.#returnedRegions.named(localities, clock.now().wallMs);
+    const encoded = encodeAssignment(name, renamedLocalities);
     // Keep the old array if the contents are equal, because each client's stream detects changes by its identity.
     if (this.#encoded === undefined || Buffer.compare(encoded, this.#encoded) !== 0) this.#encoded = encoded;
-    this.#mayReplaceEarlierList ||= this.#isWarm || isCompleteAndCurrent(placement);
+    this.#mayReplaceEarlierList ||= this.#hasWarmUpElapsed || isCompleteAndCurrent(placement);
     this.#builtFrom = snapshot;
     for (const listener of this.listeners) listener();
   }
@@ -137,13 +141,13 @@ export class Assignment {
    * could move their region's traffic elsewhere. An update never waits twice in a row. Returns whether a wait is in
    * progress, in which case its end causes another update.
    */
-  #waitForNewHostNames(): boolean {
+  #advanceHostNameWait(): boolean {
     if (this.#hostNameWait === "waiting") return true;
     if (this.#hostNameWait === "just-ended") {
       this.#hostNameWait = "none";
       return false;
     }
-    const pendingLookups = this.#hosts.firstLookups([...this.hostNames]);
+    const pendingLookups = this.#resolver.firstLookups([...this.hostNames]);
     if (pendingLookups === undefined) return false;
     this.#hostNameWait = "waiting";
     void pendingLookups.then(() => {
@@ -166,7 +170,7 @@ function watchApps(view: View, readings: Readings, listener: () => void): Cancel
   }
 }
 
-/** Picks the first reading whose app exists or is still loading, or else the last. */
+/** Of a name's possible meanings, picks the first whose app exists or is still loading, or else the last. */
 function chooseReading(view: View, [reading, next, ...more]: Readings): { reading: ConsulName; snapshot: AppSnapshot } {
   const snapshot = view.peek(reading.app, "endpoints");
   if (next === undefined) return { reading, snapshot };

@@ -14,16 +14,25 @@ import { serverOf, type Tone } from "./tones.js";
 /** Where a region's data came from. Only the source `region` is live; the others are fallbacks. */
 const SOURCES = { region: "the region", kept: "this router's cache", index: "the index only" };
 
-/** `of` is the region's part of the app's lookup. `place` is the app's health there, with a `cause` if unhealthy. */
-export function RegionCard(props: { of: Region; fleet: FleetOverview; place: AppPlace | undefined }): JSX.Element {
-  const { of: placed, fleet, place: health } = props;
-  const { region, source, ageMs, instances, leftOut = 0 } = placed;
-  // A machine's tone (its colour) is `idle` if it is not meant to serve traffic, and `bad` if it is unhealthy.
-  const expected = machinesIn(placed).filter(({ tone }) => tone !== "idle");
-  const passing = <Share part={expected.filter(({ tone }) => tone !== "bad").length} whole={expected.length} />;
+interface RegionCardProps {
+  /** The app's machines in this region, with the source and age of that data. */
+  of: Region;
+  fleet: FleetOverview;
+  /** The app's health in this region. It has a `cause` if the app is unhealthy. */
+  place: AppPlace | undefined;
+}
+
+// A machine's state is given by its tone, the colour in which it is drawn.
+const isMeantToServe = ({ tone }: Machine): boolean => tone !== "idle";
+const isHealthy = ({ tone }: Machine): boolean => tone !== "bad";
+
+export function RegionCard({ of: appInRegion, fleet, place: health }: RegionCardProps): JSX.Element {
+  const { region, source, ageMs, instances, leftOut = 0 } = appInRegion;
+  const expected = machinesIn(appInRegion).filter(isMeantToServe);
+  const healthyCount = expected.filter(isHealthy).length;
+  const healthyShare = expected.length === 0 ? "none started" : <Share part={healthyCount} whole={expected.length} />;
   const isLive = source === "region";
-  const healthy = expected.length === 0 ? "none started" : passing;
-  const status = statusIn(placed, expected, health);
+  const status = statusIn(appInRegion, expected, health);
   return (
     <section class={`panel card ${status.tone}`}>
       <div class="panel-head">
@@ -37,14 +46,14 @@ export function RegionCard(props: { of: Region; fleet: FleetOverview; place: App
       <Facts
         kind="facts"
         facts={[
-          ["Healthy machines", isLive ? healthy : "unknown"],
-          classFact(placed, fleet),
+          ["Healthy machines", isLive ? healthyShare : "unknown"],
+          classFact(appInRegion, fleet),
           ["Data from", `${SOURCES[source]}, ${ago(ageMs)}`],
         ]}
       />
       <Tiles
         label={`${count(instances.length, "machine")} in ${region}`}
-        tiles={machinesIn(placed).map((it) => [`${it.id}: ${it.word}`, it.tone])}
+        tiles={machinesIn(appInRegion).map((it) => [`${it.id}: ${it.word}`, it.tone])}
       />
       {leftOut > 0 && <p class="note">{number(leftOut)} more are not shown.</p>}
     </section>
@@ -61,14 +70,17 @@ function statusIn(
   if (health?.cause !== undefined) return { tone: "bad", word: "down" };
   if (source !== "region") return { tone: "warn", word: "last known" };
   if (expected.length === 0) return { tone: "idle", word: "no endpoints" };
-  return expected.some(({ tone }) => tone !== "bad")
+  return expected.some(isHealthy)
     ? { tone: "good", word: "serving" }
     : { tone: "bad", word: "down" };
 }
 
-/** Shows the app's class in the region, `serving` or `standby`. A fleet whose workers serve this page has no index. */
-function classFact(placed: Region, fleet: FleetOverview): Fact {
-  if (serverOf(fleet) === "worker") return ["Class", placed.class ?? "unknown"];
-  const heartbeatAgeMs = fleet.regions.find(({ region }) => region === placed.region)?.heardAgeMs;
-  return ["Global index", `${placed.class ?? "not listed yet"}, ${ago(heartbeatAgeMs)}`];
+/**
+ * Shows whether the global index of apps lists the region as `serving` the app or as `standby` (the app's "class"), and
+ * when the index last heard from the region. A standalone fleet has no index servers, so a worker serves this page.
+ */
+function classFact(appInRegion: Region, fleet: FleetOverview): Fact {
+  if (serverOf(fleet) === "worker") return ["Class", appInRegion.class ?? "unknown"];
+  const heartbeatAgeMs = fleet.regions.find(({ region }) => region === appInRegion.region)?.heardAgeMs;
+  return ["Global index", `${appInRegion.class ?? "not listed yet"}, ${ago(heartbeatAgeMs)}`];
 }

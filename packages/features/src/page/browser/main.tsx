@@ -27,15 +27,36 @@ const SHORTCUTS = [
   ["Show these shortcuts", "?"],
 ] as const;
 
+/**
+ * The segments of the URL's path, each "" if absent. The paths are `apps/NAME`, `timeline`, `regions/NAME`,
+ * `regions/NAME/time` (the region's backups, called checkpoints) and `regions/NAME/workers/WORKER`.
+ */
+interface Route {
+  readonly kind: string;
+  readonly name: string;
+  /** The tab within a region: `time` or `workers`. */
+  readonly tab: string;
+  readonly worker: string;
+}
+
+/** `FLEET` is the path of the home page, with which all other paths start. */
+function routeOf(pathname: string): Route {
+  const [kind = "", name = "", tab = "", worker = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
+  return { kind, name, tab, worker };
+}
+
+function focusResultOnSubmit(event: Event): void {
+  event.preventDefault();
+  focusRow(1);
+}
+
 function Page(): JSX.Element {
   const { pathname, searchParams } = useAddress();
   const polled = usePolled<FleetOverview>("/v1/overview/fleet", 1000);
   const ageMs = useAgeMs(polled.atMs);
-  // A hidden tab does not poll, so its data is expected to be old.
+  // A hidden page does not poll, so its data is expected to be old.
   const isOld = ageMs > OLD_AFTER_MS && !document.hidden;
-  // The paths are `apps/NAME`, `regions/NAME`, `regions/NAME/time` (the checkpoints), `regions/NAME/workers/WORKER` and
-  // `timeline`.
-  const [kind = "", name = "", part = "", worker = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
+  const route = routeOf(pathname);
   const text = searchParams.get("q") ?? "";
   // Only the first keystroke of a search adds an entry to the browser's history.
   const search = (value: string): void =>
@@ -47,7 +68,7 @@ function Page(): JSX.Element {
           <img src="/ui/icon.svg" alt="" />
           Patina
         </a>
-        <form role="search" onSubmit={(event) => (event.preventDefault(), focusRow(1))}>
+        <form role="search" onSubmit={focusResultOnSubmit}>
           <input
             id="search"
             type="search"
@@ -71,11 +92,11 @@ function Page(): JSX.Element {
             showing the last data that it received, and will keep retrying.
           </p>
         )}
-        {kind !== "" && <Breadcrumbs kind={kind} name={name} part={part} worker={worker} />}
+        {route.kind !== "" && <Breadcrumbs {...route} />}
         {polled.data === undefined ? (
           <Waiting {...polled} />
         ) : (
-          <View fleet={polled.data} isOld={isOld} path={[kind, name, part, worker]} query={searchParams} />
+          <View fleet={polled.data} isOld={isOld} route={route} query={searchParams} />
         )}
       </main>
       <dialog aria-label="Keyboard shortcuts">
@@ -91,16 +112,16 @@ function Page(): JSX.Element {
 function View(props: {
   fleet: FleetOverview;
   isOld: boolean;
-  path: readonly string[];
+  route: Route;
   query: URLSearchParams;
 }): JSX.Element {
-  const { fleet, isOld, path, query } = props;
-  const [kind = "", name = "", part = "", worker = ""] = path;
+  const { fleet, isOld, route, query } = props;
+  const { kind, name, tab, worker } = route;
   const text = query.get("q") ?? "";
   const health = query.get("health");
   const region = fleet.regions.find((it) => it.region === name);
   if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
-  if (kind === "regions" && part === "time") return <CheckpointsView key={name} region={name} overview={region} />;
+  if (kind === "regions" && tab === "time") return <CheckpointsView key={name} region={name} overview={region} />;
   if (kind === "regions" && worker !== "" && region !== undefined)
     return <WorkerView key={worker} region={region} worker={worker} />;
   if (kind === "regions") return <RegionView key={name} region={name} />;
@@ -119,17 +140,7 @@ function View(props: {
   );
 }
 
-function Breadcrumbs({
-  kind,
-  name,
-  part,
-  worker,
-}: {
-  kind: string;
-  name: string;
-  part: string;
-  worker: string;
-}): JSX.Element {
+function Breadcrumbs({ kind, name, tab, worker }: Route): JSX.Element {
   return (
     <nav aria-label="Views">
       <span>
@@ -137,12 +148,12 @@ function Breadcrumbs({
         {worker !== "" && ` / ${worker}`}
       </span>
       {kind === "regions" && (
-        <a class="tab" aria-current={part === "" && "page"} href={regionPath(name)}>
+        <a class="tab" aria-current={tab === "" && "page"} href={regionPath(name)}>
           Workers
         </a>
       )}
       {kind === "regions" && (
-        <a class="tab" aria-current={part === "time" && "page"} href={`${regionPath(name)}/time`}>
+        <a class="tab" aria-current={tab === "time" && "page"} href={`${regionPath(name)}/time`}>
           Checkpoints
         </a>
       )}
@@ -150,11 +161,11 @@ function Breadcrumbs({
   );
 }
 
-function decoded(part: string): string {
+function decoded(segment: string): string {
   try {
-    return decodeURIComponent(part);
+    return decodeURIComponent(segment);
   } catch {
-    return part; // Somebody has typed a bare percent sign.
+    return segment; // Somebody has typed a bare percent sign.
   }
 }
 

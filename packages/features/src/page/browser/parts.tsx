@@ -151,7 +151,7 @@ export function Tiles({
   label: string;
   tiles: readonly (readonly [title: string, tone: Tone])[];
 }): JSX.Element {
-  const size = tiles.length > 600 ? "tiny" : tiles.length > 40 ? "small" : "large";
+  const size = tileSizeFor(tiles.length);
   return (
     <div class={`tiles ${size}`} role="img" aria-label={label}>
       {tiles.map(([title, tone]) => (
@@ -159,6 +159,11 @@ export function Tiles({
       ))}
     </div>
   );
+}
+
+function tileSizeFor(tileCount: number): string {
+  if (tileCount > 600) return "tiny";
+  return tileCount > 40 ? "small" : "large";
 }
 
 /** A bar chart over time, which ends at the present. `from` labels the start of the axis. */

@@ -1,7 +1,9 @@
 /**
- * Displays findings, which are the problems and warnings that `patina status` also reports, at the top of a dashboard
- * view. The effect on apps becomes the headline, and the possible causes are listed below it. Each finding comes with
- * its next step and a link to its runbook.
+ * Displays findings, the problems and warnings that `patina status` also reports, at the top of a dashboard view.
+ * For example, if a region is unreachable and two apps are down as a result, the apps become the headline, and the
+ * region is listed under "Possible causes". `Advice` shows a finding's next step and a link to its runbook.
+ *
+ * A finding's severity is `problem`, `warning` or, mildest, `note`. Its subject is the apps, a cluster or an agent.
  */
 import { APPS, type Finding, GLOBAL, SEVERITIES, workerOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
@@ -24,7 +26,7 @@ export function Verdict(props: {
   const causes = findings.filter(({ subject }) => subject !== APPS);
   const hasUnhealthyApps = appFindings.some(({ severity }) => severity !== "note");
   const headlineFindings = hasUnhealthyApps ? appFindings : headlineWhileAppsAreHealthy(appFindings, causes);
-  const others = causes.filter((it) => !headlineFindings.includes(it));
+  const causesBelowHeadline = causes.filter((it) => !headlineFindings.includes(it));
   const worst = SEVERITIES.find((severity) => findings.some((it) => it.severity === severity)) ?? "note";
   const linkOf = (finding: Finding): JSX.Element | undefined => {
     const [address, name] = linkTargetOf(finding) ?? [];
@@ -46,12 +48,12 @@ export function Verdict(props: {
           </span>
         ))}
       </Headline>
-      {others.length > 0 && (
+      {causesBelowHeadline.length > 0 && (
         <Panel title={hasUnhealthyApps ? "Possible causes" : "Also needs attention"}>
           <Table
             label="Findings"
             head={["Issue", "What to do"]}
-            rows={others}
+            rows={causesBelowHeadline}
             first={SHOWN_FIRST}
             cells={(it) => [
               <Badge tone={TONES[it.severity]} word={it.title} />,
@@ -76,7 +78,7 @@ function headlineWhileAppsAreHealthy(appNotes: Finding[], [firstCause]: readonly
   return [firstCause, ...appNotes];
 }
 
-/** Chooses the view that shows more about a finding: the list of apps, a worker or a region. Routers have no view. */
+/** Chooses the view with a finding's details: the list of apps, a worker or a region. The global cluster has none. */
 function linkTargetOf({
   name,
   cluster,
@@ -86,7 +88,9 @@ function linkTargetOf({
   if (subject === APPS) return [`${FLEET}?health=${APP_FILTERS[name] ?? "unhealthy"}`, "List the apps"];
   if (cluster === GLOBAL) return undefined;
   const worker = workerOf(subject);
-  // If a report names no agent, the finding's subject is a count of agents, which cannot be linked to a worker.
-  const isOfWorker = subject !== cluster && count === 1 && !worker.includes(" ");
-  return isOfWorker ? [workerPath(cluster, worker), `Open ${worker}`] : [regionPath(cluster), `Open ${cluster}`];
+  // If a report names no agent, the subject is a phrase that counts agents. Unlike a name, it contains a space.
+  const isCountPhrase = worker.includes(" ");
+  const isAboutWholeCluster = subject === cluster;
+  const isAboutOneWorker = !isAboutWholeCluster && count === 1 && !isCountPhrase;
+  return isAboutOneWorker ? [workerPath(cluster, worker), `Open ${worker}`] : [regionPath(cluster), `Open ${cluster}`];
 }

@@ -11,7 +11,11 @@ import type { TypeName } from "../syntax/tree.js";
 import { isNumber, isTime, itemOf, type SqlType, typeNamed } from "../values/sql-types.js";
 import { coerce, scaleOf, SCALE_MAX, withDefaultType, type Typed, typeOf, widens } from "./typed.js";
 
+/** Tells `patina_cast` that the number of decimal places is unknown. */
+const UNKNOWN_SCALE = -1;
+
 export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName): Typed {
+  // PostgreSQL identifies types and tables by numbers called oids. `20::regtype` gives the type's name, `bigint`.
   if (name === "regtype") return { sql: `patina_format_type(${coerce(value, "int8").sql})`, type: "text" };
   if (name === "regclass") return regclass(value);
   const scalar = typeNamed(name);
@@ -19,8 +23,12 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
     throw unsupported(`the type ${name}`, "Cast to text, bigint, numeric, float8, boolean, date or timestamptz.");
   }
   const result = castTo(value, isArray ? `${scalar}[]` : scalar);
-  const [size, scale = 0] = modifiers; // As in `varchar(10)` or `numeric(10, 2)`.
   if (result.type === "text" && name === "uuid") return { sql: `patina_uuid(${result.sql})`, type: "text" };
+  return limitedToSize(result, name, modifiers);
+}
+
+/** Applies the numbers after a type's name, as in `varchar(10)` or `numeric(10, 2)`. */
+function limitedToSize(result: Typed, name: string, [size, scale = 0]: TypeName["modifiers"]): Typed {
   if (size === undefined) return result;
   if (result.type === "text") return { sql: `substr(${result.sql}, 1, ${size})`, type: "text" };
   if (result.type !== "numeric" || scale > SCALE_MAX) throw unsupported(`this precision of ${name}`, "Leave it out.");
@@ -31,6 +39,7 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
 function regclass(value: Typed): Typed {
   if (typeOf(value) === "int8")
     return { sql: `(SELECT patina_quote_ident(relname) FROM pg_class WHERE oid = ${value.sql})`, type: "text" };
+  // Take the last part of a qualified name such as `public.machines`.
   const name = `patina_parse_ident(${coerce(value, "text").sql}) ->> -1`;
   return { sql: `(SELECT oid FROM pg_class WHERE relname = (${name}) COLLATE NOCASE)`, type: "regclass" };
 }
@@ -45,19 +54,23 @@ export function castTo(value: Typed, type: SqlType): Typed {
   // A cast to the same type does nothing, except for numbers, because a SQLite column may hold values of another type.
   if (from === type && type !== "int8" && type !== "float8") return withDefaultType(value);
   if (type === "json" && from === "text")
-    return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', -1))`, type };
+    return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', ${UNKNOWN_SCALE}))`, type };
   if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Extract a value with ->>.");
   const isImplicitArrayCast = isArrayType(from) && widens(from, type);
   if (isImplicitArrayCast) return coerce(value, type);
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
   if (type === "text") assertReturnable(value);
-  // `->>` returns a JSON boolean as the text `true` or `false`. Cast to a number, it becomes 1 or 0, as in SQLite.
-  const isJsonMember = value.loose === "member";
-  const source = isJsonMember && isNumber(type) ? `patina_truth_as_digit(${value.sql})` : value.sql;
-  // A time column is cast from its raw stored value. A scale of -1 means that the decimal places are unknown.
-  const sql = `patina_cast(${value.stored ?? source}, '${from}', '${type}', ${value.scale ?? -1})`;
+  const sql = `patina_cast(${castInputSql(value, type)}, '${from}', '${type}', ${value.scale ?? UNKNOWN_SCALE})`;
   return { sql, type, scale: scaleOf(value) };
+}
+
+function castInputSql(value: Typed, target: SqlType): string {
+  // A time column is cast from its raw stored value, rather than from the normalised time in `value.sql`.
+  if (value.stored !== undefined) return value.stored;
+  // `->>` returns a JSON boolean as the text `true` or `false`. Cast to a number, it becomes 1 or 0, as in SQLite.
+  const isExtractedFromJson = value.loose === "member";
+  return isExtractedFromJson && isNumber(target) ? `patina_truth_as_digit(${value.sql})` : value.sql;
 }
 
 /** If `sql` is a column, converts it to JSON text where it holds SQLite's binary JSON format. */
@@ -78,7 +91,8 @@ function isCastable(from: SqlType, to: SqlType): boolean {
   if (from === "regclass") return to === "int8";
   if (from === "text" || from === "any" || to === "text") return true;
   if (isTime(from)) return isTime(to) || isNumber(to);
-  return [from, to].every((type) => isNumber(type) || type === "bool" || type === "json") && to !== "json";
+  const isNumberOrBool = (type: SqlType): boolean => isNumber(type) || type === "bool";
+  return (isNumberOrBool(from) || from === "json") && isNumberOrBool(to);
 }
 
 /** Throws if a value of this type cannot be sent to the client in the form that PostgreSQL would use. */

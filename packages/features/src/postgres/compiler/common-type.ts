@@ -13,8 +13,13 @@ import { coerce, scaleOf, type Typed, typeOf, widens } from "./typed.js";
 /** Text that PostgreSQL may read as a number or a time. */
 const MAY_BE_NUMBER_OR_TIME = /\d|^\s*([-+]?inf(inity)?|nan|now|today|tomorrow|yesterday|epoch)\s*$/i;
 
+/** What the compiler knows about a value: its type, and for a literal its text (`literal`, which is null for NULL). */
+type ValueInfo = Omit<Typed, "sql">;
+
+const YEAR_OR_MONTH = /^\d{4}(-\d\d)?$/;
+
 /** The type that all values convert to; unknown if none has a type yet. */
-export function commonType(values: readonly Omit<Typed, "sql">[], use: "comparison" | "choice" = "choice"): SqlType {
+export function commonType(values: readonly ValueInfo[], use: "comparison" | "choice" = "choice"): SqlType {
   const isComparison = use === "comparison";
   if (isComparison ? comparesBySqliteRules(values) : isMixedChoice(values)) return "any";
   return values.map(typeOf).reduce((common, type) => {
@@ -33,24 +38,27 @@ export function commonType(values: readonly Omit<Typed, "sql">[], use: "comparis
 const isTextOrAny = (type: SqlType): boolean => type === "text" || type === "any";
 const isNumberOrBool = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
 
-/**
- * Text may be compared with a number only if it is marked `loose`: it is a stored text column, or a JSON `member`
- * extracted with `->>`. SQLite would consider other text greater than any number, whatever its digits.
- */
-function comparesBySqliteRules(values: readonly Omit<Typed, "sql">[]): boolean {
+/** Whether a comparison mixes text with times or numbers in a way that is accepted. */
+function comparesBySqliteRules(values: readonly ValueInfo[]): boolean {
+  const hasTime = values.map(typeOf).some(isTime);
   // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
-  if (values.map(typeOf).some(isTime)) return values.some(({ literal }) => /^\d{4}(-\d\d)?$/.test(literal ?? ""));
-  // The literal '' counts as loose text, so that a test such as `cpus <> ''` is accepted.
+  if (hasTime) return values.some(({ literal }) => YEAR_OR_MONTH.test(literal ?? ""));
   const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
-  return (
-    values.some(isNumberOrBool) &&
-    texts.length > 0 &&
-    texts.every(({ loose, literal }) => loose !== undefined || literal === "")
-  );
+  const mixesTextAndNumbers = texts.length > 0 && values.some(isNumberOrBool);
+  return mixesTextAndNumbers && texts.every(isComparableWithNumber);
+}
+
+/**
+ * Accepts a stored text column, a JSON member as in `meta ->> 'cpus' > 2`, and the empty string as in `cpus <> ''`.
+ * SQLite would consider other text greater than any number, whatever its digits.
+ */
+function isComparableWithNumber(text: ValueInfo): boolean {
+  const isColumnOrJsonMember = text.loose !== undefined;
+  return isColumnOrJsonMember || text.literal === "";
 }
 
 /** Whether alternative values mix text with numbers or times, as in `coalesce(cpus, 'none')`. */
-function isMixedChoice(values: readonly Omit<Typed, "sql">[]): boolean {
+function isMixedChoice(values: readonly ValueInfo[]): boolean {
   const types = values.map(typeOf);
   if (types.includes("text")) return values.some(isNumberOrBool) || types.some(isTime);
   const hasWord = values.some(({ literal }) => typeof literal === "string" && !MAY_BE_NUMBER_OR_TIME.test(literal));
@@ -62,7 +70,7 @@ function isMixedChoice(values: readonly Omit<Typed, "sql">[]): boolean {
  * if all values but the literal NULL share them: the number of decimal places (`scale`), being a JSON member (`loose`),
  * and being the difference of two times (`isElapsed`).
  */
-export function commonShape(values: readonly Omit<Typed, "sql">[]): Omit<Typed, "sql"> {
+export function commonShape(values: readonly ValueInfo[]): ValueInfo {
   const nonNullValues = values.filter(({ literal }) => literal !== null);
   const scales = new Set(nonNullValues.map(scaleOf));
   const scale = scales.size === 1 ? [...scales][0] : undefined;

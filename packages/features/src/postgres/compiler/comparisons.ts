@@ -2,6 +2,9 @@
  * Compiles comparisons, IS, BETWEEN and IN, as part of translating a PostgreSQL query into SQLite's SQL. All operands
  * are first converted to a common type. Otherwise SQLite would compare them by storage class, and consider `'1'`
  * greater than `2` because text sorts after numbers.
+ *
+ * SQL can also compare rows, as in `(a, b) < (1, 2)`, so every operand is handled as a row, usually of one value. Each
+ * value is a `Typed`: its SQLite SQL with its PostgreSQL type. A string literal or parameter starts as `unknown`.
  */
 import { unsupported } from "../refusals.js";
 import type { Expression, Query } from "../syntax/tree.js";
@@ -12,17 +15,17 @@ import { bool, coerce, condition, jsonAsText, withDefaultType, type Typed, typeO
 import { requireStable } from "./volatile.js";
 
 /** The form of the bounds in Grafana's time filter. Such bounds are compared as timestamps even with a text column. */
-const INSTANT = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
+const ISO_TIMESTAMP = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 /** JSON values without keys or formatting, which can be tested for equality by their text. */
 const JSON_SCALAR = /^("[^"\\]*"|-?[\d.]+|true|false|null|\[\]|\{\})$/;
 
-function rowOf(node: Expression, scope: Scope): Typed[] {
+function compileRow(node: Expression, scope: Scope): Typed[] {
   return (node.kind === "row" ? node.items : [node]).map((item) => compile(item, scope));
 }
 
 /** Finds the common type for each position of the compared rows. A plain value counts as a row with one position. */
-function typesFor(rows: readonly (readonly (Typed | Column)[])[]): SqlType[] {
+function commonTypesOf(rows: readonly (readonly (Typed | Column)[])[]): SqlType[] {
   const [first = []] = rows;
   for (const row of rows) assertWidth(row.length, first.length);
   return first.map((_, i) => {
@@ -47,8 +50,8 @@ function rowSql(row: readonly Typed[], types: readonly SqlType[]): string {
 export function comparable(nodes: readonly Expression[], scope: Scope, isEquality = false): string[] {
   // JSON cannot normally be compared, but equality with simple literals such as 'true' can be tested on its text.
   const isByText = isEquality && nodes.slice(1).every((node) => node.kind === "string" && JSON_SCALAR.test(node.text));
-  const rows = nodes.map((node) => rowOf(node, scope).map((value) => (isByText ? jsonAsText(value) : value)));
-  const types = typesFor(rows);
+  const rows = nodes.map((node) => compileRow(node, scope).map((value) => (isByText ? jsonAsText(value) : value)));
+  const types = commonTypesOf(rows);
   return rows.map((row) => rowSql(row, types));
 }
 
@@ -62,9 +65,9 @@ export function compileIs(left: Expression, right: Expression, scope: Scope): Ty
 }
 
 export function compileBetween({ operand, low, high }: Extract<Expression, { kind: "between" }>, scope: Scope): Typed {
-  const rows = [operand, low, high].map((node) => rowOf(node, scope));
-  const hasTimestampBounds = [low, high].every((end) => end.kind === "string" && INSTANT.test(end.text));
-  const types = typesFor(rows).map((type) =>
+  const rows = [operand, low, high].map((node) => compileRow(node, scope));
+  const hasTimestampBounds = [low, high].every((end) => end.kind === "string" && ISO_TIMESTAMP.test(end.text));
+  const types = commonTypesOf(rows).map((type) =>
     hasTimestampBounds && (type === "text" || type === "any") ? "timestamptz" : type,
   );
   const [value = "", from, to] = rows.map((row) => rowSql(row, types));
@@ -78,9 +81,9 @@ export function compileInList(operand: Expression, items: readonly Expression[],
 }
 
 export function compileInQuery(operand: Expression, query: Query, scope: Scope): Typed {
-  const row = rowOf(operand, scope);
+  const row = compileRow(operand, scope);
   const relation = scope.context.query(query, scope);
-  const types = typesFor([row, relation.columns]);
+  const types = commonTypesOf([row, relation.columns]);
   return bool(`${rowSql(row, types)} IN (${relation.sql(types)})`);
 }
 
@@ -93,7 +96,7 @@ export function compileInArray(operand: Expression, node: Expression, scope: Sco
   const array = coerce(givenArray, `${itemType}[]` as SqlType);
   // `value` is the column of `json_each`. The unary plus removes its affinity, SQLite's preferred type for a column.
   const item: Typed = { sql: "+value", type: itemType };
-  const types = typesFor([[value], [item]]);
+  const types = commonTypesOf([[value], [item]]);
   // A NULL array is replaced by `[null]`, so that the result is NULL rather than false.
   return bool(
     `${rowSql([value], types)} IN (SELECT ${rowSql([item], types)} FROM json_each(coalesce(${array.sql}, '[null]')))`,

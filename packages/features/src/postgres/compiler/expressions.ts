@@ -1,6 +1,6 @@
 /**
  * Translates one expression of a parsed PostgreSQL query into SQLite's SQL, and infers its PostgreSQL type. This is the
- * compiler's central switch. It handles literals, columns, parameters and CASE itself, and delegates calls, casts,
+ * compiler's central switch. It handles literals, parameters and CASE itself, and delegates columns, calls, casts,
  * comparisons and operators to the neighbouring files.
  *
  * The result is a `Typed`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL gets the type `unknown`
@@ -15,18 +15,15 @@ import { intervalOf } from "../values/times.js";
 import { shiftedBy } from "./arithmetic-operators.js";
 import { compileCall } from "./calls.js";
 import { compileCast } from "./casts.js";
+import { compileColumn } from "./column-references.js";
 import { oneOf } from "./common-type.js";
 import { comparable, compileBetween, compileInArray, compileInList, compileInQuery, compileIs } from "./comparisons.js";
 import { asNumber } from "./mixed-types.js";
 import { compileOperator } from "./operators.js";
-import { assertWidth, compile, fieldIn, isSameName, type Scope, tableFrom } from "./scope.js";
+import { assertWidth, compile, type Scope, tableFrom } from "./scope.js";
 import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf } from "./typed.js";
-import { requireStable } from "./volatile.js";
 
 type Node<Kind> = Extract<Expression, { kind: Kind }>;
-
-/** Functions that are called without parentheses. A column with the same name takes precedence. */
-const BARE_CALL = /^(user|session_user|localtime(stamp)?|current_(user|role|schema|catalog|date|time|timestamp))$/;
 
 export function compileExpression(node: Expression, scope: Scope): Typed {
   switch (node.kind) {
@@ -84,7 +81,8 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
 }
 
 function compileNumber(text: string): Typed {
-  if (/^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n) return { sql: String(BigInt(text)), type: "int8" };
+  const isInt64 = /^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n;
+  if (isInt64) return { sql: String(BigInt(text)), type: "int8" };
   const isZero = !/^[^e]*[1-9]/.test(text);
   inNumericRange(Number(text), isZero); // Throws if the literal overflows or underflows a double.
   // The scale is the number of decimal places. It is left unknown for a literal with an exponent.
@@ -93,30 +91,10 @@ function compileNumber(text: string): Typed {
 }
 
 function compileParameter(place: number, { context }: Scope): Typed {
+  // All uses of a parameter share one object, so the type that is inferred at one use applies to the others.
   const shared = context.parameters[place - 1];
   if (shared !== undefined) return { sql: `:p${place}`, type: shared.type, parameter: shared };
   throw refusal("42P02", `there is no parameter $${place}`, "Send the values with the statement, numbered from $1.");
-}
-
-/** Resolves a name: as a column from the innermost query outwards, then as a select alias, then as a bare function. */
-function compileColumn({ table, name }: Node<"column">, scope: Scope): Typed {
-  for (let at: Scope | undefined = scope; at !== undefined; at = at.outer) {
-    const field = fieldIn(at.fields, table, name);
-    if (field !== undefined) return field.value;
-  }
-  if (table === undefined) {
-    const item = scope.items.find((it) => it.kind === "value" && isSameName(it.alias, name));
-    if (item?.kind === "value") {
-      // Hide the aliases while compiling the aliased expression, so that an alias cannot refer to itself.
-      const value = compile(item.value, { ...scope, items: [] });
-      return { ...value, sql: requireStable(value.sql, "behind an alias in this place") };
-    }
-    if (BARE_CALL.test(name)) return compileCall({ kind: "call", name, args: [] }, scope);
-    if (scope.fields.some((field) => isSameName(field.table, name)))
-      throw unsupported("a whole row as a value", "Name one of its columns.");
-  }
-  const cause = `column "${table === undefined ? "" : `${table}.`}${name}" does not exist`;
-  throw refusal("42703", cause, "Check its name. Text goes in single quotes.");
 }
 
 function compilePrefix(operator: string, value: Typed): Typed {
@@ -144,12 +122,10 @@ function compileBinary({ operator, left, right }: Node<"binary">, scope: Scope):
     if (months !== 0) return shiftedBy(first, operator === "-" ? -months : months, `${operator}(${micros})`);
   }
   const second = compile(right, scope);
-  // In a view, `->>` always counts as text, even if its key is a SQLite path such as `$.a`.
-  return compileOperator(
-    operator,
-    first,
-    scope.context.isView && operator === "->>" ? withDefaultType(second) : second,
-  );
+  // `meta ->> '$.a'` normally keeps the member's JSON type, because the literal key is a SQLite path. In a view, `->>`
+  // always counts as text, so the key is converted to plain text, which is not checked for a path.
+  const isJsonKeyInView = scope.context.isView && operator === "->>";
+  return compileOperator(operator, first, isJsonKeyInView ? withDefaultType(second) : second);
 }
 
 /** Returns `1 month` for `interval '1 month'`, which is parsed as a cast, and undefined for anything else. */
@@ -169,7 +145,8 @@ function compileSubscript(array: Typed, index: Typed): Typed {
   const type = itemOf(typeOf(array));
   if (type === undefined) throw unsupported(`a subscript of ${typeOf(array)}`, "Use -> for JSON.");
   // PostgreSQL counts from 1 and JSON from 0. An index below 1 gives NULL, where SQLite would count from the end.
-  return { sql: `(${array.sql} ->> (nullif(max(${coerce(index, "int8").sql}, 0), 0) - 1))`, type };
+  const positiveIndexOrNull = `nullif(max(${coerce(index, "int8").sql}, 0), 0)`;
+  return { sql: `(${array.sql} ->> (${positiveIndexOrNull} - 1))`, type };
 }
 
 function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Typed {

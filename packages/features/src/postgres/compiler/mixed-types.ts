@@ -34,19 +34,23 @@ export function asStored(value: Typed): Typed {
 export function argumentsFor(name: string, args: readonly Typed[]): readonly Typed[] {
   const [first, ...rest] = args;
   if (first === undefined) return args;
-  // The later arguments of `substr` are a position and a length, so they stay numbers.
-  if (TEXT_FUNCTIONS.test(name)) return [asStored(first), ...(name.startsWith("substr") ? rest : rest.map(asStored))];
+  if (TEXT_FUNCTIONS.test(name)) {
+    // The later arguments of `substr` are a position and a length, so they stay numbers.
+    return name.startsWith("substr") ? [asStored(first), ...rest] : args.map(asStored);
+  }
   if (!NUMBER_FUNCTIONS.test(name)) return args;
   const number = asNumber(first);
   const comesFromText = typeOf(first) === "text" || first.loose === "number";
-  // SQLite rounds a half away from zero, as PostgreSQL does for a numeric.
-  return [name === "round" && comesFromText ? coerce(number, "numeric") : number, ...rest];
+  // Rounding the text 2.5 must give 3, as in SQLite. PostgreSQL does that for a `numeric`, but gives 2 for a float.
+  if (name === "round" && comesFromText) return [coerce(number, "numeric"), ...rest];
+  return [number, ...rest];
 }
 
 /**
- * A view's column that uses text or a JSON member as a number has no PostgreSQL type, so it returns whatever SQLite
- * computes. Such a column is recognised by the conversion function that the compiler has put in its SQL.
+ * Adjusts the inferred type of a column in a SQL view. A column such as `(meta ->> 'cpus') * 2` has no PostgreSQL type,
+ * so it returns whatever SQLite computes. It is recognised by the conversion that the compiler has put in its SQL.
  */
 export function inView(value: Typed): Typed {
-  return /patina_(member_value|number)\(/.test(value.sql) ? { sql: value.sql, type: "any" } : value;
+  const usesTextOrJsonAsNumber = /patina_(member_value|number)\(/.test(value.sql);
+  return usesTextOrJsonAsNumber ? { sql: value.sql, type: "any" } : value;
 }

@@ -43,27 +43,33 @@ export function compileQuery(query: Query, outer: Scope): Relation {
 
 function limitClauseOf({ limit, offset }: Query, scope: Scope): string {
   if (limit === undefined && offset === undefined) return "";
-  const count = (node: Expression | undefined, clause: string, fallback: number): string => {
-    if (node === undefined) return String(fallback);
-    const value = compile(node, scope);
-    const { sql } = value.type === "numeric" || value.type === "float8" ? castTo(value, "int8") : coerce(value, "int8");
-    // Accept `LIMIT -1`, which queries written for SQLite use because it has no OFFSET without a LIMIT.
-    const isExplicitFallback = sql === `(${fallback})`; // `-1` is compiled as `(-1)`.
-    if (/^\d+$/.test(sql) || isExplicitFallback) return sql;
-    // `patina_rows` rejects a negative count at run time. NULL is the same as leaving the clause out.
-    return `coalesce(patina_rows(${sql}, '${clause}'), ${fallback})`;
-  };
-  return ` LIMIT ${count(limit, "LIMIT", NO_LIMIT)} OFFSET ${count(offset, "OFFSET", 0)}`;
+  const limitSql = rowCountSql(limit, "LIMIT", scope);
+  const offsetSql = rowCountSql(offset, "OFFSET", scope);
+  return ` LIMIT ${limitSql} OFFSET ${offsetSql}`;
+}
+
+function rowCountSql(node: Expression | undefined, clause: "LIMIT" | "OFFSET", scope: Scope): string {
+  const countIfOmitted = clause === "LIMIT" ? NO_LIMIT : 0;
+  if (node === undefined) return String(countIfOmitted);
+  const value = compile(node, scope);
+  const needsRounding = value.type === "numeric" || value.type === "float8";
+  const { sql } = needsRounding ? castTo(value, "int8") : coerce(value, "int8");
+  const isUnsignedLiteral = /^\d+$/.test(sql);
+  // Queries written for SQLite use `LIMIT -1`, compiled as `(-1)`, because SQLite has no OFFSET without a LIMIT.
+  const isSameAsOmitted = sql === `(${countIfOmitted})`;
+  if (isUnsignedLiteral || isSameAsOmitted) return sql;
+  // `patina_rows` rejects a negative count at run time. NULL is the same as leaving the clause out.
+  return `coalesce(patina_rows(${sql}, '${clause}'), ${countIfOmitted})`;
 }
 
 /** Compiles a body other than a plain SELECT, such as a UNION, whose ORDER BY can refer only to result columns. */
 function compileSortedBody({ body, order }: Query, scope: Scope): Relation {
   const relation = compileBody(body, scope);
   const keys = order.map(({ by, direction }) => {
-    const place = resultPositionOf(by, relation.columns);
-    if (place === undefined)
+    const columnNumber = resultPositionOf(by, relation.columns);
+    if (columnNumber === undefined)
       throw unsupported("this ORDER BY", "Sort by the name or the number of a column of the result.");
-    return place + direction;
+    return `${columnNumber}${direction}`;
   });
   return { ...relation, sql: (types) => relation.sql(types) + (keys.length === 0 ? "" : ` ORDER BY ${keys.join()}`) };
 }
@@ -85,6 +91,7 @@ function asSubquery(relation: Relation): Relation {
   return { columns: relation.columns, sql: (types) => `SELECT * FROM (${relation.sql(types)})` };
 }
 
+/** SQLite calls the columns of VALUES column1, column2 and so on. A `Relation` must return them as c0, c1 and so on. */
 function compileValues(nodes: readonly (readonly Expression[])[], scope: Scope): Relation {
   const rows = nodes.map((row) => row.map((node, i) => ({ ...compile(node, scope), name: `column${i + 1}` })));
   return {

@@ -17,6 +17,7 @@ import type { Typed } from "./typed.js";
  */
 const STEPS_MAX = 500_000;
 
+/** A column's name and type. `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. */
 export interface Column extends Omit<Typed, "sql"> {
   readonly name: string;
   /** Set for a view's text column that SQLite may compute as a number, as it does with `->>`. */
@@ -33,6 +34,7 @@ export interface Relation {
   sql(types: readonly SqlType[]): string;
 }
 
+/** A stored table, or a query whose column types are final. */
 export interface Table {
   readonly sql: string;
   readonly columns: readonly Column[];
@@ -104,14 +106,12 @@ export function isSameName(one: string | undefined, other: string): boolean {
 
 /** Finds a column. An exact spelling is preferred, and otherwise case is ignored, as in SQLite's schemas. */
 export function fieldIn(fields: readonly Field[], table: string | undefined, name: string): Field | undefined {
-  const alike = fields.filter((field) => {
-    return (
-      isSameName(field.name, name) && (table === undefined ? field.isMerged !== true : isSameName(field.table, table))
-    );
-  });
-  const exact = alike.filter((field) => field.name === name);
-  const [found, other] = exact.length > 0 ? exact : alike;
-  if (other === undefined) return found;
+  const isVisible = (field: Field): boolean =>
+    table === undefined ? field.isMerged !== true : isSameName(field.table, table);
+  const matchesIgnoringCase = fields.filter((field) => isSameName(field.name, name) && isVisible(field));
+  const exactMatches = matchesIgnoringCase.filter((field) => field.name === name);
+  const matches = exactMatches.length > 0 ? exactMatches : matchesIgnoringCase;
+  if (matches.length <= 1) return matches[0];
   throw refusal("42702", `column reference "${name}" is ambiguous`, "Qualify it with the name of its table.");
 }
 

@@ -22,68 +22,67 @@ import { requireStable } from "./volatile.js";
 const COLUMNS_MAX = 2000;
 const NOT_FOUND = -1;
 
-type Output = Typed & Column;
+/** A column of the result: its name, its SQLite SQL and its PostgreSQL type. */
+type ResultColumn = Typed & Column;
 
 export function compileSelect(select: Select, order: readonly Sort[], outer: Scope): Relation {
   const scopeBeforeFrom: Scope = { ...outer, outer, fields: [], items: [], windows: select.windows };
   const from = compileFrom(select.from, scopeBeforeFrom);
   const scope = { ...scopeBeforeFrom, fields: from.fields };
-  const columns: Output[] = [];
+  const columns: ResultColumn[] = [];
   for (const item of select.items) {
-    if (columns.push(...compileItem(item, scope)) > COLUMNS_MAX)
-      throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
+    if (item.kind === "star") columns.push(...expandStar(item.table, scope));
+    else columns.push(compileResultColumn(item, scope));
+    if (columns.length > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
   }
   const scopeWithAliases = { ...scope, items: select.items };
   // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
-  const rest = scope.context.isView ? "" : compileClausesAfterFrom(select, order, columns, scopeWithAliases);
+  const laterClauses = scope.context.isView ? "" : compileClausesAfterFrom(select, order, columns, scopeWithAliases);
   return {
     columns,
     sql: (types) => {
       const list = columns.map((column, i) => `${coerce(column, types[i] ?? "text").sql} AS c${i}`);
-      return `SELECT ${select.isDistinct ? "DISTINCT " : ""}${list.join()}${from.sql}${rest}`;
+      return `SELECT ${select.isDistinct ? "DISTINCT " : ""}${list.join()}${from.sql}${laterClauses}`;
     },
   };
 }
 
-/** Compiles one entry of the select list into its result columns. Only `*` produces more than one. */
-function compileItem(item: Item, scope: Scope): Output[] {
-  if (item.kind === "star") {
-    const { table } = item;
-    // `JOIN … USING (id)` merges two `id` columns into one, so a bare `*` leaves out the two originals (`isMerged`).
-    const fields = scope.fields.filter((it) =>
-      table === undefined ? it.isMerged !== true : isSameName(it.table, table),
-    );
-    if (fields.length > 0) return fields.map(({ name, value }) => ({ ...value, name }));
-    throw refusal(
-      "42P01",
-      `FROM has no table for ${table === undefined ? "" : `${table}.`}*`,
-      "Name the table in FROM.",
-    );
-  }
-  const { value, alias } = item;
+/** Lists the columns for `*` or `table.*`. */
+function expandStar(table: string | undefined, scope: Scope): ResultColumn[] {
+  // `JOIN … USING (id)` merges two `id` columns into one, so a bare `*` leaves out the two originals (`isMerged`).
+  const fields = scope.fields.filter((field) =>
+    table === undefined ? field.isMerged !== true : isSameName(field.table, table),
+  );
+  if (fields.length > 0) return fields.map(({ name, value }) => ({ ...value, name }));
+  const star = table === undefined ? "*" : `${table}.*`;
+  throw refusal("42P01", `FROM has no table for ${star}`, "Name the table in FROM.");
+}
+
+function compileResultColumn({ value, alias }: Extract<Item, { kind: "value" }>, scope: Scope): ResultColumn {
   try {
     // A plain column keeps the spelling that its table declares, even if the query uses another case.
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
     const typed = compile(value, scope);
     // `inView` removes the type of a column that PostgreSQL has none for, such as text that is used as a number.
     const result = scope.context.isView ? inView(typed) : typed;
-    return [{ ...result, name: alias ?? declared ?? columnNameOf(value) }];
+    return { ...result, name: alias ?? declared ?? columnNameOf(value) };
   } catch (thrown) {
     // A view may use SQL that only SQLite understands. Such a column is left untyped, and the view stays usable.
     if (!scope.context.isView || !(thrown instanceof AppError)) throw thrown;
-    return [{ sql: "NULL", type: "any", name: alias ?? columnNameOf(value) }];
+    return { sql: "NULL", type: "any", name: alias ?? columnNameOf(value) };
   }
 }
 
 function compileClausesAfterFrom(
   select: Select,
   order: readonly Sort[],
-  columns: readonly Output[],
+  columns: readonly ResultColumn[],
   scope: Scope,
 ): string {
   // SQLite may turn DISTINCT with ORDER BY into GROUP BY, which would evaluate a random column twice.
   if (select.isDistinct && order.length > 0)
     for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
+  // `isFilter` makes a `random()` in the condition run once for each input row.
   const conditionSql = (node: Expression | undefined, { isFilter }: { isFilter: boolean }): string[] =>
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
   const clauses = {
@@ -99,7 +98,7 @@ function compileClausesAfterFrom(
 }
 
 /** In ORDER BY, a name prefers a result column to an input column. */
-function sortKeySql(node: Expression, columns: readonly Output[], scope: Scope): string {
+function sortKeySql(node: Expression, columns: readonly ResultColumn[], scope: Scope): string {
   const position = resultPositionOf(node, columns);
   return position === undefined ? keySql(compile(node, scope)) : String(position);
 }
@@ -108,7 +107,7 @@ function sortKeySql(node: Expression, columns: readonly Output[], scope: Scope):
  * In GROUP BY, a name prefers an input column to a result column. JSON values are grouped by their text, and
  * `requireStable` rejects a key that calls `random()`.
  */
-function groupKeySql(node: Expression, columns: readonly Output[], scope: Scope): string {
+function groupKeySql(node: Expression, columns: readonly ResultColumn[], scope: Scope): string {
   const isInputColumn = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
   const position = isInputColumn ? undefined : resultPositionOf(node, columns.map(jsonAsText));
   if (position === undefined) {

@@ -35,17 +35,27 @@ export function compileBySignature(call: Call, given: readonly Typed[]): Compile
   });
   const sqls = args.map((arg) => arg.sql);
   const [first] = given.map(withDefaultType);
-  // The result type `same` copies the first argument's type with its details: the number of decimal places (`scale`),
-  // and whether an interval is the difference of two times (`isElapsed`).
-  const hasTypeOfFirst = result === "same";
-  const shape = {
-    type: hasTypeOfFirst ? (first?.type ?? "text") : result,
-    scale: hasTypeOfFirst ? first?.scale : decimalPlacesOf(call),
-    isElapsed: hasTypeOfFirst && first?.isElapsed,
-  };
-  if (sql.includes("(#)")) return { ...shape, sql, aggregated: sqls };
-  // `$1` stands for the first argument, and `$*` for all arguments.
-  return { ...shape, sql: sql.replace(/\$(\d|\*)/g, (_, at: string) => sqls[Number(at) - 1] ?? sqls.join()) };
+  const resultType = resultTypeOf(call, result, first);
+  const isAggregate = sql.includes("(#)");
+  if (isAggregate) return { ...resultType, sql, aggregated: sqls };
+  return { ...resultType, sql: fillTemplate(sql, sqls) };
+}
+
+/**
+ * The declared result `same` copies the first argument's type with its details: the number of decimal places (`scale`),
+ * and whether an interval is the difference of two times (`isElapsed`).
+ */
+function resultTypeOf(call: Call, declared: Signature["result"], first: Typed | undefined): Omit<Typed, "sql"> {
+  if (declared === "same") return { type: first?.type ?? "text", scale: first?.scale, isElapsed: first?.isElapsed };
+  return { type: declared, scale: decimalPlacesOf(call), isElapsed: false };
+}
+
+/** Replaces `$1` with the first argument, `$2` with the second, and `$*` with all arguments. */
+function fillTemplate(template: string, argumentSqls: readonly string[]): string {
+  return template.replace(/\$(\d|\*)/g, (_, position: string) => {
+    const numberedArgument = position === "*" ? undefined : argumentSqls[Number(position) - 1];
+    return numberedArgument ?? argumentSqls.join();
+  });
 }
 
 /** Returns the number of decimal places in a call's result, or undefined if the query's text does not determine it. */

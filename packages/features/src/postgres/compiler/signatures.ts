@@ -13,6 +13,8 @@
  *   (#)    the arguments of an aggregate or window function, with their clauses
  *
  * For example, the line `round|trunc(numeric) numeric = patina_@($1, 0)` turns `trunc(x)` into `patina_trunc(x, 0)`.
+ * The `patina_` functions are added to SQLite, to provide PostgreSQL's behaviour. Arrays are held as JSON text, and the
+ * parser turns `a LIKE b` into a call of `operator like`, whose third argument is the escape character.
  */
 import type { SqlType } from "../values/sql-types.js";
 
@@ -158,14 +160,16 @@ const SQLITE = `
   unicode(text) int8
   likely|unlikely(*) same`;
 
+/** Captures a line's names, argument types, result type and optional SQL. */
+const LINE = /^ +(.+?)\((.*?)\) (\S+)(?: = (.+))?$/gm;
+const CALL_WITH_SAME_NAME = "@($*)";
+
 export const SIGNATURES: ReadonlyMap<string, readonly Signature[]> = readSignatures();
 
 function readSignatures(): Map<string, Signature[]> {
   const signatures = new Map<string, Signature[]>();
-  const lines = (AGGREGATES + NUMBERS + TEXTS + TIMES + CATALOGS + SQLITE).matchAll(
-    /^ +(.+?)\((.*?)\) (\S+)(?: = (.+))?$/gm,
-  );
-  for (const [, names = "", list = "", result, sql = "@($*)"] of lines) {
+  const lines = (AGGREGATES + NUMBERS + TEXTS + TIMES + CATALOGS + SQLITE).matchAll(LINE);
+  for (const [, names = "", list = "", result, sql = CALL_WITH_SAME_NAME] of lines) {
     const takes = list.split(", ").filter((type) => type !== "" && type !== "…");
     for (const name of names.split("|")) {
       const signature = { takes, repeats: list.endsWith("…"), result, sql: sql.replace("@", name) } as Signature;

@@ -36,18 +36,22 @@ function compileSource(source: Source, scope: Scope): From {
       const { sql, columns } = tableFrom(scope.context.query(source.query, { ...scope, fields: [] }));
       return aliased({ sql: `(${sql})`, columns }, source.alias, scope, "compiled");
     }
-    const { schema = "", name, alias } = source;
-    const withQuery = schema === "" ? scope.named.get(foldName(name)) : undefined;
-    if (withQuery !== undefined) return aliased(withQuery, alias, scope, "compiled");
-    const schemaExists = ["", "public", "pg_catalog", "information_schema", "main"].includes(schema);
-    // SQLite has no such schemas, so `information_schema.tables` is a view called `information_schema_tables`.
-    const table = schemaExists
-      ? scope.context.tableOf(schema === "information_schema" ? `${schema}_${name}` : name)
-      : undefined;
-    if (table !== undefined) return aliased(table, alias, scope, "stored");
-    const cause = `relation "${schema === "" ? "" : `${schema}.`}${name}" does not exist`;
-    throw refusal("42P01", cause, "The tables are listed in information_schema.tables.");
+    return compileNamedTable(source.schema ?? "", source.name, source.alias, scope);
   });
+}
+
+/** Looks for a WITH query of this name, and then for a table or view. `schema` is "" for an unqualified name. */
+function compileNamedTable(schema: string, name: string, alias: Alias, scope: Scope): From {
+  const withQuery = schema === "" ? scope.named.get(foldName(name)) : undefined;
+  if (withQuery !== undefined) return aliased(withQuery, alias, scope, "compiled");
+  const schemaExists = ["", "public", "pg_catalog", "information_schema", "main"].includes(schema);
+  // SQLite has no such schemas, so `information_schema.tables` is a view called `information_schema_tables`.
+  const sqliteName = schema === "information_schema" ? `${schema}_${name}` : name;
+  const table = schemaExists ? scope.context.tableOf(sqliteName) : undefined;
+  if (table !== undefined) return aliased(table, alias, scope, "stored");
+  const fullName = schema === "" ? name : `${schema}.${name}`;
+  const cause = `relation "${fullName}" does not exist`;
+  throw refusal("42P01", cause, "The tables are listed in information_schema.tables.");
 }
 
 /**
@@ -57,16 +61,9 @@ function compileSource(source: Source, scope: Scope): From {
 function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "stored" | "compiled"): From {
   const table = newName(scope);
   const isStored = kind === "stored";
-  const read = ({ name, needsCast = false, ...shape }: Column, i: number): Typed => {
-    const columnSql = isStored ? `${table}.${quoteName(name)}` : `${table}.c${i}`;
-    // Normalise stored times, because they come in many formats whose text does not sort chronologically.
-    if (isStored && isTime(shape.type))
-      return { ...shape, stored: columnSql, sql: `patina_time(${columnSql}, '${shape.type}')` };
-    // A view's text column that SQLite may compute as a number is cast to text. It then behaves like a JSON `member`
-    // from `->>`: it may still be mixed with numbers (it is `loose`), and `native` keeps its original value.
-    if (needsCast) return { ...shape, sql: `CAST(${columnSql} AS TEXT)`, loose: "member", native: columnSql };
-    // A stored text `column` may be mixed with numbers too, as in SQLite, although PostgreSQL would reject that.
-    return { ...shape, sql: columnSql, loose: isStored && shape.type === "text" ? "column" : shape.loose };
+  const read = ({ name, ...column }: Column, i: number): Typed => {
+    const sqliteName = isStored ? quoteName(name) : `c${i}`;
+    return columnValue(column, `${table}.${sqliteName}`, isStored);
   };
   const fields = columns.map((column, i) => ({
     table: alias.name,
@@ -74,6 +71,25 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "sto
     value: read(column, i),
   }));
   return { sql: `${sql} AS ${table}`, fields };
+}
+
+/**
+ * Returns the expression that reads a column, with its type. Text that is marked `loose` may be mixed with numbers, as
+ * in `port > 80`, which SQLite allows and PostgreSQL does not.
+ */
+function columnValue(column: Omit<Column, "name">, rawSql: string, isStored: boolean): Typed {
+  const { needsCast = false, ...typeInfo } = column;
+  if (isStored && isTime(typeInfo.type)) {
+    // Normalise stored times, because they come in many formats whose text does not sort chronologically.
+    return { ...typeInfo, stored: rawSql, sql: `patina_time(${rawSql}, '${typeInfo.type}')` };
+  }
+  if (needsCast) {
+    // A view's column such as `meta ->> 'cpus'` is text for PostgreSQL, but SQLite may compute a number. Like any JSON
+    // member, it is read as text, and `native` keeps the original value for use with numbers.
+    return { ...typeInfo, sql: `CAST(${rawSql} AS TEXT)`, loose: "member", native: rawSql };
+  }
+  const isStoredText = isStored && typeInfo.type === "text";
+  return { ...typeInfo, sql: rawSql, loose: isStoredText ? "column" : typeInfo.loose };
 }
 
 function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
@@ -90,9 +106,9 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
     return oneColumnTable(`generate_series(${args.map((arg) => coerce(arg, "int8").sql).join()})`, "int8");
   }
   const [first, second] = args;
-  const item = first === undefined ? undefined : itemOf(typeOf(first));
-  if (call.name === "unnest" && item !== undefined && second === undefined)
-    return oneColumnTable(`json_each(${first?.sql})`, item);
+  const arrayItemType = first === undefined ? undefined : itemOf(typeOf(first));
+  if (call.name === "unnest" && arrayItemType !== undefined && second === undefined)
+    return oneColumnTable(`json_each(${first?.sql})`, arrayItemType);
   const table = /^(json_each|json_tree|pragma_\w+)$/.test(call.name) ? scope.context.tableOf(call.name) : undefined;
   if (table !== undefined) {
     const argumentsSql = args.map((arg) => withDefaultType(arg).sql).join();

@@ -9,7 +9,7 @@ import { refusal, unsupported } from "../refusals.js";
 import type { Call } from "../syntax/tree.js";
 import { isNumber } from "../values/sql-types.js";
 import { castTo } from "./casts.js";
-import { oneOf } from "./common-type.js";
+import { commonShape, oneOf } from "./common-type.js";
 import { compileOperator } from "./operators.js";
 import type { Scope } from "./scope.js";
 import type { CompiledCall } from "./signature-calls.js";
@@ -53,13 +53,17 @@ export function compileSpecialCall(
 }
 
 function compileFormat(format: Typed, values: readonly Typed[]): Typed {
-  // A format that is not a literal cannot be checked. A lone `%` stands in for it, so that it is rejected below.
-  const text = format.literal ?? "%";
+  const unsupportedFormat = (): Error => unsupported("this format", "Give a literal with only %s, or use printf.");
+  const text = format.literal;
+  if (typeof text !== "string") throw unsupportedFormat(); // Only a literal can be checked.
+  const withoutEscapedPercents = text.replaceAll("%%", "");
   // Only SQLite's `format` has specifiers such as `%d`, so the client must mean that function.
-  if (/%[-+ #,\d.]*[dfegxXoqQc]/.test(text.replaceAll("%%", "")))
+  const hasSqliteSpecifier = /%[-+ #,\d.]*[dfegxXoqQc]/.test(withoutEscapedPercents);
+  if (hasSqliteSpecifier)
     return { sql: `printf(${[format, ...values].map((value) => withDefaultType(value).sql).join()})`, type: "text" };
-  if (!/^(?:[^%]|%[s%])*$/.test(text)) throw unsupported("this format", "Give a literal with only %s, or use printf.");
-  const placeholderCount = text.replaceAll("%%", "").split("%s").length - 1;
+  const hasOnlyStringSpecifiers = /^(?:[^%]|%[s%])*$/.test(text);
+  if (!hasOnlyStringSpecifiers) throw unsupportedFormat();
+  const placeholderCount = withoutEscapedPercents.split("%s").length - 1;
   if (placeholderCount > values.length)
     throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");
   // SQLite's `printf` returns NULL instead of an empty string.
@@ -78,15 +82,15 @@ function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Ty
   const isUnsignedLiteral = /^\d+$/.test(offset);
   const turnsIntoLead = name === "lag" && !isUnsignedLiteral;
   const possibleResults = fallback === undefined ? [value] : [value, fallback];
-  // Only the callback sees the SQL of the converted values, so it collects the arguments.
-  const aggregated: string[] = [];
-  const result = oneOf(possibleResults, ([valueSql = "", fallbackSql]) => {
-    aggregated.push(valueSql, turnsIntoLead ? `-(${offset})` : offset);
-    if (fallbackSql !== undefined)
-      aggregated.push(isUnsignedLiteral ? fallbackSql : nullIfOffsetIsNull(offset, fallbackSql));
-    return `${turnsIntoLead ? "lead" : name}(#)`;
-  });
-  return { ...result, aggregated };
+  const common = commonShape(possibleResults);
+  const type = common.type === "unknown" ? "text" : common.type;
+
+  const argumentSqls = [coerce(value, type).sql, turnsIntoLead ? `-(${offset})` : offset];
+  if (fallback !== undefined) {
+    const fallbackSql = coerce(fallback, type).sql;
+    argumentSqls.push(isUnsignedLiteral ? fallbackSql : nullIfOffsetIsNull(offset, fallbackSql));
+  }
+  return { ...common, type, sql: `${turnsIntoLead ? "lead" : name}(#)`, aggregated: argumentSqls };
 }
 
 /** Makes the default NULL if the offset is NULL. SQLite would otherwise return the default, unlike PostgreSQL. */

@@ -10,7 +10,7 @@ import type { SqlType } from "../values/sql-types.js";
 import { assertReturnable } from "./casts.js";
 import { compileExpression } from "./expressions.js";
 import { compileQuery } from "./queries.js";
-import { type Column, type Context, type Table, tableFrom } from "./scope.js";
+import { type Column, type Context, type Scope, type Table, tableFrom } from "./scope.js";
 
 export interface Compiled extends Table {
   /** The types of the parameters, which are called :p1, :p2 and so on in the generated SQL. */
@@ -47,7 +47,11 @@ function compileWhole(query: Query, inputs: Omit<Context, "expression" | "query"
     // The compiler's parts call each other through the context, to avoid circular imports.
     expression: compileExpression,
     query: compileQuery,
+    // Counters for generating unique aliases, and for limiting the query's size and nesting.
     used: { names: 0, steps: 0, depth: 0 },
   };
-  return tableFrom(compileQuery(query, { context, outer: undefined, fields: [], named: new Map(), items: [] }));
+  // No enclosing query, input columns, WITH queries or select aliases are visible yet.
+  const emptyScope: Scope = { context, outer: undefined, fields: [], named: new Map(), items: [] };
+  // `tableFrom` settles the columns' types, and writes the final SQL.
+  return tableFrom(compileQuery(query, emptyScope));
 }

@@ -34,7 +34,7 @@ export class ExpressionReader implements ExpressionParser {
   readonly cursor: Cursor;
   readonly readQuery: () => Query;
   /** Set while the right operand of `->` or `->>` is being parsed. */
-  #isInKey = false;
+  #isInJsonKey = false;
 
   constructor(cursor: Cursor, readQuery: () => Query) {
     this.cursor = cursor;
@@ -69,7 +69,7 @@ export class ExpressionReader implements ExpressionParser {
    */
   #readArrowsEarly(operand: Expression): Expression {
     // In `meta -> 'a' ->> 'b'`, the second arrow applies to `meta -> 'a'`, so the key 'a' must not take it.
-    if (this.#isInKey) return operand;
+    if (this.#isInJsonKey) return operand;
     let result = operand;
     while (ARROW.test(this.cursor.word())) result = this.#readOperation(result, ABOVE_ARITHMETIC);
     return result;
@@ -77,13 +77,7 @@ export class ExpressionReader implements ExpressionParser {
 
   /** Parses an operator and its right side. `rightLevel` is the lowest precedence that the right side may contain. */
   #readOperation(operand: Expression, rightLevel: number): Expression {
-    if (this.cursor.take("not")) {
-      if (this.cursor.take("null")) return not(binary("is", operand, { kind: "null" }));
-      // Otherwise NOT must be followed by another operator of its own level, such as BETWEEN, IN or LIKE.
-      const levelOfNot = rightLevel - 1;
-      if (nextOperatorLevel(this.cursor) !== levelOfNot || this.cursor.word() === "not") throw this.cursor.unexpected();
-      return not(this.#readOperation(operand, rightLevel));
-    }
+    if (this.cursor.take("not")) return not(this.#readAfterNot(operand, rightLevel));
     const { value: word } = this.cursor.next();
     switch (word) {
       case "::":
@@ -103,32 +97,39 @@ export class ExpressionReader implements ExpressionParser {
       case "is":
         return this.#readIs(operand, rightLevel);
       case "between":
-        if (/^a?symmetric$/.test(this.cursor.word()))
-          throw unsupported(
-            `BETWEEN ${this.cursor.word().toUpperCase()}`,
-            "Put the bounds in order with least and greatest.",
-          );
-        return {
-          kind: "between",
-          operand,
-          low: this.cursor.until("and", () => this.read(rightLevel)),
-          high: this.read(rightLevel),
-        };
+        return this.#readBetween(operand, rightLevel);
       case "in":
         return this.cursor.inParentheses(() => {
           if (this.cursor.isAtQuery()) return { kind: "in-query", operand, query: this.readQuery() };
           return { kind: "in", operand, items: this.cursor.word() === ")" ? [] : this.list() };
         });
-      case "operator":
+      case "operator": {
+        // `a OPERATOR(pg_catalog.+) b` is the schema-qualified spelling of `a + b`.
         this.cursor.expect("(", "pg_catalog", ".");
-        return this.#readBinary(
-          this.cursor.until(")", () => this.cursor.next().value),
-          operand,
-          rightLevel,
-        );
+        const symbol = this.cursor.until(")", () => this.cursor.next().value);
+        return this.#readBinary(symbol, operand, rightLevel);
+      }
       default:
         return this.#readBinary(word, operand, rightLevel);
     }
+  }
+
+  /** After an operand, NOT is followed by NULL, or by an operator of its own level such as BETWEEN, IN or LIKE. */
+  #readAfterNot(operand: Expression, rightLevel: number): Expression {
+    if (this.cursor.take("null")) return binary("is", operand, { kind: "null" });
+    const levelOfNot = rightLevel - 1;
+    const isNegatable = nextOperatorLevel(this.cursor) === levelOfNot && this.cursor.word() !== "not";
+    if (!isNegatable) throw this.cursor.unexpected();
+    return this.#readOperation(operand, rightLevel);
+  }
+
+  #readBetween(operand: Expression, rightLevel: number): Expression {
+    const modifier = this.cursor.word();
+    if (modifier === "symmetric" || modifier === "asymmetric")
+      throw unsupported(`BETWEEN ${modifier.toUpperCase()}`, "Put the bounds in order with least and greatest.");
+    const low = this.cursor.until("and", () => this.read(rightLevel));
+    const high = this.read(rightLevel);
+    return { kind: "between", operand, low, high };
   }
 
   #readIs(operand: Expression, rightLevel: number): Expression {
@@ -136,32 +137,35 @@ export class ExpressionReader implements ExpressionParser {
     const hasDistinctFrom = this.cursor.take("distinct", "from");
     // Each of the two negates the test, so IS NOT DISTINCT FROM is a plain IS.
     const isNegated = hasNot !== hasDistinctFrom;
-    // After DISTINCT FROM, these words are ordinary column names.
-    if (this.cursor.word(-1) !== "from" && /^(document|normalized|nfk?[cd])$/.test(this.cursor.word()))
+    // Reject the XML and Unicode tests, such as IS DOCUMENT. After DISTINCT FROM, these words are column names.
+    if (!hasDistinctFrom && /^(document|normalized|nfk?[cd])$/.test(this.cursor.word()))
       throw unsupported(`IS ${this.cursor.word().toUpperCase()}`);
     const test = binary("is", operand, this.cursor.take("unknown") ? { kind: "null" } : this.read(rightLevel));
     return isNegated ? not(test) : test;
   }
 
   #readBinary(word: string, operand: Expression, rightLevel: number): Expression {
+    // `!~` negates the regular expression match `~`, and `!~~` negates `~~` (LIKE).
     if (word.startsWith("!~")) return not(this.#readBinary(word.slice(1), operand, rightLevel));
     const operator = Object.hasOwn(SYNONYMS, word) ? (SYNONYMS[word] ?? word) : word;
     const quantifier = this.cursor.takeOne("any", "some", "all");
-    if (quantifier !== undefined) {
-      // `= ANY` means IN, and `<> ALL` means NOT IN. SQLite has no equivalent of the other combinations.
-      if (operator !== (quantifier === "all" ? "<>" : "=")) {
-        throw unsupported(`${operator} ${quantifier}`.toUpperCase(), "Use = ANY, <> ALL or EXISTS.");
-      }
-      const test = this.cursor.inParentheses((): Expression => {
-        if (this.cursor.isAtQuery()) return { kind: "in-query", operand, query: this.readQuery() };
-        return { kind: "in-array", operand, array: this.read() };
-      });
-      return quantifier === "all" ? not(test) : test;
-    }
+    if (quantifier !== undefined) return this.#readAnyOrAll(operand, operator, quantifier);
     const right = ARROW.test(operator) ? this.#readJsonKey(rightLevel) : this.read(rightLevel);
     if (operator !== "like" && operator !== "ilike") return binary(operator, operand, right);
     const escape: Expression = this.cursor.take("escape") ? this.read(rightLevel) : { kind: "string", text: "\\" };
     return call(`operator ${operator}`, operand, right, escape);
+  }
+
+  /** `= ANY (…)` means IN, and `<> ALL (…)` means NOT IN. SQLite has no equivalent of the other combinations. */
+  #readAnyOrAll(operand: Expression, operator: string, quantifier: string): Expression {
+    const supportedOperator = quantifier === "all" ? "<>" : "=";
+    if (operator !== supportedOperator)
+      throw unsupported(`${operator} ${quantifier}`.toUpperCase(), "Use = ANY, <> ALL or EXISTS.");
+    const test = this.cursor.inParentheses((): Expression => {
+      if (this.cursor.isAtQuery()) return { kind: "in-query", operand, query: this.readQuery() };
+      return { kind: "in-array", operand, array: this.read() };
+    });
+    return quantifier === "all" ? not(test) : test;
   }
 
   /**
@@ -169,11 +173,11 @@ export class ExpressionReader implements ExpressionParser {
    */
   #readJsonKey(rightLevel: number): Expression {
     const next = this.cursor.peek();
-    const wasInKey = this.#isInKey;
-    this.#isInKey = true;
+    const wasInKey = this.#isInJsonKey;
+    this.#isInJsonKey = true;
     const isTextKey = next?.kind === "string" && Number.isNaN(Number(next.value));
     const key = this.read(isTextKey ? ABOVE_ARITHMETIC : rightLevel);
-    this.#isInKey = wasInKey;
+    this.#isInJsonKey = wasInKey;
     return key;
   }
 }

@@ -6,7 +6,8 @@
  * This is a recursive-descent parser, in which each method reads the part of the grammar that it is named after.
  *
  * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
- * `read` and then requires the token `end`.
+ * `read` and then requires the token `end`. `word(n)` peeks n tokens further, `takeOne` consumes one of several
+ * alternatives, `list` reads items separated by commas, and `deeper` enforces the limit on nesting.
  */
 import { AppError } from "@patina/base";
 import { unsupported } from "../refusals.js";
@@ -53,9 +54,8 @@ class QueryReader {
       const isRecursive = hasWith && this.#cursor.take("recursive");
       const named = hasWith ? this.#cursor.list(() => this.#withQuery()) : [];
       // INTERSECT binds more tightly than UNION and EXCEPT.
-      const body = this.#setOperations(["union", "except"], () =>
-        this.#setOperations(["intersect"], () => this.#body()),
-      );
+      const readIntersection = (): Body => this.#setOperations(["intersect"], () => this.#body());
+      const body = this.#setOperations(["union", "except"], readIntersection);
       return {
         kind: "query",
         isRecursive,
@@ -155,7 +155,8 @@ class QueryReader {
   }
 
   #sourceWithJoins(): Source {
-    for (let left = this.#source(); ;) {
+    let left = this.#source();
+    for (;;) {
       const isNatural = this.#cursor.take("natural");
       const side = this.#cursor.takeOne("inner", "cross", "left", "right", "full");
       if (side === undefined && !isNatural && this.#cursor.word() !== "join") return left;
@@ -168,20 +169,30 @@ class QueryReader {
     }
   }
 
+  /** Parses one operand of FROM or JOIN. */
   #source(): Source {
-    if (this.#cursor.word() === "(") {
-      // Look past all opening parentheses to tell a subquery from a parenthesised join.
-      let ahead = 1;
-      while (this.#cursor.word(ahead) === "(") ahead++;
-      if (!this.#cursor.isAtQuery(ahead))
-        return this.#cursor.inParentheses(() => this.#cursor.deeper(() => this.#sourceWithJoins()));
+    return this.#cursor.word() === "(" ? this.#subqueryOrNestedJoin() : this.#tableOrFunction();
+  }
+
+  #subqueryOrNestedJoin(): Source {
+    // Look past all opening parentheses to tell `((SELECT …))` from `((a JOIN b) JOIN c)`.
+    let ahead = 1;
+    while (this.#cursor.word(ahead) === "(") ahead++;
+    if (this.#cursor.isAtQuery(ahead))
       return { kind: "query", query: this.#cursor.inParentheses(() => this.query()), alias: this.#alias("") };
-    }
+    return this.#cursor.inParentheses(() => this.#cursor.deeper(() => this.#sourceWithJoins()));
+  }
+
+  #tableOrFunction(): Source {
     if (!this.#cursor.isAtName()) throw this.#cursor.unexpected();
     if (this.#cursor.word() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
     // Keep only the last two parts of a qualified name, which drops the name of the database.
-    let [schema, name]: [string | undefined, string] = [undefined, this.#cursor.name()];
-    while (this.#cursor.take(".")) [schema, name] = [name, this.#cursor.name()];
+    let schema: string | undefined;
+    let name = this.#cursor.name();
+    while (this.#cursor.take(".")) {
+      schema = name;
+      name = this.#cursor.name();
+    }
     if (this.#cursor.word() === "(")
       return { kind: "function", call: readCall(this.#expressions, name), alias: this.#alias(name) };
     // INDEXED is not reserved, so it must not be mistaken for an alias in INDEXED BY.

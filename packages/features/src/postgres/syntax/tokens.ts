@@ -20,6 +20,7 @@ const DOLLAR_QUOTE = /\$(?:[A-Za-z_]\w*)?\$/y;
 const WORD = /[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*/y;
 const NUMBER = /0x[\da-f]+|(?:\d+(?:_\d+)*(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?/iy;
 const PARAMETER = /\$\d+/y;
+/** An operator of several characters, such as `::`, `->>` or `<=`, or else any single character (`[^]`). */
 const SYMBOL = /::|->>?|#>>?|!?~~?\*?|<[=><@]|>[=>]|[!=]=|\|\||&&|@[>@]|[^]/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f", "\\": "\\", "'": "'" };
 
@@ -44,16 +45,21 @@ function matchAt(pattern: RegExp, sql: string, at: number): string {
 /** Skips whitespace and comments, and returns the position of the next token. */
 function afterBlanks(sql: string, start: number): number {
   let at = start;
-  for (let commentDepth = 0; at < sql.length;) {
-    const opens = sql.startsWith("/*", at);
-    if (opens || (commentDepth > 0 && sql.startsWith("*/", at))) {
-      commentDepth += opens ? 1 : -1;
+  let commentDepth = 0;
+  while (at < sql.length) {
+    if (sql.startsWith("/*", at)) {
+      commentDepth++;
       at += 2;
-      continue;
+    } else if (commentDepth > 0 && sql.startsWith("*/", at)) {
+      commentDepth--;
+      at += 2;
+    } else if (commentDepth > 0) {
+      at++;
+    } else {
+      const blank = matchAt(BLANK, sql, at);
+      if (blank === "") break;
+      at += blank.length;
     }
-    const length = commentDepth > 0 ? 1 : matchAt(BLANK, sql, at).length;
-    if (length === 0) break;
-    at += length;
   }
   return at;
 }
@@ -83,15 +89,18 @@ function unquoted(sql: string, start: number): Scanned {
   const word = matchAt(WORD, sql, start);
   if (word !== "") return ["word", foldName(word), start + word.length];
   const number = matchAt(NUMBER, sql, start);
-  const text = number || matchAt(PARAMETER, sql, start);
-  if (text === "") {
-    const symbol = matchAt(SYMBOL, sql, start);
-    return ["symbol", symbol, start + symbol.length];
-  }
+  if (number !== "") return ["number", number.toLowerCase().replaceAll("_", ""), checkedEndOf(number, sql, start)];
+  const parameter = matchAt(PARAMETER, sql, start);
+  if (parameter !== "") return ["parameter", parameter.slice(1), checkedEndOf(parameter, sql, start)];
+  const symbol = matchAt(SYMBOL, sql, start);
+  return ["symbol", symbol, start + symbol.length];
+}
+
+/** Returns where a number or parameter ends. Rejects `10ms`, in which `ms` would otherwise silently become an alias. */
+function checkedEndOf(text: string, sql: string, start: number): number {
   const end = start + text.length;
-  // Reject input such as `10ms`, in which `ms` would otherwise silently become an alias.
   if (matchAt(WORD, sql, end) !== "") throw refusal("42601", `trailing junk after ${text}`, "Put a space after it.");
-  return number === "" ? ["parameter", text.slice(1), end] : ["number", number.toLowerCase().replaceAll("_", ""), end];
+  return end;
 }
 
 /**

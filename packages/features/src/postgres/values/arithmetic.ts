@@ -100,8 +100,10 @@ export function quotientOf(left: Decimal, right: Decimal): number {
   // Adding 0 turns -0 into 0.
   if (isSafe(one) && isSafe(other)) return Number(one) / Number(other) + 0;
   // The operands do not fit into doubles exactly, so divide them as integers, with extra digits for the fraction.
-  const finer = left.exponent - QUOTIENT_DIGITS;
-  return Number(nearest({ digits: digitsAt(left, finer) / right.digits, exponent: finer - right.exponent }));
+  const paddedExponent = left.exponent - QUOTIENT_DIGITS;
+  const paddedDividend = digitsAt(left, paddedExponent);
+  const quotient: Decimal = { digits: paddedDividend / right.digits, exponent: paddedExponent - right.exponent };
+  return Number(nearest(quotient));
 }
 
 /** Applies any operator other than division, with an exact result. */
@@ -113,7 +115,9 @@ export function applyToDecimals(operator: string, left: Decimal, right: Decimal)
 
 /** Converts a decimal to the nearest value that SQLite can hold. */
 export function nearest({ digits, exponent }: Decimal): number | bigint {
-  if (exponent === 0 && BigInt.asIntN(64, digits) === digits) return digits;
+  const isInt64 = exponent === 0 && BigInt.asIntN(64, digits) === digits;
+  if (isInt64) return digits;
+  // 125 × 10^-2 is computed as 125 / 100 if doubles hold both numbers exactly. Otherwise its text is parsed.
   const power = POWERS[-exponent];
   if (power !== undefined && isSafe(digits)) return Number(digits) / power;
   return inNumericRange(Number(`${digits}e${exponent}`), digits === 0n);
@@ -124,7 +128,9 @@ export function nearest({ digits, exponent }: Decimal): number | bigint {
  * with microseconds needs that many.
  */
 export function withoutNoise(value: number | bigint): number | bigint {
-  return typeof value === "bigint" || Number(value.toPrecision(16)) === value ? value : Number(value.toPrecision(15));
+  if (typeof value === "bigint") return value;
+  const fitsIn16Digits = Number(value.toPrecision(16)) === value;
+  return fitsIn16Digits ? value : Number(value.toPrecision(15)); // 0.30000000000000004 becomes 0.3.
 }
 
 /**
@@ -136,7 +142,8 @@ export function decimalResult(operator: string, left: Value, right: Value, scale
   const result = nearest(exact);
   if (scale === undefined) return withoutNoise(result);
   // A column may hold more digits than its type allows.
-  return -exact.exponent > scale ? roundDecimal(Number(result), scale) : result;
+  const decimalPlaces = -exact.exponent;
+  return decimalPlaces > scale ? roundDecimal(Number(result), scale) : result;
 }
 
 /**

@@ -35,6 +35,7 @@ function daysSinceMonday(time: string): number {
   return (dayOf(time).getUTCDay() + 6) % 7;
 }
 
+/** Implements `extract`. `dow` and `isodow` are the day of the week, from Sunday as 0 and from Monday as 1. */
 export function fieldOf(field: string, time: string): number {
   if (field === "epoch") return Number(microsOf(time)) / 1e6;
   if (field === "second") return Number(time.slice(17)); // Includes the fraction.
@@ -62,9 +63,15 @@ export function truncateTime(field: string, time: string): string {
   return time.slice(0, end) + START.slice(end);
 }
 
+/**
+ * Matches one piece of a format: quoted text, a supported pattern, or any other letter, quote or backslash, which is
+ * then rejected. The lookaheads keep a longer, unsupported pattern such as SSSS from being read as SS twice.
+ */
+const FORMAT_PIECE = /"([^"\\]*)"|YYYY(?!Y)|MM|DD(?!D)|HH24|MI|SS(?!S)|[a-z"\\]/gi;
+
+/** Implements `to_char`. For example, the format `DD.MM. "at" HH24:MI` gives `01.03. at 10:00`. */
 export function formatTime(time: string, format: string): string {
-  // Match quoted text, a supported pattern, or any other letter, quote or backslash, which is then rejected.
-  return format.replace(/"([^"\\]*)"|YYYY(?!Y)|MM|DD(?!D)|HH24|MI|SS(?!S)|[a-z"\\]/gi, (pattern, quoted?: string) => {
+  return format.replace(FORMAT_PIECE, (pattern, quoted?: string) => {
     if (quoted !== undefined) return quoted;
     // A pattern must be entirely in upper case or entirely in lower case.
     const field = /^[A-Z\d]+$|^[a-z\d]+$/.test(pattern) ? PATTERNS.get(pattern.toUpperCase()) : undefined;

@@ -7,8 +7,10 @@ import { refusal, unsupported } from "../refusals.js";
 /** Rounds a `numeric`: halves go away from zero. It works on the decimal digits, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
   const scaled = shift(Math.abs(value), digits);
-  // A value beyond the safe integers has no fraction left to round. Adding 0 turns -0 into 0.
-  return scaled < Number.MAX_SAFE_INTEGER ? Math.sign(value) * shift(round(scaled), -digits) + 0 : value;
+  const mayHaveFraction = scaled < Number.MAX_SAFE_INTEGER;
+  if (!mayHaveFraction) return value;
+  const magnitude = shift(round(scaled), -digits);
+  return Math.sign(value) * magnitude + 0; // Adding 0 turns -0 into 0.
 }
 
 /** Moves the decimal point to the right by changing the exponent, because multiplying would add a rounding error. */
@@ -20,14 +22,15 @@ function shift(value: number, digits: number): number {
 /** Rounds a `double precision`: halves go to the nearest even integer. */
 export function roundFloat(value: number): number {
   const rounded = Math.round(value);
-  return rounded - value === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
+  const roundedHalfUpToOdd = rounded - value === 0.5 && rounded % 2 !== 0;
+  return roundedHalfUpToOdd ? rounded - 1 : rounded;
 }
 
 export function floatText(value: number): string {
   const size = Math.abs(value);
   if (size === 0 || size === Infinity || (size >= 1e-4 && size < 1e15)) return String(value);
   // PostgreSQL pads the exponent to two digits, as in `1e-05`.
-  return value.toExponential().replace(/e([-+])(\d)$/, "e$10$2");
+  return value.toExponential().replace(/e([-+])(\d)$/, (_, sign: string, digit: string) => `e${sign}0${digit}`);
 }
 
 /**

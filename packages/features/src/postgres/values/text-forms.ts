@@ -1,5 +1,6 @@
 /**
- * Converts between PostgreSQL's text form of each type and the SQLite value that represents it (see `sql-types.ts`).
+ * Converts between PostgreSQL's text form of each type and the SQLite value that represents it. A boolean is held as
+ * 0n or 1n, a time as UTC text, an interval as microseconds, and an array as JSON text, so `{1,2}` becomes `[1,2]`.
  * The PostgreSQL listener uses `fromText` for literals and parameters, `toText` for result cells, and `cast` for casts
  * while a query runs.
  */
@@ -17,10 +18,13 @@ const ARRAY_ITEM = /\s*(?:"((?:[^"\\]|\\.)*)"\s*|([^,{}"\\\s][^,{}"\\]*))(?:,|$)
 
 export function fromText(text: string, type: SqlType): Value {
   const item = itemOf(type);
-  if (item !== undefined) return arrayOf(itemsIn(text).map((it) => (it === null ? null : fromText(it, item))));
-  if (type === "date") return timeText(microsOf(text, false)).slice(0, 10);
-  if (isTime(type)) return timeText(microsOf(text, type === "timestamptz"));
-  const value = scalarOf(text, type);
+  if (item !== undefined) return arrayOf(splitArrayText(text).map((it) => (it === null ? null : fromText(it, item))));
+  if (isTime(type)) {
+    const appliesUtcOffset = type === "timestamptz";
+    const time = timeText(microsOf(text, appliesUtcOffset));
+    return type === "date" ? time.slice(0, "YYYY-MM-DD".length) : time;
+  }
+  const value = parseScalar(text, type);
   if (value !== undefined) return value;
   throw refusal(
     "22P02",
@@ -30,7 +34,7 @@ export function fromText(text: string, type: SqlType): Value {
 }
 
 /** Returns undefined if the text is not valid for the type. */
-function scalarOf(text: string, type: SqlType): Value | undefined {
+function parseScalar(text: string, type: SqlType): Value | undefined {
   const word = text.trim().toLowerCase();
   switch (type) {
     case "bool":
@@ -41,7 +45,7 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
       return /^[-+]?\d{1,40}$/.test(word) ? checkedInt64(BigInt(word)) : undefined;
     case "numeric":
     case "float8":
-      return fractionOf(word, type);
+      return parseNumber(word, type);
     case "json":
       parsedJson(text); // Throws if the text is not valid JSON.
       return text;
@@ -57,11 +61,12 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
   }
 }
 
-function fractionOf(word: string, type: "numeric" | "float8"): Value | undefined {
+function parseNumber(word: string, type: "numeric" | "float8"): Value | undefined {
   if (word === "nan") throw unsupported("NaN", "Use NULL.");
   if (/^[-+]?inf(inity)?$/.test(word)) {
     const infinity = word.startsWith("-") ? -Infinity : Infinity;
-    return type === "numeric" ? inNumericRange(infinity) : infinity;
+    if (type === "numeric") inNumericRange(infinity); // Throws, because only a float may be infinite.
+    return infinity;
   }
   if (type === "numeric" && /^-?\d{1,18}$/.test(word)) return BigInt(word);
   if (!/^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/.test(word)) return undefined;
@@ -83,11 +88,12 @@ export function checkedInt64(integer: bigint): bigint {
   throw refusal("22003", "bigint out of range", "Use double precision.");
 }
 
-function itemsIn(text: string): (string | null)[] {
+function splitArrayText(text: string): (string | null)[] {
   const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1]?.trim();
   const parts = [...(inner ?? "").matchAll(ARRAY_ITEM)];
   // The literal is valid only if it has braces, and the items cover all the text between them.
-  if (parts.reduce((length, [part]) => length + part.length, 0) !== inner?.length) {
+  const matchedLength = parts.reduce((length, [part]) => length + part.length, 0);
+  if (inner === undefined || matchedLength !== inner.length) {
     throw refusal("22P02", `malformed array literal: "${text}"`, 'Write an array of one dimension, as {a,"b c"}.');
   }
   return parts.map(([, quoted, bare = ""]) => {
@@ -149,6 +155,10 @@ export function cast(value: Value, from: Shape, to: SqlType): Value {
     return fromText(from.type === "timestamptz" && isTime(to) ? timeText(microsOf(value)) : value, to);
   }
   if (value instanceof Uint8Array) return fromText(plainText(value), to);
+  return castNumber(value, from, to);
+}
+
+function castNumber(value: number | bigint, from: Shape, to: SqlType): Value {
   if (to === "bool") return BigInt(Number(value) !== 0);
   if (!isNumber(to)) return fromText(String(value), to);
   if (to === "float8") return Number(value);

@@ -125,6 +125,7 @@ export class Session {
     }
   }
 
+  /** Runs each command as if the client had prepared it without parameters, and bound it to the unnamed portal. */
   async #runSimpleQuery(sql: string): Promise<void> {
     for (const command of commandsOf(sql)) {
       const portal: Portal = { prepared: { command, oids: [], bytes: 0 }, values: [], formats: [] };
@@ -138,14 +139,16 @@ export class Session {
   async #parse(fields: Fields): Promise<void> {
     const name = fields.text();
     const sql = fields.text();
+    // An oid is PostgreSQL's id of a type, such as 20 for bigint. These are the types of the parameters.
     const declaredOids = fields.list(() => fields.int32());
     this.#statements.prepare(name, sql, declaredOids);
     await this.#wire.send(message(SERVER.parseComplete));
   }
 
   async #bind(fields: Fields): Promise<void> {
-    const name = fields.text();
-    const prepared = this.#statements.get(fields.text());
+    const portalName = fields.text();
+    const statementName = fields.text();
+    const prepared = this.#statements.get(statementName);
     const parameterFormats = fields.list(() => fields.int16());
     const cells = fields.list(() => {
       const length = fields.int32();
@@ -156,9 +159,10 @@ export class Session {
       throw new PostgresError("08P01", cause, "Give one value for each.");
     }
     const values = cells.map((bytes, i) => ({ bytes, isBinary: isBinary(parameterFormats, i) }));
-    await this.#portals.close([name]);
+    await this.#portals.close([portalName]);
     if (this.#portals.size >= this.#agent.limits.portalsMax) throw tooMany("portals");
-    this.#portals.add(name, { prepared, values, formats: fields.list(() => fields.int16()) });
+    const resultFormats = fields.list(() => fields.int16());
+    this.#portals.add(portalName, { prepared, values, formats: resultFormats });
     await this.#wire.send(message(SERVER.bindComplete));
   }
 
@@ -209,6 +213,7 @@ export class Session {
     if (command.kind !== "query" || portal.result !== undefined) return portal.result;
     const result = new Result(await this.#query(command.sql, { oids, values: portal.values }));
     try {
+      // This records the columns on first use, and throws if they have changed since.
       pinColumns(portal.prepared, result.columns);
     } catch (thrown) {
       await result.close();

@@ -3,6 +3,11 @@
  * transactions as versions; the latest version is its head. Members push new changes to each other immediately. They
  * also compare their versions periodically and request the missing ones, which is called anti-entropy. PROTOCOL.md
  * describes both mechanisms.
+ *
+ * For example, a member that has an origin's versions 1–4 receives version 7. It buffers ("parks") that version, and
+ * sends a request (a "want") for 5–6. The response is a "repair". Each message between members is a frame.
+ *
+ * In a large cluster, a writer pushes to only a few members of each group, the relays, which forward to the rest.
  */
 export interface GossipConfig {
   /** Changes that follow one another within this time are sent together. The first change never waits. */

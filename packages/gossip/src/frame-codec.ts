@@ -3,6 +3,9 @@
  * frame consists of a type byte and a body. PROTOCOL.md specifies the format, and tests pin the exact bytes, because
  * agents of different releases must understand each other.
  *
+ * Each database that writes (an origin) numbers its transactions (versions). Many frames carry `heads`, which are one
+ * version per origin, or `holdings`, which are all the versions that a member has of each origin.
+ *
  * `encodeFrame` and `readBody` mirror each other, with one case per kind. Fields have no tags, so the order of the
  * reader calls, including those within an object literal, is the order on the wire.
  */
@@ -60,6 +63,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "changes":
       return writeChanges(writer, frame.changes).done();
     case "relay":
+      // The receiver forwards the changes to the members whose node ids hash into the interval.
       // The interval's end is exclusive, and can be 2^32. It is sent minus one, so that it fits in 32 bits.
       return writeChanges(writer.u32(frame.interval.low).u32(frame.interval.high - 1), frame.changes).done();
     case "sum":
@@ -87,6 +91,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writer.done();
     case "forgotten":
       writeHeads(writer, frame.heads);
+      // `copy` is unused, but agents of 0.4.0 still send it. One byte says whether it follows.
       return frame.copy === undefined ? writer.u8(0).done() : writer.u8(1).hex(frame.copy).done();
     case "horizon":
       writeHeads(writer.u64(frame.stamp), frame.applied);

@@ -5,7 +5,8 @@
  *
  * An origin is a database that writes, a version is the number of one of its transactions, and its head is its latest
  * version. A member's holdings, or version vector, list the versions that it has of each origin. A tombstone records a
- * row's deletion, and is purged once all members have it. PROTOCOL.md has the details and the limits.
+ * row's deletion, and is purged once all members have it. A generation is a cluster's lifetime between two restores.
+ * PROTOCOL.md has the details and the limits. Each group below is one conversation between two members.
  *
  *   hello ──►           names the cluster, generation and node; no other frame is read before it
  *   ◄── hello
@@ -54,7 +55,7 @@ export interface OriginRanges {
   readonly versions: Ranges;
 }
 
-/** The value of an origin's hash chain at one version. */
+/** `chain` is a running hash of an origin's history up to `version`, with which two members can compare histories. */
 export interface OriginLink {
   readonly origin: OriginId;
   readonly version: number;
@@ -151,7 +152,10 @@ export type Frame =
   /** Follows a `mark` in a large cluster, to pass on other members' reports of expired leases. */
   | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ForwardedLapse[] };
 
-/** The leases that have expired at the sender, but whose expiry it could not write, for example on a full disk. */
+/**
+ * The programs that register machines (Patina's registrars and users' schedulers) hold a lease at their agent. A lapse
+ * is a lease that has expired, but whose expiry the agent could not write to its database, for example on a full disk.
+ */
 export interface LapseReport {
   /** One bit for each of the three registrars, and a fourth for all schedulers together. */
   readonly leases: number;

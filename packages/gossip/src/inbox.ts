@@ -45,6 +45,7 @@ interface OriginQueue {
 
 export class Inbox {
   readonly #config: GossipConfig;
+  /** Has one buffer per origin. Buffers are changed only through the pool, which limits their total size. */
   readonly #pool: BufferPool;
   /** Number of slices taken so far with scope `all`. */
   #slices = 0;
@@ -91,7 +92,8 @@ export class Inbox {
 
   /**
    * Removes and returns the changes that can be applied now, in order per origin. If an origin's next change has a
-   * timestamp after `latest`, only that origin waits. A slice holds at most `bytesMax`, or a single larger change.
+   * timestamp after `latest`, its clock is ahead, and only that origin waits. A slice holds at most `bytesMax`,
+   * or a single larger change.
    */
   takeReady(holdings: HoldingLookup, bytesMax: number, latest: Hlc, scope: SliceScope = "all"): Ready {
     // A `fresh` slice does not affect the other origins' turns, so it is not counted.
@@ -111,7 +113,7 @@ export class Inbox {
         if (turn.early !== undefined) early.push(turn.early);
         if (!turn.more) continue;
         const isSliceFull = turn.arrivals.length === 0;
-        // The versions after a gap are already held, so only the updated holdings can tell where to continue.
+        // If the database had 1–4 and 7–9, this turn may have taken 5–6. Version 10 then waits for the next slice.
         const hasFilledGap = turn.next > queue.last;
         if (isSliceFull || hasFilledGap) more = true;
         else nextTurns.push({ ...queue, next: turn.next });
@@ -127,7 +129,7 @@ export class Inbox {
     for (const origin of new Set(origins)) {
       const versions = this.parkedVersions(origin);
       const holding = holdings.get(origin) ?? NO_HOLDING;
-      const highestBuffered = versions.spans.at(-1)?.[1] ?? 0;
+      const [, highestBuffered] = versions.spans.at(-1) ?? [0, 0];
       const needed = Ranges.of(nextVersion(holding), highestBuffered);
       const missing = needed.subtract(versions).subtract(heldVersions(holding));
       if (!missing.isEmpty) gaps.push({ origin, versions: missing });
@@ -168,7 +170,8 @@ function turnRank({ createdInSlice, servedInSlice }: ReorderBuffer): number {
 
 /** The versions that can be applied next: from the first missing one to the end of its gap, or without end. */
 function nextRangeOf(holding: Holding = NO_HOLDING): { next: number; last: number } {
-  return { next: nextVersion(holding), last: holding.gaps.spans[0]?.[1] ?? Infinity };
+  const firstGapEnd = holding.gaps.spans[0]?.[1];
+  return { next: nextVersion(holding), last: firstGapEnd ?? Infinity };
 }
 
 /** The first version that is not held: the start of the first gap, or else the one after the head. */

@@ -7,6 +7,9 @@
  *    advanced, and the peer's _lapses_: leases whose expiry it could not write, for example on a full disk.
  * 3. In a large cluster, a `lapses` frame follows, which passes on the lapses of other members.
  *
+ * Leases are held by the programs that register machines at an agent: `patina register` (a registrar), or a user's own
+ * scheduler. An expiry normally replicates as a database write, so these frames are the fallback if that write fails.
+ *
  * See "Freshness" in PROTOCOL.md.
  */
 import {

@@ -125,8 +125,9 @@ export class ReorderBuffer {
   }
 
   /**
-   * Removes and returns consecutive versions from `next` up to `last`. It stops at a missing version, after about
-   * `turnBytes`, when the slice is full, or before a change whose timestamp is after `latest`.
+   * `next` to `last` is the first range that the database lacks: 5 to 6 if it has 1–4 and 7–9, or 5 to Infinity if it
+   * has only 1–4. This removes and returns the versions of that range. It stops at a missing version, after about
+   * `turnBytes`, when the slice is full, or before a change whose timestamp (`hlc`) is after `latest`.
    */
   take(next: number, last: number, { turnBytes, roomBytes, isFirst }: TurnLimits, latest: Hlc): Turn {
     const arrivals: Arrival[] = [];

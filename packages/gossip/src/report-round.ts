@@ -1,5 +1,6 @@
 /**
- * Combines one round of reports for `Stability`, which decides when tombstones may be purged. Each replica reports its
+ * Works out which transactions have reached every replica. The record of a deleted row (a tombstone) must be kept until
+ * then, or a replica that missed the deletion could bring the row back. In one round, each replica reports once on its
  * holdings: the versions (numbered transactions) that it has from each writer (origin).
  *
  * For example, if one replica holds an origin's versions 1–7, and another holds 1–4 and 9, then `heldByAll` is 4 and
@@ -8,8 +9,11 @@
 import { gaplessHead, type HeldVersions, type Holdings, type OriginId } from "@patina/base";
 
 export class ReportRound {
+  /** For each writer, the version up to which every replica has all versions, without a gap. */
   readonly heldByAll = new Map<OriginId, number>();
+  /** For each writer, the highest version (`head`) that any replica has. */
   readonly heldByAny = new Map<OriginId, number>();
+  /** The replicas that have reported. Every replica is also a writer, so it has an `OriginId`. */
   readonly #reported = new Set<OriginId>();
   /** The previous report. In an idle cluster, every report is the same object, so repeats can be skipped. */
   #last: Holdings | undefined;
@@ -19,7 +23,7 @@ export class ReportRound {
   note(replica: OriginId, holdings: Holdings): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
-    this.#add(holdings);
+    this.#mergeFullReport(holdings);
   }
 
   /**
@@ -32,7 +36,7 @@ export class ReportRound {
   noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
-    if (this.#ownHoldings === undefined) this.#add(mine.all());
+    if (this.#ownHoldings === undefined) this.#mergeFullReport(mine.all());
     this.#ownHoldings = mine;
     for (const [origin, holding] of listed) {
       if (holding.head > (this.heldByAny.get(origin) ?? 0)) this.heldByAny.set(origin, holding.head);
@@ -42,12 +46,12 @@ export class ReportRound {
 
   /** Completes the result. If any report was partial, this adds the upper bound for its unlisted origins. */
   end(): this {
-    if (this.#ownHoldings !== undefined) this.#add(this.#ownHoldings.all());
+    if (this.#ownHoldings !== undefined) this.#mergeFullReport(this.#ownHoldings.all());
     return this;
   }
 
   /** Merges a complete report. The first report sets `heldByAll`, and later reports can only lower it. */
-  #add(holdings: Holdings): void {
+  #mergeFullReport(holdings: Holdings): void {
     if (holdings === this.#last) return;
     const isFirst = this.#last === undefined;
     this.#last = holdings;

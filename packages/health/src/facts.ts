@@ -2,6 +2,9 @@
  * The input of `judgeFleet`: what an observer has found out about a fleet. The observer is `patina status`, a router or
  * a regional agent. Each can see different things, so most fields are optional. Observers only gather these facts, and
  * leave their assessment to this package, so that all of them apply the same rules.
+ *
+ * A fleet has one cluster of agents per region, and a cluster of routers (the global tier), which index where apps run.
+ * Each cluster saves backups, called checkpoints, in an object store. A finding is a health warning.
  */
 import type { ChangedMachines } from "@patina/endpoints";
 import type { Severity } from "./kinds.js";
@@ -48,6 +51,7 @@ export interface Backup {
 }
 
 export interface Restore {
+  /** Numbers the periods between a cluster's restores. */
   readonly generation: number;
   readonly by: string;
   readonly reason: string;

@@ -29,6 +29,7 @@ export function routerPlacementFindings(clusters: readonly ClusterFacts[]): Find
 
 /** A region that has not started is ignored, because it has no host on which a router could run. */
 function hasStarted({ unheardMs, isAllAsked: isAgentListComplete, agents }: ClusterFacts): boolean {
+  // `unheardMs` is the age of an overdue heartbeat. It is undefined if none is overdue, and null if none ever came.
   const hasSentHeartbeat = unheardMs !== null;
   const hasNoAgents = isAgentListComplete === true && agents.length === 0;
   return hasSentHeartbeat && !hasNoAgents;
@@ -42,13 +43,16 @@ export function routerHostsAmong(
   members: readonly (string | undefined)[],
   routers?: readonly string[],
 ): string[] | undefined {
-  const memberHosts = new Set(members.map(hostOf));
-  const isGlobalTier = routers === undefined;
-  const hasUnknownHost = memberHosts.has(undefined);
-  if (isGlobalTier && hasUnknownHost) return undefined;
-  // Every member of the global tier is a router.
-  const routerHosts = isGlobalTier ? memberHosts : new Set(routers.map(hostOf));
-  return [...routerHosts].filter((host): host is string => host !== undefined && memberHosts.has(host)).sort();
+  const memberHosts = knownHostsOf(members);
+  if (routers !== undefined) return knownHostsOf(routers).filter((host) => memberHosts.includes(host));
+  // Every member of the global tier is a router, and one with an unknown host could be in any region.
+  const areAllHostsKnown = members.every((url) => hostOf(url) !== undefined);
+  return areAllHostsKnown ? memberHosts : undefined;
+}
+
+/** The distinct hosts in these URLs, sorted. */
+function knownHostsOf(urls: readonly (string | undefined)[]): string[] {
+  return [...new Set(urls.flatMap((url) => hostOf(url) ?? []))].sort();
 }
 
 /** Extracts `10.0.0.7` from `https://10.0.0.7:7101`. The host is unknown if the URL is missing or a loopback URL. */

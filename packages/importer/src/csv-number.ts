@@ -16,7 +16,9 @@ export interface NumberStyle extends Pick<ReadFlags, "decimal"> {
  * exponent.
  */
 const NUMBER_PATTERNS = {
+  // 1234.5, 1,234.5, 1'234.5, 1 234.5, 1.2e3, and the Indian grouping 12,34,567.5
   point: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[,'’\s]\d{2,3})*[,'’\s]\d{3}))(?:\.(\d*))?(e[+-]?\d+)?$/i,
+  // 1234,5 or 1.234,5 or 1'234,5 or 1 234,5 or 1,2e3
   comma: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[.'’\s]\d{3})+))(?:,(\d*))?(e[+-]?\d+)?$/i,
 };
 /** Matches a number such as 1,234, which is above a thousand in some countries, and just above one in others. */
@@ -41,12 +43,8 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
   if (isAmbiguous) {
     throw refuse("which may have decimals or thousands", DECIMAL_HINT);
   }
-  // Without `--decimal`, accept a number that needs no rewriting, or a decimal comma in a file with semicolons.
-  // For example, 1.5 is accepted, 1,5 needs a file with semicolons, and 1,234.5 needs the flag.
-  let number: string | undefined;
-  if (decimal !== undefined) number = decimal === "point" ? byPoint : byComma;
-  else if (byPoint === text) number = text;
-  else if (delimiter === ";") number = byComma;
+  const decimalSign = decimal ?? guessDecimalSign(byPoint === text, delimiter);
+  const number = decimalSign && { point: byPoint, comma: byComma }[decimalSign];
   if (number === undefined)
     throw refuse(`not a number${decimal === undefined ? "" : ` with a decimal ${decimal}`}`, DECIMAL_HINT);
   if (kind === "integer" && isShortened(number)) {
@@ -56,6 +54,12 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
     );
   }
   return number;
+}
+
+/** Without `--decimal`, a plain number such as 1.5 is accepted, 1,5 needs a file with semicolons, and 1,234.5 fails. */
+function guessDecimalSign(isPlainNumber: boolean, delimiter: string): "point" | "comma" | undefined {
+  if (isPlainNumber) return "point";
+  return delimiter === ";" ? "comma" : undefined;
 }
 
 /** Reads the text with this decimal sign, and returns it in plain form. Returns undefined if it does not match. */

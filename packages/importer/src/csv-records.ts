@@ -69,7 +69,9 @@ interface ScannedField extends CsvField {
   /** The offset in the buffer just after the field. */
   readonly end: number;
 }
-type SyntaxProblem = string;
+
+/** The result of scanning one field, with the same three cases as for a record. */
+type FieldScan = ScannedField | { readonly problem: string } | "incomplete";
 
 export class CsvReader {
   readonly #delimiter: number;
@@ -130,9 +132,9 @@ export class CsvReader {
       at = this.#afterPadding(at);
       const offset = at - this.#recordStart;
       const field = this.#buffer[at] === QUOTE ? this.#scanQuoted(at) : this.#scanUnquoted(at, delimiter);
-      if (typeof field === "string") return { problem: field, offset };
-      if (field === undefined || field.end - this.#recordStart > RECORD_BYTES_MAX)
-        return this.#incompleteOrTooLong(offset);
+      if (field === "incomplete") return this.#isBufferOverLimit ? this.#tooLong(offset) : "incomplete";
+      if ("problem" in field) return { problem: field.problem, offset };
+      if (field.end - this.#recordStart > RECORD_BYTES_MAX) return this.#tooLong(offset);
       fields.push(field);
       at = this.#afterPadding(field.end);
       const next = this.#buffer[at];
@@ -143,35 +145,27 @@ export class CsvReader {
     }
   }
 
-  /** Scans a quoted field. Returns undefined if more bytes are needed, or a string that describes a syntax error. */
-  #scanQuoted(start: number): ScannedField | SyntaxProblem | undefined {
+  #scanQuoted(start: number): FieldScan {
     const bytes = this.#buffer;
     let close = bytes.indexOf(QUOTE, start + 1);
     // A doubled quote stands for one quote in the text, and does not close the field.
     while (close !== -1 && bytes[close + 1] === QUOTE) close = bytes.indexOf(QUOTE, close + 2);
-    if (close === -1) return this.#isLastChunk ? "a quote is not closed" : undefined;
+    if (close === -1) return this.#isLastChunk ? { problem: "a quote is not closed" } : "incomplete";
     const text = bytes.toString("utf8", start + 1, close).replaceAll('""', '"');
     return { text, isQuoted: true, offset: start - this.#recordStart, end: close + 1 };
   }
 
-  /** Scans an unquoted field, with the same results as `#scanQuoted`. */
-  #scanUnquoted(start: number, delimiter: number): ScannedField | SyntaxProblem | undefined {
+  #scanUnquoted(start: number, delimiter: number): FieldScan {
     const bytes = this.#buffer;
-    for (let end = start; end <= bytes.length; end++) {
+    let end = start;
+    for (; end < bytes.length; end++) {
       const byte = bytes[end];
-      if (byte === QUOTE) return "a field with a quote inside must be quoted, and the quote doubled";
-      if (byte === undefined && !this.#isLastChunk) return undefined;
-      if (byte === delimiter || endsLine(byte)) {
-        const text = bytes.toString("utf8", start, end);
-        return {
-          text: this.#isPadded ? text.trimEnd() : text,
-          isQuoted: false,
-          offset: start - this.#recordStart,
-          end,
-        };
-      }
+      if (byte === QUOTE) return { problem: "a field with a quote inside must be quoted, and the quote doubled" };
+      if (byte === delimiter || endsLine(byte)) break;
     }
-    return undefined;
+    if (end === bytes.length && !this.#isLastChunk) return "incomplete";
+    const text = bytes.toString("utf8", start, end);
+    return { text: this.#isPadded ? text.trimEnd() : text, isQuoted: false, offset: start - this.#recordStart, end };
   }
 
   #afterPadding(start: number): number {
@@ -180,9 +174,12 @@ export class CsvReader {
     return at;
   }
 
-  /** Asks for more bytes, unless the record has already exceeded the size limit. */
-  #incompleteOrTooLong(offset: number): Scanned {
-    if (this.#buffer.length - this.#recordStart <= RECORD_BYTES_MAX) return "incomplete";
+  get #isBufferOverLimit(): boolean {
+    return this.#buffer.length - this.#recordStart > RECORD_BYTES_MAX;
+  }
+
+  /** Describes an oversized record. If its first line is short enough, an unclosed quote is the likely cause. */
+  #tooLong(offset: number): Scanned {
     const lineEnd = this.#lineEnd();
     const isOneLine = lineEnd === undefined || lineEnd - this.#recordStart > RECORD_BYTES_MAX;
     return {

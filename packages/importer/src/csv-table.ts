@@ -36,7 +36,7 @@ export function csvTable({ start, chunks }: TextStream, isExpected: (name: strin
   if (best === undefined)
     throw new AppError("bad-request", "no line names the columns", { hint: "Export the table with its header." });
   const { delimiter, header, above } = best;
-  assertReadable(header, header);
+  assertReadable(header, header); // Compared with itself, the header can fail only for its syntax or its size.
   refuseRowsAbove(header, above);
   const dialect = { delimiter, isPadded: isPadded(header, delimiter) };
   return {
@@ -111,12 +111,12 @@ export function atOffset({ line: lastLine, bytes }: CsvRecord, offset: number, t
  */
 function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
   const filledFieldCount = ({ fields }: CsvRecord): number => fields.filter((field) => !isBlank(field)).length;
-  const row = above.find(
-    (it) =>
-      it.fields.length === header.fields.length &&
-      filledFieldCount(it) > filledFieldCount(header) / 2 &&
-      !isComment(it),
-  );
+  const looksLikeData = (record: CsvRecord): boolean => {
+    if (record.fields.length !== header.fields.length || isComment(record)) return false;
+    // A spreadsheet pads a title to the table's width, but with empty fields.
+    return filledFieldCount(record) > filledFieldCount(header) / 2;
+  };
+  const row = above.find(looksLikeData);
   if (row === undefined) return;
   throw atPlace(
     { line: row.line },

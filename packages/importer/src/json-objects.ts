@@ -39,6 +39,7 @@ export async function* jsonObjects(
     try {
       splitter.read(chunk);
     } finally {
+      // If `read` threw, the caller first gets the objects before the error, and then the error.
       yield splitter.objects.splice(0);
     }
   }
@@ -109,13 +110,14 @@ class ObjectSplitter {
   }
 
   #inObject(character: string, at: number): void {
-    const isOutermost = this.#depth === 1 && !this.#isInRowList;
+    // Only the properties of a top-level object can hold the array of rows.
+    const isInTopLevelObject = this.#depth === 1 && !this.#isInRowList;
     if (character === '"') {
       this.#stringState = "string";
       this.#stringAt = at - this.#objectStart;
-    } else if (character === ":" && isOutermost) {
+    } else if (character === ":" && isInTopLevelObject) {
       this.#recordPropertyName(at);
-    } else if (character === "[" && isOutermost && this.#isLastPropertyRowList()) {
+    } else if (character === "[" && isInTopLevelObject && this.#isLastPropertyRowList()) {
       // The object has turned out to be a wrapper, so its array is read as if it were at the top level.
       this.#isInRowList = true;
       this.#isInWrapper = true;
@@ -126,7 +128,7 @@ class ObjectSplitter {
       this.#depth--;
       if (this.#depth !== 0) return;
       // The object is complete. It is a row, unless this is the end of the wrapper.
-      if (isOutermost && this.#isInWrapper) this.#isInWrapper = false;
+      if (isInTopLevelObject && this.#isInWrapper) this.#isInWrapper = false;
       else this.objects.push({ bytes: this.#bytes(this.#objectStart, at + 1), place: this.#objectPosition });
     }
   }
@@ -149,7 +151,7 @@ class ObjectSplitter {
       this.#isInRowList = true;
     } else if (character === "]" && this.#isInRowList) {
       this.#isInRowList = false;
-      if (this.#isInWrapper) this.#beginObject(at); // Scan the rest of the wrapper.
+      if (this.#isInWrapper) this.#beginObject(at); // The wrapper's `{` is still open, so scan on to its `}`.
     } else {
       throw broken(
         this.#here,

@@ -67,7 +67,7 @@ export async function loadTable(options: LoadOptions): Promise<LoadState> {
     }
   } catch (thrown) {
     if (options.isStopped()) return loading.state; // Stopping closes the input, which can cause this error.
-    await loading.send(); // Rows before the error are valid.
+    await loading.send(); // Import the rows before a read error. After a failed request, the batch is empty.
     throw thrown;
   }
   await loading.send();
@@ -110,7 +110,7 @@ class TableLoad {
     this.#batchBytes = 0;
     if (batch.length === 0) return;
     const lineFeed = Buffer.from("\n");
-    // An unreadable row is sent as an empty line, so line n of the request is always row n of the batch.
+    // `bytes` is the row as JSON, or empty if it is unreadable. Line n of the request is always row n of the batch.
     const text = Buffer.concat(batch.flatMap(({ bytes }) => [bytes, lineFeed]));
     let result: LoadResult;
     try {
@@ -146,7 +146,7 @@ class TableLoad {
   #recordProgress(batch: readonly SourceLine[], done: Omit<LoadResult, "versions">, rejected = 0): void {
     this.#state = {
       line: batch[done.committed_lines - 1]?.number ?? this.#state.line,
-      countsObjects: batch[0]?.place !== undefined,
+      countsObjects: batch[0]?.place !== undefined, // Only the objects of a JSON document have a `place`.
       read: this.#state.read + done.rows_read,
       changed: this.#state.changed + done.rows_changed,
       rejected: this.#state.rejected + rejected,

@@ -59,8 +59,12 @@ export class MemberStateMachine {
    */
   hearSender(sender: Member, now: Now): void {
     const offer = this.#roster.offer({ kind: "rumour", member: sender }, "first-hand", now);
-    if (offer.kind === "applied") this.#onApplied(sender, offer.previous, NO_ACCUSER, now);
-    if (offer.kind !== "stale") return;
+    if (offer.kind === "applied") this.#followUpChange(sender, offer.previous, NO_ACCUSER, now);
+    if (offer.kind === "stale") this.#correctOutdatedSender(sender, now);
+  }
+
+  /** Tells a sender that it is considered suspect or gone, or that a later process has started with its node id. */
+  #correctOutdatedSender(sender: Member, now: Now): void {
     const recorded = this.#roster.get(sender.nodeId)?.member;
     if (recorded === undefined) return;
     const contradictsSender = recorded.state !== "alive" || recorded.boot > sender.boot;
@@ -74,9 +78,9 @@ export class MemberStateMachine {
     const { member, accuser } = rumour;
     if (!this.#roster.isPlausible(member, now)) return false;
     if (member.nodeId === this.#roster.self.nodeId) return this.#selfDefence.hear(member, reporter, now);
-    if (member.state === "dead" && this.#hearReportedDeath(member, reporter, now)) return true;
+    if (member.state === "dead" && this.#suspectInsteadOfDeclaringDead(member, reporter, now)) return true;
     const offer = this.#roster.offer(rumour, "third-party", now);
-    if (offer.kind === "applied") this.#onApplied(member, offer.previous, accuser, now);
+    if (offer.kind === "applied") this.#followUpChange(member, offer.previous, accuser, now);
     // A known suspicion may come from a new accuser, who thereby confirms it.
     if (offer.kind === "duplicate" && accuser !== undefined) this.#confirm(member.nodeId, accuser, now);
     // A third party says that a dead or departed member is back. Ping that member, so that it can say so itself.
@@ -133,12 +137,13 @@ export class MemberStateMachine {
   /** Applies a state that this node has decided on. */
   #applyDecision(member: Member, accuser: NodeId | undefined, now: Now): void {
     const offer = this.#roster.offer({ kind: "rumour", member }, "first-hand", now);
-    if (offer.kind === "applied") this.#onApplied(member, offer.previous, accuser, now);
+    if (offer.kind === "applied") this.#followUpChange(member, offer.previous, accuser, now);
   }
 
   /** Follows up a record that the roster has accepted: starts or stops the suspicion, and spreads the news. */
-  #onApplied(member: Member, previous: Member | undefined, accuser: NodeId | undefined, now: Now): void {
+  #followUpChange(member: Member, previous: Member | undefined, accuser: NodeId | undefined, now: Now): void {
     const { nodeId } = member;
+    // If the accuser is unknown, the suspect's own id stands in for it, as it does in datagrams.
     if (member.state !== "suspect") this.#suspicions.stop(nodeId);
     else this.#startSuspicion(nodeId, accuser ?? nodeId, now);
     this.#outbox.spread(nodeId, accuser, now);
@@ -147,7 +152,7 @@ export class MemberStateMachine {
   }
 
   /** Treats a report that an alive or suspect member has died as an accusation. Returns false for any other record. */
-  #hearReportedDeath(member: Member, reporter: Member, now: Now): boolean {
+  #suspectInsteadOfDeclaringDead(member: Member, reporter: Member, now: Now): boolean {
     const current = this.#roster.get(member.nodeId)?.member;
     if (current === undefined || isGone(current)) return false;
     const isOutdatedReport = compareMembers(member, current) <= 0;

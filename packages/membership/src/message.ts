@@ -14,6 +14,10 @@
  *     6 roster-request  (nothing)
  *     7 rumour          record · accuser 16 bytes if suspect · ageMs varint if dead or left
  *
+ * If a ping gets no ack with its `seq`, the sender asks other members to try (`ping-request`), and they report success
+ * (`relayed-ack`) or failure (`nack`). The roster is the member list. A record's `boot` rises at every restart, and its
+ * `incarnation` whenever the member refutes a suspicion, so together they tell which of two records is newer.
+ *
  * Every datagram carries its sender's full record. The receiver therefore always knows the sender, and any datagram
  * refutes older claims that the sender is suspect or dead. A ping names its target, because another node may have taken
  * over the target's address.

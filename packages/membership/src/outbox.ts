@@ -48,6 +48,7 @@ export class Outbox {
     return effects;
   }
 
+  /** Reports that a member is new, or that its record has changed. */
   member(member: Member, previous: MemberState | undefined): void {
     this.#effects.push({ kind: "member", member, previous });
   }
@@ -56,10 +57,12 @@ export class Outbox {
     this.#effects.push({ kind: "forgotten", node });
   }
 
+  /** Reports whether a member is reliable enough to be given work for others, such as relaying changes. */
   fitness(node: NodeId, isFit: boolean): void {
     this.#effects.push({ kind: "fitness", node, isFit });
   }
 
+  /** Tells the agent to stretch the intervals of its periodic work by `factor`, because of this host's load. */
   slowdown(factor: number): void {
     this.#effects.push({ kind: "slowdown", factor });
   }
@@ -68,6 +71,7 @@ export class Outbox {
     this.#effects.push({ kind: "refused", from, reason });
   }
 
+  /** Asks for a restart: peers ignore this process, because they know of a later start of this node, number `boot`. */
   outlived(boot: number): void {
     this.#effects.push({ kind: "outlived", boot });
   }

@@ -65,7 +65,7 @@ export class Suspicions {
       timerDueMs: 0,
     };
     this.#running.set(node, suspicion);
-    return this.#arm(suspicion);
+    return this.#updateDeadline(suspicion);
   }
 
   /**
@@ -78,7 +78,7 @@ export class Suspicions {
     if (accuser === suspicion.accuser || suspicion.confirmers.has(accuser)) return undefined;
     if (suspicion.confirmers.size >= suspicion.confirmationsNeeded) return undefined;
     suspicion.confirmers.add(accuser);
-    return this.#arm(suspicion);
+    return this.#updateDeadline(suspicion);
   }
 
   /**
@@ -89,7 +89,7 @@ export class Suspicions {
     const suspicion = this.#running.get(node);
     if (suspicion === undefined || suspicion.confirmationsNeeded === 0) return undefined;
     suspicion.confirmationsNeeded = 0;
-    return this.#arm(suspicion);
+    return this.#updateDeadline(suspicion);
   }
 
   stop(node: NodeId): void {
@@ -108,13 +108,13 @@ export class Suspicions {
   onWake(node: NodeId, atMs: number, heardMs: number, now: Now): SuspicionOutcome {
     const suspicion = this.#running.get(node);
     if (suspicion === undefined || suspicion.timerDueMs !== atMs) return { kind: "stale" };
-    if (now.monotonicMs < this.#deadlineMs(suspicion)) return { kind: "wait", atMs: this.#arm(suspicion) };
+    if (now.monotonicMs < this.#deadlineMs(suspicion)) return { kind: "wait", atMs: this.#updateDeadline(suspicion) };
     if (heardMs <= suspicion.startedMs) return { kind: "dead" };
     return { kind: "renewed" };
   }
 
   /** Recomputes the deadline, and records it as the time of the only valid timer. The caller sets that timer. */
-  #arm(suspicion: Suspicion): number {
+  #updateDeadline(suspicion: Suspicion): number {
     suspicion.timerDueMs = this.#deadlineMs(suspicion);
     return suspicion.timerDueMs;
   }

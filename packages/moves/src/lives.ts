@@ -1,12 +1,13 @@
 /**
- * Decides which rows and move notes are about the same machine. A region has at most one row and one note per machine
- * id, but ids can be reused. A "life" is one machine from its creation to its deletion. Its notes all have the same
- * `life` (the time of its first move) and `origin` (the region that it first left).
+ * Tells apart machines that have had the same id, so that a move never deletes a new machine as another's leftover.
  *
- * For example, `m1` moves from iad to fra at 10:00. If iad later has a row `m1` without a note, a row written at 09:00
- * is the moved machine's old row, which a restore has brought back. A row written at 11:00 is another machine.
+ * When `m1` moves from iad to fra at 10:00, each region writes a note: iad "gone to fra", and fra "here, from iad". All
+ * notes about this machine, including those of later moves, have the time and the source of its first move:
+ * `{ life: 10:00, origin: "iad" }`. Suppose that iad later has a row `m1` without a note. If the row was written at
+ * 09:00, it is the old row, which a restore has brought back. If it was written at 11:00, it is another machine.
  *
- * A `MachineAt`, or "place", is one region's row and note. A finished move's note expires after a week.
+ * A `MachineAt`, or "place", is what one region has for an id: at most one row and one note, each with its own app and
+ * write time. A note expires a week after its move has finished.
  */
 import { isSameLife, type MoveNote, type RegionNote, originOf } from "@patina/endpoints";
 import { isExpired, isUnfinished, type StoredNote, type MachineAt, visibleNote } from "./in-region.js";
@@ -36,19 +37,18 @@ export function hasExpired(noted: NotedAt): boolean {
   return isExpired(storedNoteAt(noted), noted.nowMs ?? 0);
 }
 
-/** The note as the region's responses include it now. */
+/** The note as lookups see it now: without the fields that have expired, or undefined if all of it has. */
 export function visibleNoteAt(noted: NotedAt): MoveNote | undefined {
   return visibleNote(storedNoteAt(noted), noted.nowMs ?? 0);
 }
 
-/**
- * Whether two notes are about the same machine. Notes of earlier releases are matched by their app, or as the two
- * halves of one move.
- */
+/** Whether two notes are about the same machine. */
 export function isSameMachine(a: NotedAt, b: NotedAt): boolean {
-  if (a.note.life !== undefined && b.note.life !== undefined)
-    return isSameLife(a.note, b.note) && a.note.origin === b.note.origin;
-  const isSameMove = a.note.number === b.note.number && a.note.region === b.region && b.note.region === a.region;
+  const bothNameFirstMove = a.note.life !== undefined && b.note.life !== undefined;
+  if (bothNameFirstMove) return isSameLife(a.note, b.note) && a.note.origin === b.note.origin;
+  // Notes of earlier releases lack `life`. They match if they are the two ends of one move, or have the same app.
+  const pointAtEachOther = a.note.region === b.region && b.note.region === a.region;
+  const isSameMove = a.note.number === b.note.number && pointAtEachOther;
   return isSameMove || isSameApp(appOfNote(a), appOfNote(b));
 }
 
@@ -60,23 +60,29 @@ export function hasNotedRow(place: MachineAt): boolean {
   return !isIdReusable;
 }
 
-/** Like `hasNotedRow`, but false once the note has expired. The row's next move then begins a new life. */
+/** Like `hasNotedRow`, but false once the note has expired. The row's next move then counts as its first. */
 export function hasUnexpiredNotedRow(place: MachineAt): boolean {
   return isNoted(place) && hasNotedRow(place) && !hasExpired(place);
 }
 
-/**
- * Whether the region's row belongs to this note's life. A row without a note does only if it is in the first region,
- * and predates the first move.
- */
+/** Whether the row in `place` is the machine that the note in `noted`, which may be another region, is about. */
 export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
-  if (isNoted(place) && hasNotedRow(place) && isSameMachine(place, noted)) return true;
-  if (hasUnexpiredNotedRow(place)) return false; // The row's own note shows that it is another machine.
+  if (place.row === undefined) return false;
+  // The row's own note is the best evidence. Once expired, it can still confirm a match, but cannot rule one out.
+  if (isNoted(place) && hasNotedRow(place)) {
+    if (isSameMachine(place, noted)) return true;
+    if (!hasExpired(place)) return false;
+  }
+  return isRowFromBeforeFirstMove(place, noted);
+}
+
+/** A row always arrives together with a note, so only the machine's original row can lack one. */
+function isRowFromBeforeFirstMove(place: MachineAt, noted: NotedAt): boolean {
+  const isInFirstRegion = originOf(noted) === place.region;
   // Notes of earlier releases have no `life`, so the time at which the note was written is used instead.
   const firstMoveMs = noted.note.life ?? noted.notedMs ?? Infinity;
-  const predatesFirstMove = (place.writtenMs ?? 0) <= firstMoveMs;
-  const isAtOrigin = originOf(noted) === place.region && isSameApp(place.app, appOfNote(noted));
-  return place.row !== undefined && isAtOrigin && predatesFirstMove;
+  const rowWrittenMs = place.writtenMs ?? 0;
+  return isInFirstRegion && isSameApp(place.app, appOfNote(noted)) && rowWrittenMs <= firstMoveMs;
 }
 
 /** Whether the region has an unfinished move of the machine that `noted` is about. */

@@ -11,10 +11,11 @@
  * 3. The machine is not in fra yet, so iad writes the note `leaving` (`leave`).
  */
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasNotedRow, hasUnexpiredNotedRow, isNoted, hasExpired, isSameApp, type NotedAt } from "./lives.js";
+import { appOfNote, hasNotedRow, isNoted, hasExpired, isSameApp, type NotedAt } from "./lives.js";
 import { settleLives } from "./settle.js";
 import type { Settling } from "./settling.js";
-import { keepMachineAt, step, firstNote, type MoveStep, followingNote, stepAt } from "./steps.js";
+import { planArrival, planLeaving } from "./start-move.js";
+import { keepMachineAt, step, firstNote, type MoveStep, stepAt } from "./steps.js";
 import { Survey } from "./survey.js";
 
 export interface MoveRequest {
@@ -27,6 +28,7 @@ export interface MoveRequest {
 }
 
 export type MovePlan =
+  /** The next step, or an obstacle: several machines have the id, or another machine is in the way. */
   | Exclude<Settling, { readonly kind: "orphaned" | "unread" }>
   | { readonly kind: "done" }
   /** No region has the machine. */
@@ -47,17 +49,13 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   if (machine !== undefined && otherMachines.length > 0)
     return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
-  // An id can be reused, so several machines ("lives") may have had it. These places have the latest note of each.
+  // An id can be reused, so several machines may have had it. These places have the latest note of each.
   const latestNotes = survey.heads().filter((place) => isSameApp(appOfNote(place), app));
 
   // Case 1: the source has begun a move. `hasNotedRow` checks that its note is about the row that it has now.
   const source = latestNotes.find((place) => place === machine && place.note.state === "leaving" && hasNotedRow(place));
-  if (source !== undefined) {
-    if (source.region !== to.region) return arrive(survey, source, to);
-    // The request is to stay in the source. Settling would wait for an unread destination, so cancel the move here.
-    const isDestinationUnread = survey.at(source.note.region) === undefined;
-    if (isDestinationUnread) return cancelMoveFrom(survey, source);
-  }
+  const continuation = source && continueOrCancel(survey, source, to);
+  if (continuation !== undefined) return continuation;
 
   // Case 2: an unfinished move is in the way.
   const settling = settleUnfinished(survey, latestNotes, to, machine);
@@ -65,12 +63,27 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
 
   // Case 3: begin the move, if there is anything to move.
   if (machine === undefined) return unblockId(survey, to, app);
-  return machine === to ? { kind: "done" } : leave(survey, machine, to);
+  return machine === to ? { kind: "done" } : planLeaving(survey, machine, to);
+}
+
+/** Compares the request with the move that `source` has already begun. Returns undefined to leave it to case 2. */
+function continueOrCancel(survey: Survey, source: NotedAt, requested: MachineAt): MovePlan | undefined {
+  const leavingFor = source.note.region;
+  const isAskedToStay = requested.region === source.region;
+  if (isAskedToStay) {
+    // Case 2 cancels the move too, but would wait for a destination that has not answered.
+    const hasDestinationAnswered = survey.at(leavingFor) !== undefined;
+    return hasDestinationAnswered ? undefined : cancelMoveFrom(survey, source);
+  }
+  if (leavingFor !== requested.region) return { kind: "underway", from: source.region, to: leavingFor };
+  return planArrival(survey, source, requested);
 }
 
 /** Replaces the source's note `leaving` with a newer note `here`, so that its row remains the machine. */
 function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
-  return keepMachineAt(survey, source, source, source.note.region);
+  const placeToKeep = source;
+  const abandonedDestination = source.note.region;
+  return keepMachineAt(survey, source, placeToKeep, abandonedDestination);
 }
 
 /** Returns undefined if no unfinished move is in the way. One that only waits for an unreachable region is not. */
@@ -100,36 +113,11 @@ function wouldDeleteRequestedRow(
 ): to is NotedAt {
   const deletesRequestedRow = kind === "depart" && region === to.region;
   if (!deletesRequestedRow || !isNoted(to)) return false;
-  const hasArrivedElsewhere = machine?.region === note.region;
-  const isSameMove = to.note.number === note.number && to.note.region === note.region;
+  const { region: movedTo, number: moveNumber } = note;
+  const hasArrivedElsewhere = machine?.region === movedTo;
+  const isSameMove = to.note.number === moveNumber && to.note.region === movedTo;
   const isStillLeaving = isSameMove && to.note.state === "leaving";
   return hasArrivedElsewhere && isStillLeaving;
-}
-
-/** The first step of a move, in which the source notes that the machine is leaving. */
-function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
-  if (to.row !== undefined) return { kind: "occupied", region: to.region };
-  // A region has only one note per id, and another app may still need it.
-  const reserved = [from, to].find((place) => survey.isReserved(place, from.app));
-  if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
-  // A machine that has moved recently continues its life. Any other begins a new one.
-  const hasMovedRecently = isNoted(from) && hasUnexpiredNotedRow(from);
-  const note =
-    hasMovedRecently && from.note.life !== undefined
-      ? followingNote(from, survey.nextNumber, "leaving", to.region)
-      : firstNote(from, survey.nextNumber, "leaving", to.region);
-  return step({ ...stepAt(from, from.app, { toleratesUpdates: true }), kind: "leave", note });
-}
-
-/**
- * The second step, in which the destination creates the row. Its note stays `open` until the old row has been deleted.
- */
-function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
-  const { region, note, app } = from;
-  if (note.region !== to.region) return { kind: "underway", from: region, to: note.region };
-  if (to.row !== undefined || survey.isReserved(to, app)) return { kind: "occupied", region: to.region };
-  const arrived = { ...followingNote(from, note.number, "here", region), open: true } as const;
-  return step({ ...stepAt(to, app), kind: "arrive", row: from.row ?? {}, note: arrived });
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Plans how to finish or cancel ("settle") a machine's move between regions after an interruption or a restore. It
- * works from each region's row and move note. A "life" is one machine from its creation to its deletion, and its "head"
- * is its latest note. The head's state decides what happens to a move from iad to fra:
+ * works from the note in which each region records its part of the move, such as "leaving for fra". The state in the
+ * machine's latest note decides what happens to a move from iad to fra:
  *
  * - `leaving`, in iad: the machine never arrived, so the move is cancelled.
  * - `here`, in fra: the machine has arrived, so the move is finished.
@@ -24,29 +24,41 @@ import { Survey } from "./survey.js";
  */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
   const survey = new Survey(places, isWhole);
-  // These rows have moved recently, and count as current machines rather than as the leftovers of a move.
-  const moved = survey.machines().filter(hasUnexpiredNotedRow);
-  // One row can have moved to two regions, if a restore brought it back after the first move.
-  const twins = moved.filter((one) => moved.some((other) => other !== one && other.app === one.app));
-  const regions = twins.map(({ region }) => region);
-  return settleLives(survey, survey.heads()) ?? (twins.length > 0 ? { kind: "ambiguous", regions } : undefined);
+  const latestNotes = survey.heads();
+  return settleLives(survey, latestNotes) ?? findDuplicates(survey);
 }
 
-/** Settles each life according to its head's state. Returns the first possible step, or else the first obstacle. */
-export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling | undefined {
-  const settlers = { leaving: cancel, gone: recoverArrival, here: finishMove };
-  // Handle arrivals that a region has lost first, because any new note in that region would hide the loss.
-  const ordered = heads.toSorted((a, b) => Number(survey.isArrivalLost(b)) - Number(survey.isArrivalLost(a)));
-  const outcomes = ordered.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
+/**
+ * Detects a machine that has ended up in two regions. For example, it moved from iad to fra, a restore brought its row
+ * back in iad, and that row then moved to syd.
+ */
+function findDuplicates(survey: Survey): Settling | undefined {
+  const recentlyMoved = survey.machines().filter(hasUnexpiredNotedRow);
+  const duplicates = recentlyMoved.filter((one) => recentlyMoved.some((it) => it !== one && it.app === one.app));
+  if (duplicates.length === 0) return undefined;
+  return { kind: "ambiguous", regions: duplicates.map(({ region }) => region) };
+}
+
+/**
+ * An id can be reused, so several machines ("lives") may have had it. Given the latest note of each, this returns the
+ * first possible step, or else the first obstacle.
+ */
+export function settleLives(survey: Survey, latestNotes: readonly NotedAt[]): Settling | undefined {
+  const plannerByState = { leaving: cancel, gone: recoverArrival, here: finishMove };
+  // A lost arrival is detected because the destination has no note as new as the source's. Any other step there would
+  // write a newer note and hide the loss, so lost arrivals go first.
+  const lost = latestNotes.filter((it) => survey.isArrivalLost(it));
+  const others = latestNotes.filter((it) => !lost.includes(it));
+  const outcomes = [...lost, ...others].flatMap((it) => plannerByState[it.note.state](survey, it) ?? []);
   return outcomes.find(({ kind }) => kind === "step") ?? outcomes[0];
 }
 
 /** The machine has not arrived at its destination, so it stays where it is. */
-function cancel(survey: Survey, head: NotedAt): Settling {
-  const destination = head.note.region;
+function cancel(survey: Survey, source: NotedAt): Settling {
+  const destination = source.note.region;
   const isDestinationUnread = survey.at(destination) === undefined && !survey.isWhole;
   if (isDestinationUnread) return { kind: "unread" };
   // A `leaving` note is in the same region as the row to keep. The new note says that the machine is back there.
-  const placeToKeep = head;
-  return keepMachineAt(survey, head, placeToKeep, destination);
+  const placeToKeep = source;
+  return keepMachineAt(survey, source, placeToKeep, destination);
 }

@@ -1,9 +1,11 @@
 /**
- * Builds the steps of a machine's move between regions. Each step writes one region's move note, which has:
+ * Builds the steps of a machine's move between regions. Regions share no transaction, so a move from iad to fra takes
+ * four: iad announces it (`leave`), fra creates the row (`arrive`), iad deletes its row (`depart`), and fra marks the
+ * move as finished (`stay`). Each step also writes a note beside that region's row, which has:
  *
  * - `state`: `leaving` or `gone` in the source, and `here` in the destination.
  * - `region`: the other end of the move.
- * - `number`: higher for each later move. The highest number decides which region's row counts.
+ * - `number`: higher for each later move. The highest number decides which region's row lookups use.
  * - `life` and `origin`: when and where the machine first moved. They tell it from other machines that reuse its id.
  * - `open`: set in the destination until the move is finished.
  */
@@ -35,12 +37,12 @@ export function step(next: MoveStep): Stepping {
 }
 
 /**
- * Makes the row of `place` the one that counts, by superseding the machine's latest note, `head`. The new note names
- * `from` as the source.
+ * Makes lookups use the row in `place`, by recording a new move to there that supersedes the machine's `latest` note.
+ * For example, to cancel a move from iad to fra, iad notes "here, from fra", as if the machine had come back.
  */
-export function keepMachineAt(survey: Survey, head: NotedAt, place: MachineAt, from: string): Stepping {
-  const note = { ...followingNote(head, survey.nextNumber, "here", from), open: true } as const;
-  return step({ ...stepAt(place, appOfNote(head)), kind: "stay", note });
+export function keepMachineAt(survey: Survey, latest: NotedAt, place: MachineAt, from: string): Stepping {
+  const note = { ...followingNote(latest, survey.nextNumber, "here", from), open: true } as const;
+  return step({ ...stepAt(place, appOfNote(latest)), kind: "stay", note });
 }
 
 /**
@@ -64,7 +66,9 @@ export function stepAt(
 /** The note for a machine's first move. `life` is the region's time, but never earlier than the row's last write. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], region: string): MoveNote {
   const life = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
-  return { number, state, region, life, ...(state === "leaving" && { origin: place.region }) };
+  const note = { number, state, region, life };
+  // A first note can also say `here`, to mark a reused id as a new machine. That machine has not left any region.
+  return state === "leaving" ? { ...note, origin: place.region } : note;
 }
 
 /** A later note about the same machine as `noted`, from which it inherits `life` and `origin`. */

@@ -3,8 +3,7 @@
  * "place") may have a row, and a numbered move note with the state `leaving`, `gone` or `here`. After a move from iad
  * to fra, for example, iad has the note `gone` with `region: "fra"`, and fra has the row and the note `here`.
  *
- * An id can be reused, so the notes are grouped into "lives", each of which is one machine from its creation to its
- * deletion. A life's latest note is its "head", and says in which region the machine counts.
+ * An id can be reused, so the notes may be about several machines. Each machine's latest note says where it is now.
  */
 import { homeOf, latestFirst, type RegionNote } from "@patina/endpoints";
 import { isRecentMove, isUnfinished, type MachineAt } from "./in-region.js";
@@ -41,22 +40,24 @@ export class Survey {
     return (this.notes[0]?.note.number ?? 0) + 1;
   }
 
-  /** The latest note of each life, the oldest life first. */
+  /** The latest note of each machine that has had this id, from the oldest to the newest. */
   heads(): NotedAt[] {
-    const isLatestOfLife = (noted: NotedAt): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
-    return this.notes.filter(isLatestOfLife).reverse();
+    const isLatest = (noted: NotedAt): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
+    return this.notes.filter(isLatest).reverse();
   }
 
   /** The regions whose row is a current machine, rather than the leftover of a move. */
   machines(): MachineAt[] {
     return this.places.filter((place) => {
-      const latest = this.notes.find((noted) => isRowOf(place, noted));
-      // `homeOf` is the region in which the machine counts according to the note.
-      return place.row !== undefined && (latest === undefined || homeOf(latest) === place.region);
+      if (place.row === undefined) return false;
+      const latestNoteAboutRow = this.notes.find((noted) => isRowOf(place, noted));
+      if (latestNoteAboutRow === undefined) return true; // No move of this machine is recorded.
+      const currentRegion = homeOf(latestNoteAboutRow);
+      return currentRegion === place.region;
     });
   }
 
-  /** Whether the region to which a machine has gone has no note of its arrival. */
+  /** Whether the region to which a machine has gone has no note of its arrival, for example after a restore. */
   isArrivalLost({ note }: RegionNote): boolean {
     const destination = this.at(note.region);
     if (note.state !== "gone" || destination === undefined) return false;
@@ -70,13 +71,17 @@ export class Survey {
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
     const isOfOtherApp = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
-    // Both ends of a lost arrival are reserved until the arrival has been repeated.
-    const unconfirmedDepartures = this.heads().filter((head) => isOfOtherApp(head) && this.isArrivalLost(head));
-    const startsOrEndsHere = (departure: NotedAt): boolean =>
-      departure === place || departure.note.region === place.region;
-    if (unconfirmedDepartures.some(startsOrEndsHere)) return true;
+    if (this.#lostArrivalsInvolving(place).some(isOfOtherApp)) return true;
+    return isNoted(place) && isOfOtherApp(place) && this.#isNeededByLookups(place);
+  }
 
-    if (!isNoted(place) || !isOfOtherApp(place)) return false;
+  /** The moves from or to this region whose arrival must be repeated. A new note at either end would hide that. */
+  #lostArrivalsInvolving(place: MachineAt): NotedAt[] {
+    const sources = this.heads().filter((latest) => this.isArrivalLost(latest));
+    return sources.filter((source) => source === place || source.note.region === place.region);
+  }
+
+  #isNeededByLookups(place: NotedAt): boolean {
     // During a move and for ten minutes afterwards, lookups need the note to decide which region's row counts.
     if (isUnfinished(place.note) || isRecentMove(storedNoteAt(place), place.nowMs ?? Infinity)) return true;
     // For a week after a machine's first move, the notes that lookups see also name the region that it first left

@@ -19,11 +19,10 @@ export const REGISTRAR_ROW_ID = /^([^/]+)\/(?:docker|file|consul)\//;
  * Rejects moving a row that a registrar manages, because no registrar would ever update or delete it afterwards. The
  * row may still follow its own worker into another region.
  */
-export function refuseRegistered(states: readonly MoveState[], { id, to }: MoveMachine): void {
-  const registrarWorker = REGISTRAR_ROW_ID.exec(id)?.[1];
-  const withRow = states.filter(({ row }) => row !== null);
+export function refuseRegistered(states: readonly MoveState[], { id, to: toWorker }: MoveMachine): void {
+  const currentWorkers = states.filter(({ row }) => row !== null).map(({ worker }) => worker);
   // The rows that the Kubernetes registrar writes have no worker.
-  const isManagedPod = id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER);
+  const isManagedPod = id.startsWith("k8s/") && currentWorkers.some((worker) => (worker ?? NO_WORKER) === NO_WORKER);
   if (isManagedPod) {
     throw new AppError(
       "bad-request",
@@ -33,14 +32,17 @@ export function refuseRegistered(states: readonly MoveState[], { id, to }: MoveM
       },
     );
   }
-  if (registrarWorker === undefined || registrarWorker === to || withRow.length === 0) return;
-  // Earlier releases allow such moves. A row that already names another worker than its id has no registrar to lose.
-  if (withRow.some(({ worker }) => worker !== registrarWorker)) return;
+  const registrarWorker = REGISTRAR_ROW_ID.exec(id)?.[1];
+  if (registrarWorker === undefined || currentWorkers.length === 0) return;
+  const staysWithRegistrar = toWorker === registrarWorker;
+  // An earlier release may have moved `iad-1/docker/web` to the worker fra-1. No registrar manages that row any more.
+  const hasAlreadyLeftRegistrar = currentWorkers.some((worker) => worker !== registrarWorker);
+  if (staysWithRegistrar || hasAlreadyLeftRegistrar) return;
   throw new AppError(
     "bad-request",
     `${id} is managed by \`patina register\` on ${registrarWorker}, so it cannot move`,
     {
-      hint: `Start the service on ${to}, where it gets a row of its own, and then stop it on ${registrarWorker}.`,
+      hint: `Start the service on ${toWorker}, where it gets a row of its own, and then stop it on ${registrarWorker}.`,
     },
   );
 }
@@ -59,7 +61,8 @@ export function refuseFixedColumns(states: readonly MoveState[], { set }: MoveMa
 
 /**
  * Checks for write permission in the destination before the move begins, because even cancelling the move writes a note
- * there. The probe is an invalid step, which the agent rejects only after it has checked the permission.
+ * there. This sends a request with an empty machine id, which cannot change anything. The agent checks the permission
+ * first, so a rejection for any other reason shows that the caller may write.
  */
 export async function assertMayWrite(target: Region): Promise<void> {
   try {

@@ -38,8 +38,9 @@ export interface SubscriptionOptions {
 
 interface Subscribed {
   readonly subscription: Subscription;
-  /** Whether the client already had a list when it opened this stream. */
-  readonly hasList: boolean;
+  /** Whether the client has reconnected, and still has a list from its previous stream. */
+  readonly cameWithList: boolean;
+  /** The encoded list that was last sent. The same array is not sent twice in a row. */
   sent?: Uint8Array;
 }
 
@@ -49,7 +50,7 @@ export class ClientSubscriptions {
   readonly #options: SubscriptionOptions;
   readonly #subscribed = new Map<string, Subscribed>();
   /** The names whose lists may have changed since they were last sent. */
-  readonly #dueNames = new Set<string>();
+  readonly #changedNames = new Set<string>();
   /** The names whose subscription will be retried, each with whether the client already had a list. */
   readonly #namesToRetry = new Map<string, boolean>();
   #cancelRetry: Cancel | undefined;
@@ -59,10 +60,10 @@ export class ClientSubscriptions {
   }
 
   /** `names` are all that the client now wants, and `added` are those that its previous request lacked. */
-  update(names: ReadonlySet<string>, added: readonly string[], hasList: boolean): void {
+  update(names: ReadonlySet<string>, added: readonly string[], cameWithList: boolean): void {
     this.#unsubscribeExcept(names);
     for (const name of added) {
-      const error = this.#subscribe(name, hasList);
+      const error = this.#subscribe(name, cameWithList);
       if (error !== undefined) this.#options.onUnserved(name.slice(0, TEXT_CHARS_MAX), error);
     }
   }
@@ -71,13 +72,13 @@ export class ClientSubscriptions {
   takeChangedLists(): Uint8Array[] {
     const lists: Uint8Array[] = [];
     let bytes = 0;
-    for (const name of this.#dueNames) {
+    for (const name of this.#changedNames) {
       const subscribed = this.#subscribed.get(name);
       // `latest` is undefined if there is nothing to send, as when the client should keep the list that it came with.
-      const latest = subscribed?.subscription.latest(subscribed.hasList);
+      const latest = subscribed?.subscription.latest(subscribed.cameWithList);
       bytes += latest?.length ?? 0;
       if (bytes > RESPONSE_BYTES_MAX && lists.length > 0) break;
-      this.#dueNames.delete(name);
+      this.#changedNames.delete(name);
       if (subscribed === undefined || latest === undefined) continue;
       if (latest !== subscribed.sent) lists.push(latest);
       subscribed.sent = latest;
@@ -96,29 +97,29 @@ export class ClientSubscriptions {
       if (names.has(name)) continue;
       subscription.end();
       this.#subscribed.delete(name);
-      this.#dueNames.delete(name);
+      this.#changedNames.delete(name);
     }
   }
 
   /** Returns the error if subscribing fails, and schedules a retry unless the error is permanent. */
-  #subscribe(name: string, hasList: boolean): AppError | undefined {
+  #subscribe(name: string, cameWithList: boolean): AppError | undefined {
     const { assignments, assertMayAsk, onDue, clock, share } = this.#options;
     this.#namesToRetry.delete(name);
     try {
       const onChanged = (): void => {
-        this.#dueNames.add(name);
+        this.#changedNames.add(name);
         onDue();
       };
-      // A name can mean several apps, such as `db` for `db.service.consul`. Keep those that the caller may look up.
-      const readings = allowedReadings(name, assertMayAsk);
-      const subscription = assignments.subscribe(name, this.clientRegion, share, onChanged, readings);
-      this.#subscribed.set(name, { subscription, hasList });
-      this.#dueNames.add(name);
+      // `db.service.consul` can mean an app of that very name, or the app `db`. Keep what the caller may look up.
+      const possibleApps = allowedReadings(name, assertMayAsk);
+      const subscription = assignments.subscribe(name, this.clientRegion, share, onChanged, possibleApps);
+      this.#subscribed.set(name, { subscription, cameWithList });
+      this.#changedNames.add(name);
       return undefined;
     } catch (thrown) {
       const error = asAppError(thrown);
       if (PERMANENT_CODES.includes(error.code)) return error;
-      this.#namesToRetry.set(name, hasList);
+      this.#namesToRetry.set(name, cameWithList);
       this.#cancelRetry ??= clock.after(RETRY_MS, () => this.#retry());
       return error;
     }
@@ -129,8 +130,8 @@ export class ClientSubscriptions {
     let refusals = 0;
     // A name that fails again moves to the end of the map, where this loop would meet it a second time.
     let triesLeft = this.#namesToRetry.size;
-    for (const [name, hasList] of this.#namesToRetry) {
-      const error = this.#subscribe(name, hasList);
+    for (const [name, cameWithList] of this.#namesToRetry) {
+      const error = this.#subscribe(name, cameWithList);
       if (error !== undefined && this.#namesToRetry.has(name)) refusals++;
       triesLeft--;
       if (refusals >= RETRY_REFUSALS_MAX || triesLeft === 0) break;

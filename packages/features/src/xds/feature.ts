@@ -47,6 +47,8 @@ export const xds: Feature<RegionalContext, typeof sections> = {
       }),
     };
     if (config.xds === undefined) return;
+    // The listener reads apps' machines from `view`, and turns them into endpoints by `rules`. If this host's name
+    // resolves to a loopback address, `forOthers` replaces it with one that clients on other hosts can reach.
     const { xdsProtocol } = await import("./listener.js");
     await daemon.listen({
       name: "xds.address",

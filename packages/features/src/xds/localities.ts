@@ -1,13 +1,14 @@
 /**
  * Converts a client's endpoint list into the localities of an xDS update. A locality is a group of addresses, usually
  * one region, with a priority and a weight. Clients send traffic to the first priority, split it by weight, and fail
- * over to later priorities. A region's `seats` are its capacity slots, and it gets traffic if it has any. Most rules
- * here exist because Envoy or gRPC would otherwise reject or misread the update.
+ * over to later priorities. For example, a client in iad may get iad's machines at priority 0, and fra's at priority 1.
+ *
+ * `callerList` chooses the machines and orders the regions for the client. This file adapts its result to xDS.
  */
-import { isIP, SocketAddress } from "node:net";
-import { type ConsulName, type Endpoint, WEIGHTS } from "@patina/endpoints";
+import type { ConsulName } from "@patina/endpoints";
 import { type CallerList, callerList, type KnownApp, type Question, type Viewpoint } from "@patina/placement";
-import { type Locality, type RegionTargets, type Target, weightedLocalities } from "./weighted-localities.js";
+import { LocalityTargets } from "./locality-targets.js";
+import { type Locality, type RegionTargets, weightedLocalities } from "./weighted-localities.js";
 
 interface ClientView extends Viewpoint {
   /** The client's region. If it is missing or unknown, regions are ordered from this agent's point of view. */
@@ -54,43 +55,26 @@ function regionFilter(scope: ConsulName["scope"], client: ClientView): Question[
 /** Groups the endpoints that have an IP address and a port by region. Undefined if the endpoints are unknown. */
 function collectTargets(list: CallerList, { rules, addressesOf }: ClientView): RegionTargets[] | undefined {
   if (list.endpoints === undefined) return undefined;
-  const byRegion = new Map<string, Required<Target>[]>();
-  const listedAddresses = new Set<string>();
-  const add = ({ region, host, port, weight = WEIGHTS.usual }: Endpoint, health: "healthy" | "unhealthy"): void => {
-    if (port === undefined) return;
-    const ip = ipOf(host, addressesOf);
-    // gRPC rejects an update with a duplicate address, even if it is in two different regions.
-    if (ip === undefined || listedAddresses.has(`${ip} ${port}`)) return;
-    listedAddresses.add(`${ip} ${port}`);
-    const targets = byRegion.get(region) ?? [];
-    byRegion.set(region, targets);
-    targets.push({ ip, port, isHealthy: health === "healthy", weight });
-  };
-  for (const endpoint of list.endpoints) add(endpoint, "healthy");
-  // None of the host names has resolved, so treat the endpoints as unknown.
-  if (byRegion.size === 0 && list.endpoints.some(({ port }) => port !== undefined)) return undefined;
+  const targets = new LocalityTargets(addressesOf);
+  for (const endpoint of list.endpoints) targets.add(endpoint, "healthy");
+  const areAllNamesUnresolved = targets.isEmpty && list.endpoints.some(({ port }) => port !== undefined);
+  if (areAllNamesUnresolved) return undefined;
+
   // List unreachable machines as unhealthy, so that Envoy moves part of their region's traffic to the next region. Skip
   // this if Patina itself splits the traffic between regions, or it would be moved twice.
-  const regionsWithTraffic = list.regions.filter(({ seats }) => seats > 0).length;
-  const unhealthyRegionsShareTraffic = rules.spills === true;
-  const patinaSplitsTraffic = regionsWithTraffic > 1 || unhealthyRegionsShareTraffic;
-  if (!patinaSplitsTraffic) {
+  if (!doesPatinaSplitTraffic(list, rules)) {
     for (const { region, silent: unreachable } of list.regions) {
-      if (byRegion.has(region)) for (const endpoint of unreachable) add(endpoint, "unhealthy");
+      if (!targets.hasRegion(region)) continue;
+      for (const endpoint of unreachable) targets.add(endpoint, "unhealthy");
     }
   }
-  return Array.from(byRegion, ([region, targets]) => ({ region, targets }));
+  return targets.byRegion();
 }
 
-/**
- * Returns just one address per machine, so that all get the same share. IPv6 is normalised, so duplicates can be
- * detected.
- */
-function ipOf(host: string, addressesOf: ClientView["addressesOf"]): string | undefined {
-  const isNumeric = /^[\d.]+$|:/.test(host);
-  const ips = isNumeric ? [host] : addressesOf(host);
-  const [ipv4, ipv6] = [4, 6].map((version) => ips.find((ip) => isIP(ip) === version));
-  return ipv4 ?? (ipv6 && new SocketAddress({ address: ipv6, family: "ipv6" }).address);
+function doesPatinaSplitTraffic(list: CallerList, rules: ClientView["rules"]): boolean {
+  const regionsWithTraffic = list.regions.filter(({ seats: trafficShare }) => trafficShare > 0);
+  // With the setting `spills`, a region whose machines are mostly unhealthy shares its traffic with its neighbours.
+  return regionsWithTraffic.length > 1 || rules.spills === true;
 }
 
 /**

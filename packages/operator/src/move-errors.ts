@@ -30,8 +30,9 @@ export async function cancelOrExplain(
 ): Promise<AppError> {
   const { code, message, hint, details, cause } = error;
   const mayBeApplied = sent !== undefined && !isDefiniteRejection(error);
-  // An error without `asked_region` was raised here rather than by an agent, and already has a suitable hint.
-  if (details["asked_region"] === undefined) return error;
+  // Every failed request to an agent is tagged with `asked_region`. Any other error already has a suitable hint.
+  const isFailedRequest = details["asked_region"] !== undefined;
+  if (!isFailedRequest) return error;
   if (!isOpen && !mayBeApplied) return error; // The move has not begun.
   const withHint = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
@@ -39,19 +40,27 @@ export async function cancelOrExplain(
   // `copied`, the step only restores a row that the destination lost after an earlier move, which cannot be cancelled.
   const wasNewRowRejected = sent?.kind === "arrive" && !mayBeApplied;
   if (wasNewRowRejected && sent.note.copied === undefined) {
-    const { open, unread: unreadRegions } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
-    const isCancelled = open.length === 0 && unreadRegions.length === 0;
+    const isCancelled = await tryToCancel(move);
     if (isCancelled) return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
   }
   const state = `The move of ${move.id} ${isOpen ? "is" : "may be"} open`;
   return withHint(`${state}: repeat the command to continue it, or end it with \`${moveCommandFor(move)} --settle\`.`);
 }
 
-/** The error for a move that the planner has found to be impossible. */
+/** Settling cancels a move whose destination has no row. Returns whether the move is certainly no longer open. */
+async function tryToCancel(move: MoveMachine): Promise<boolean> {
+  const { open, unread: unreadRegions } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
+  return open.length === 0 && unreadRegions.length === 0;
+}
+
+/**
+ * The error for a move that the planner has found to be impossible. `states` has an entry for each region that
+ * responded, with the machine's row there, and the region's record (`note`) of the machine's last move.
+ */
 export function impossibleMoveError(
   plan: Exclude<MovePlan, { kind: "step" | "done" }>,
   { id }: MoveMachine,
-  hasAllRegions: boolean,
+  didAllRegionsRespond: boolean,
   states: readonly MoveState[],
 ): AppError {
   switch (plan.kind) {
@@ -61,7 +70,7 @@ export function impossibleMoveError(
       const deletionHint = wasDeleted
         ? { hint: "The machine was deleted after its last move. The destination worker can create it again." }
         : {};
-      const details = hasAllRegions ? deletionHint : { hint: "Try again when all regions answer." };
+      const details = didAllRegionsRespond ? deletionHint : { hint: "Try again when all regions answer." };
       return new AppError("row-absent", `no region that answered has a machine ${id}`, details);
     }
     case "underway":

@@ -1,8 +1,14 @@
 /**
- * Sends the requests that move a machine between regions, for `move-machine.ts` and `open-moves.ts`. It connects to one
- * agent per region, reads the machine's row and its move note there, and performs single steps of the move. A move note
- * is a region's record of how far the move has come. Each step is conditional on what was read, so the agent rejects it
- * if a competing move got there first.
+ * Sends the requests with which `patina move` transfers a machine (an app instance) to another region. Regions share no
+ * transactions, so a move is a series of steps, each at one agent. For a move from iad to fra:
+ *
+ *   leave     iad records that the machine is leaving for fra
+ *   arrive    fra creates the machine's row
+ *   depart    iad deletes its old row
+ *   stay      a region only updates its record, for example to cancel the move
+ *
+ * That record is the "move note". It names the other region, and says whether the machine is `leaving`, `here` or
+ * `gone`. Each step is a compare-and-set on the row and the note, so it fails if a competing move got there first.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, isUpFor, must } from "@patina/base";
@@ -54,8 +60,9 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
   const { members } = await callRegion({ name, client }, async () => client.call(API.listMembers));
   // A worker still counts as up for a while after its agent has gone. Its URL is dropped, because the address may
   // belong to another region by now.
-  const goneNodes = new Set(members.flatMap(({ nodeId, state }) => (!isUpFor("presence", state) ? nodeId : [])));
-  return { name, client, workers: workers.map((it) => (goneNodes.has(it.node) ? { ...it, api: null } : it)), drained };
+  const goneNodes = new Set(members.filter(({ state }) => !isUpFor("presence", state)).map(({ nodeId }) => nodeId));
+  const withoutStaleUrls = workers.map((worker) => (goneNodes.has(worker.node) ? { ...worker, api: null } : worker));
+  return { name, client, workers: withoutStaleUrls, drained };
 }
 
 /**
@@ -90,7 +97,7 @@ export function isDefiniteRejection({ code }: AppError): boolean {
 export function atWorker(region: Region, worker: unknown): Region | undefined {
   const api = region.workers.find((it) => it.worker === worker && it.state === "up" && it.api !== null)?.api;
   if (typeof api !== "string") return undefined;
-  learnApi(api, region.name);
+  learnApi(api, region.name); // Requests to this URL will now carry this region's credential.
   return { ...region, client: new PatinaClient(api) };
 }
 
@@ -132,15 +139,15 @@ export async function performStep(
   regions: readonly Region[],
   states: readonly MoveState[],
 ): Promise<boolean> {
-  const at = regions.findIndex(({ name }) => name === step.region);
-  const place = must(regions[at], "the region of a step");
-  // The step is conditional on the note's version (`seen`), and on the row as it was when the step was planned (`read`).
-  const { seen } = must(states[at], "its answer");
-  const { kind, note, app, read: row } = step;
-  const common = { id, table, seen, note, app, read: row && { app: row.app, written_at: row.writtenMs } };
+  const regionIndex = regions.findIndex(({ name }) => name === step.region);
+  const region = must(regions[regionIndex], "the region of a step");
+  const { seen: expectedNoteVersion } = must(states[regionIndex], "its answer");
+  const { kind, note: newNote, app, read: rowWhenPlanned } = step;
+  const expectedRow = rowWhenPlanned && { app: rowWhenPlanned.app, written_at: rowWhenPlanned.writtenMs };
+  const common = { id, table, seen: expectedNoteVersion, note: newNote, app, read: expectedRow };
   const body: Step = kind === "arrive" ? { ...common, kind, row: step.row } : { ...common, kind };
   try {
-    await sendStep(place, body);
+    await sendStep(region, body);
     return true;
   } catch (thrown) {
     if (asAppError(thrown).code !== "version-mismatch") throw thrown;

@@ -1,9 +1,6 @@
 /**
  * Finds two things that `patina move` reports after it has succeeded: whether it has cancelled an earlier move, and
- * whether the machine gets no traffic on its new worker.
- *
- * Each region records a move's progress in a note. For example, an interrupted move from iad to fra leaves the note
- * `leaving` in iad, and perhaps `here` in fra. Moving the machine to a worker in iad then cancels that move.
+ * whether the machine (an app instance) gets no traffic on its new worker.
  */
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -12,22 +9,29 @@ import type { MoveState, Region } from "./move-regions.js";
 import type { MovedMachine } from "./move-request.js";
 
 /**
- * Detects that this move has cancelled an earlier one, in which the machine was leaving the region that is now its
- * destination. An earlier attempt to cancel may itself have been interrupted.
+ * Detects that this move has cancelled an earlier one. Suppose that a move from iad to fra was interrupted, and the
+ * operator has now moved the machine to a worker in iad. Then iad is `home`, and fra is the abandoned destination.
+ *
+ * `statesBefore` has what each region held before this command: the machine's row, and a `note` about its last move.
+ * A note's `region` is the other end of that move, and each later move has a higher `number`.
  */
-export function findCancelledMove(initialStates: readonly MoveState[], { name }: Region): MovedMachine["cancelled"] {
-  const { row = null, note = null, worker = null } = initialStates.find(({ region }) => region === name) ?? {};
-  if (row === null || note === null) return undefined;
-  // A note's `region` is the other end of its move (fra in the example), and each later move has a higher `number`.
-  const cancelled = { to: note.region, worker };
-  const isLatestMove = initialStates.every((it) => (it.note?.number ?? 0) <= note.number);
-  if (note.state === "leaving" && isLatestMove) return cancelled;
+export function findCancelledMove(statesBefore: readonly MoveState[], home: Region): MovedMachine["cancelled"] {
+  const stateIn = (name: string) => statesBefore.find(({ region }) => region === name);
+  const { row: homeRow = null, note: homeNote = null, worker = null } = stateIn(home.name) ?? {};
+  if (homeRow === null || homeNote === null) return undefined;
+  const abandonedDestination = homeNote.region;
+  const cancelledMove = { to: abandonedDestination, worker };
 
-  // An interrupted cancellation leaves `here` in fra, and a newer note in iad that is still `open` (unfinished).
-  const otherNote = initialStates.find(({ region }) => region === note.region)?.note;
-  const hasArrivedThere = otherNote?.state === "here" && otherNote.region === name;
-  const wasBeingCancelled = hasArrivedThere && note.open === true && note.number > otherNote.number;
-  return wasBeingCancelled ? cancelled : undefined;
+  // Case 1: iad still said "leaving for fra", and no region knew of a later move.
+  const isLatestMove = statesBefore.every(({ note }) => (note?.number ?? 0) <= homeNote.number);
+  if (homeNote.state === "leaving" && isLatestMove) return cancelledMove;
+
+  // Case 2: an attempt to cancel was interrupted too. fra still said "here, from iad", while iad had a newer note,
+  // which was marked as unfinished (`open`).
+  const destinationNote = stateIn(abandonedDestination)?.note;
+  const hadArrived = destinationNote?.state === "here" && destinationNote.region === home.name;
+  const wasBeingCancelled = hadArrived && homeNote.open === true && homeNote.number > destinationNote.number;
+  return wasBeingCancelled ? cancelledMove : undefined;
 }
 
 /** Returns the reasons why the machine gets no traffic on its new worker. A failed request only omits a warning. */

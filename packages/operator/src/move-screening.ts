@@ -1,22 +1,28 @@
 /**
- * Finds the few machine moves that may be unfinished among the many completed ones, for `open-moves.ts`. Each region
- * keeps a move note for every machine that recently moved in or out. Checking each machine with its own requests would
- * be slow, so this file reads the notes and the matching rows in bulk with SQL.
+ * Finds the few interrupted moves among many completed ones, for `patina move --settle`.
+ *
+ * To move a machine (an app instance) from iad to fra, fra creates its row, and iad then deletes the old row. Each
+ * region records its progress in a "move note", such as "leaving for fra" or "here, from iad". A move is unfinished if
+ * a step remains, for example because both regions still have the row.
+ *
+ * Notes outlast their moves, and a request for each noted machine would be slow. This file therefore reads the notes
+ * and the rows in bulk with SQL, and asks the planner which machines still need a step.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { hlcToMs } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
 import { type MachineAt, planSettling } from "@patina/moves";
 import {
+  APP_COLUMN,
   callRegion,
   type MoveState,
   type MachineKey,
   MOVE_NOTES_TABLE,
-  toMachineAt,
   readMoveState,
   type Region,
 } from "./move-regions.js";
 
+/** One machine's move note, with the app that it concerns and the time at which it was written. */
 export interface NoteRead extends MachineKey {
   readonly noted: Pick<MoveState, "note" | "note_app" | "noted_at">;
 }
@@ -57,7 +63,7 @@ export async function unfinishedIn(
   return ids.filter((_, i) => planSettling(statesOf(i), hasAllRegions) !== undefined);
 }
 
-/** Returns each machine's state in this region, in the order of `ids`, as `readMoveState` would report it. */
+/** Returns each machine's state in this region, in the order of `ids`. A machine may lack a row, a note or both. */
 async function statesIn(
   region: Region,
   table: string,
@@ -65,22 +71,34 @@ async function statesIn(
   notes: readonly NoteRead[],
 ): Promise<MachineAt[]> {
   // The response for any one id gives the region's clock and the table's app column.
-  const { region: name, now, app_column: column } = await readMoveState(region, { table, id: ids[0] ?? "" });
+  const { region: name, now, app_column: appColumn } = await readMoveState(region, { table, id: ids[0] ?? "" });
   const rows = await callRegion(region, async (client) => rowsIn(client, table, ids));
   const notesById = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));
   return ids.map((id) => {
-    const { row = null, writtenMs = 0 } = rows.get(id) ?? {};
-    const app = row?.[column ?? ""];
-    // These two fields are present only if the region has the row. Spreading `false` adds nothing.
-    const writeTimeField = row !== null && { written_at: writtenMs };
-    const appField = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
-    // `toMachineAt` ignores `worker` and `seen`. If the machine has a note, `notesById` replaces the null.
-    const baseState = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
-    return toMachineAt({ ...baseState, ...writeTimeField, ...appField, ...notesById.get(id) });
+    const stored = rows.get(id);
+    const row = stored?.row ?? undefined;
+    const noted = notesById.get(id);
+    return {
+      region: name,
+      row,
+      note: noted?.note ?? undefined,
+      app: row === undefined ? undefined : appOf(row, appColumn),
+      writtenMs: stored?.writtenMs,
+      noteApp: noted?.note_app,
+      notedMs: noted?.noted_at,
+      nowMs: now,
+    };
   });
 }
 
-function isName(value: unknown): value is string | number | bigint {
+/** Reads the app's name from the column that the agent has reported, or else from the default column. */
+function appOf(row: NonNullable<MoveState["row"]>, reportedColumn: string | undefined): string | undefined {
+  const value = row[reportedColumn ?? APP_COLUMN];
+  if (reportedColumn === undefined) return typeof value === "string" ? value : undefined;
+  return isTextOrNumber(value) ? String(value) : "";
+}
+
+function isTextOrNumber(value: unknown): value is string | number | bigint {
   return typeof value === "string" || typeof value === "number" || typeof value === "bigint";
 }
 

@@ -1,7 +1,10 @@
 /**
- * Finds the machines whose moves between regions may be unfinished ("open"), so that `settleMoves` need not check every
- * machine. A region keeps a move note for each machine that recently moved in or out. `readNotes` fetches these notes,
- * and `unfinishedMoves` then compares them with the rows in bulk, one table at a time.
+ * Finds the machines (app instances) that `patina move --settle` has to examine. An interrupted move from iad to fra
+ * can leave a machine's row in both regions. Such a move is unfinished, or "open".
+ *
+ * Each region keeps a "move note", such as "leaving for fra", for every machine that recently moved in or out.
+ * `readNotes` fetches these notes, and `unfinishedMoves` compares them with the rows, one table at a time. Both go on
+ * without a region that fails, and record its name and error in `run.unread`.
  */
 import { AppError, messageOf, must } from "@patina/base";
 import type { MachineKey } from "./move-regions.js";
@@ -12,28 +15,25 @@ import { type SettleRun, recordUnreadRegion } from "./settle-run.js";
  * Returns the move notes of each region that responds, and adds the other regions to `unread`. If the caller has
  * named the machines to check (`only`), no notes are needed, so each region's list is empty.
  */
-export async function readNotes({
-  fleet,
-  only,
-  table,
-  connections,
-  unread,
-}: SettleRun): Promise<Map<string, readonly NoteRead[]>> {
+export async function readNotes(run: SettleRun): Promise<Map<string, readonly NoteRead[]>> {
+  const { fleet, only: namedMachines, table, connections, unread: failedRegions } = run;
   const reading = Object.keys(fleet.regions).map(async (name) => {
     try {
       return await connections.inRegions([name], async (regions) => {
         const region = must(regions[0], "a region");
         const hasRequestedTable = table === undefined || (await hasTable(region, table));
-        return [{ name, hasRequestedTable, notes: only === undefined ? await notesIn(region) : [] }];
+        const notes = namedMachines === undefined ? await notesIn(region) : [];
+        return { name, hasRequestedTable, notes };
       });
     } catch (thrown) {
       if (!(thrown instanceof AppError)) throw thrown;
-      unread.set(name, messageOf(thrown));
-      return [];
+      failedRegions.set(name, messageOf(thrown));
+      return undefined;
     }
   });
-  const regionResults = (await Promise.all(reading)).flat();
-  if (table !== undefined && unread.size === 0 && !regionResults.some(({ hasRequestedTable }) => hasRequestedTable))
+  const regionResults = (await Promise.all(reading)).filter((result) => result !== undefined);
+  const mayTableExist = failedRegions.size > 0 || regionResults.some(({ hasRequestedTable }) => hasRequestedTable);
+  if (table !== undefined && !mayTableExist)
     throw new AppError("table-unknown", `no region has a table ${table}`, {
       hint: "Correct --table, or leave it out to settle the moves of all tables.",
     });

@@ -4,14 +4,14 @@
  * The input is the app's placement: its regions, with the rows of their machines.
  *
  * 1. Evaluate each machine's health. If none is healthy, "fail open": use those on unreachable workers.
- * 2. Rank the regions for the caller, and divide its traffic among them in capacity slots (`seats`).
+ * 2. Rank the regions for the caller, and divide its traffic among them. A region with no `seats` gets no traffic.
  * 3. List the machines: all of them, or only the nearest few.
  * 4. Decide whether the list can be trusted. If it is empty only because `fra` has not responded, for example, the
  *    result is `unknown`, and the client keeps its previous list.
  */
 import type { Now } from "@patina/base";
 import { type Endpoint, hasUnconfirmed, WEIGHTS } from "@patina/endpoints";
-import { candidatesOf, isListable } from "./candidates.js";
+import { type Candidates, candidatesOf } from "./candidates.js";
 import { isUnchanged, mergeRegions } from "./merge.js";
 import type { Placement, RegionAnswer } from "./placement.js";
 import type { Plan } from "./lookup-plan.js";
@@ -23,7 +23,7 @@ import {
   type Viewpoint,
 } from "./caller-question.js";
 import { listRegions } from "./caller-regions.js";
-import { findOmissions, findUnreportedRegion } from "./list-gaps.js";
+import { judgeList } from "./list-verdict.js";
 import { pickNearest } from "./nearest-machines.js";
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
@@ -44,38 +44,13 @@ const SHARE_DIGITS = 6;
 
 export function callerList(known: KnownApp, question: Question, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
-  const { tags = [], nearest } = question;
-  const requestedRegions = requestedRegionNames(question);
-  // A tag can mark a role that moves, such as a database's `primary`. Suppose that it has moved from an unreachable
-  // worker in `iad` to `fra`. Evaluated alone, `iad` would fail open to the former primary. With tags, health is
-  // therefore evaluated `among` all regions (undefined), and not only the requested ones.
-  const candidates = candidatesOf(known.placement.regions, {
-    rules: viewpoint.rules,
-    among: tags.length === 0 ? requestedRegions : undefined,
-    // Here, tags only decide which machines may replace those on workers that are not confirmed to be running.
-    // Without such workers, omitting the tags lets callers with different tags share one cached evaluation.
-    tags: hasUnconfirmed(known.placement.regions) ? tags : undefined,
-    seed: nearest?.seed,
-  });
+  const { nearest } = question;
+  const candidates = evaluateHealth(known, question, viewpoint);
   const regions = listRegions(known.placement, candidates, question, viewpoint);
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(hasEqualWeights);
   const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, question) : pickNearest(regions, nearest);
 
-  // Is there a region that has the app, but has not reported its machines? It is `possible` if the agent cannot tell,
-  // as while no router is reachable. Even then, proxies must stop using an app's last machine when it stops or is
-  // drained, so an empty list is trusted if the agent knows of no other region to wait for.
-  const unreported = findUnreportedRegion(known, requestedRegions, viewpoint);
-  const canTrustEmptyList = unreported === "none" || (unreported === "possible" && known.expectsNoOtherRegion === true);
-  // Omissions are regions whose machines are hidden by a misspelt name, a strict `max_age` or a truncated response.
-  const omissions = findOmissions(known.placement, candidates, endpoints, question, viewpoint);
-  // If the app is serving but no machine has the tag, the list is empty rather than unknown. Callers must stop using a
-  // former primary, whatever an unreachable region may have.
-  const isServing = [...candidates].some(
-    ([region, all]) => (requestedRegions?.includes(region) ?? true) && all.some(isListable),
-  );
-  const mayRunElsewhere = !isServing && !canTrustEmptyList;
-  const mayHaveOmittedAllHealthy = omissions.length > 0 && !endpoints.some(isPassing);
-  const isUnknown = result === "unknown" || mayRunElsewhere || mayHaveOmittedAllHealthy;
+  const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, candidates, endpoints, question, viewpoint);
   return {
     app,
     result: isUnknown ? "unknown" : result,
@@ -84,8 +59,25 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
     endpoints: isUnknown ? undefined : endpoints,
     regions,
     isPlain,
-    isTold: unreported === "none" && !isUnknown,
+    isTold: haveAllRegionsReported && !isUnknown,
   };
+}
+
+/** Returns each region's machines, marked as usable or not. No machine is filtered out by tag yet. */
+function evaluateHealth({ placement }: KnownApp, question: Question, { rules }: Viewpoint): Candidates {
+  const { tags = [], nearest } = question;
+  // Suppose that a database's tag `primary` has moved from an unreachable worker in iad to fra. Evaluated alone, iad
+  // would fail open to the former primary.
+  const mustEvaluateAllRegions = tags.length > 0;
+  // If a worker is not confirmed to be running, its machines lose their traffic only if others with the caller's tags
+  // can replace them. Without such a worker, the tags are omitted, so that more callers share one cached evaluation.
+  const doTagsAffectHealth = hasUnconfirmed(placement.regions);
+  return candidatesOf(placement.regions, {
+    rules,
+    among: mustEvaluateAllRegions ? undefined : requestedRegionNames(question),
+    tags: doTagsAffectHealth ? tags : undefined,
+    seed: nearest?.seed,
+  });
 }
 
 /** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
@@ -119,7 +111,7 @@ export function machineShares({ used, share }: ListedRegion): (Endpoint & { read
   return used.map((it) => ({ ...it, share: (share * (it.weight ?? WEIGHTS.usual)) / weights }));
 }
 
-/** Lists the used machines in the order of their regions, followed by the machines of lost regions. */
+/** Lists the usable machines (`used`) region by region, and then those of unreachable regions (`lost`) as backups. */
 function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
   // A tag must not select only a lost region's machines, because that region's primary may have been replaced.
   const includesLost = omitsLost !== true && regions.some(({ used }) => used.length > 0);
@@ -131,8 +123,4 @@ function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omit
 
 function hasEqualWeights({ used }: ListedRegion): boolean {
   return used.every(({ weight }) => weight === used[0]?.weight);
-}
-
-function isPassing({ health }: Endpoint): boolean {
-  return health === "passing";
 }

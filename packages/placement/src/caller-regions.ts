@@ -26,7 +26,7 @@ export function listRegions(
   return withShares(ranked, question, viewpoint.rules);
 }
 
-/** Every region by rank and distance, with the machines that the caller selects. */
+/** Steps 1 and 2. Each region is described by the facts from which `sharesOf` later divides the traffic. */
 function rankRegions(
   placement: KnownApp["placement"],
   candidates: Candidates,
@@ -39,26 +39,29 @@ function rankRegions(
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
   const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
   const reported = ranked.map((placed, position) => {
-    const { region, out, grade: freshness, source, class: appClass } = placed;
+    const { region, out: outOfService, grade: freshness } = placed;
     const isOutdated = freshness === "stale" || freshness === "expired";
+    const lacksCurrentData = isOutdated || placement.missing.some((it) => it.region === region);
+    const hasLostMostAgents = placed.minority === true;
+    // The routers' global index says whether a region serves the app, but names no machines.
+    const servesWithUnknownMachines = placed.source === "index" && placed.class === "serving";
     return {
       region,
       contact: contactIn(placed),
-      isMinority: placed.minority === true,
-      out,
-      isUnheard: isOutdated || placement.missing.some((it) => it.region === region),
-      // The source `index` means that only the global index lists the region, so its machines are unknown.
-      isUncounted: source === "index" && appClass === "serving",
+      isMinority: hasLostMostAgents,
+      out: outOfService,
+      isUnheard: lacksCurrentData,
+      isUncounted: servesWithUnknownMachines,
       nearerThan: fartherRegionsBefore(position, ranked, distances),
       machines: machinesOf(region),
     };
   });
-  // A machine that has moved may be in a region that is known only from the record of that move.
+  // After a machine has moved from iad to syd, iad can report it as being in syd before the placement includes syd.
   const moveDestinations = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
-  // Move a region to the end if its machines are unused because it is lost. That also orders two lost regions: the one
-  // with the more recent contact, whose machines are still used, comes first even if it is farther away.
+  // If only lost regions are left, the one with the most recent contact keeps its traffic, and only the others'
+  // machines are marked `isOfLostRegion`. Sorting by that mark puts the region in use first, even if it is farther.
   const lostLast = ({ region }: RankedRegion): number => Number(candidates.get(region)?.some(isOfLostRegion) ?? false);
   return [...reported, ...moveDestinations].sort((a, b) => lostLast(a) - lostLast(b));
 }

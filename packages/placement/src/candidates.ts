@@ -29,8 +29,8 @@ export interface EvaluationOptions {
    */
   readonly among: readonly string[] | undefined;
   /**
-   * The caller's tags. They filter nothing here, but affect health: a machine whose worker's latest changes may be
-   * missing loses its traffic only if machines with these tags can replace it.
+   * The client's tags. They filter nothing here, but affect health. Suppose that the data about a machine tagged
+   * `primary` may be outdated. A client that asks for `primary` keeps that machine unless another one has the tag too.
    */
   readonly tags?: readonly string[] | undefined;
   /** Shuffles each region's machines deterministically. Without a seed, they are sorted by id. */
@@ -43,8 +43,8 @@ const CACHE_LIMITS = { machinesMin: 200, waysMax: 8 };
 const cache = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
 
 export function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
-  if (regions.reduce((sum, { instances }) => sum + instances.length, 0) < CACHE_LIMITS.machinesMin)
-    return evaluate(regions, options);
+  const machineCount = regions.reduce((sum, { instances }) => sum + instances.length, 0);
+  if (machineCount < CACHE_LIMITS.machinesMin) return evaluate(regions, options);
   const key = JSON.stringify(options);
   const byOptions = cache.get(regions) ?? new Map<string, Candidates>();
   const candidates = byOptions.get(key) ?? evaluate(regions, options);
@@ -68,6 +68,7 @@ function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], s
   return byRegion;
 }
 
+/** Whether the machine gets no traffic because its whole region is unreachable ("lost"). */
 export function isOfLostRegion({ reason }: Candidate): boolean {
   return reason === "region-lost";
 }

@@ -20,8 +20,9 @@ const NO_ROUTES: readonly Route[] = Object.freeze([]);
 /** A scratch buffer that every call of `set` reuses. */
 const encoded = emptyBytes();
 
-interface RegionRoutes {
+interface RegionTotals {
   apps: number;
+  /** Running checksums of the region's routes, one for each hash bucket ("part") of app names. */
   readonly sums: PartSums;
 }
 
@@ -29,7 +30,7 @@ export class Fib {
   /** Each app's routes as bytes, which `#codec` encodes and decodes. `#table.set` returns the previous bytes. */
   readonly #table = new NameTable();
   readonly #codec = new RouteCodec();
-  readonly #regions = new Map<string, RegionRoutes>();
+  readonly #regions = new Map<string, RegionTotals>();
   /** An index of the apps' names for case-insensitive lookups, such as DNS queries. */
   readonly names = new AppNames();
 
@@ -44,7 +45,8 @@ export class Fib {
   }
 
   /**
-   * Checksums of the region's routes, divided into `count` parts. The region's publisher compares them with its own.
+   * Divides the region's apps into `count` hash buckets, and returns a checksum of each bucket's routes. The region
+   * compares them with its own, to find wrong routes without reading all of them.
    */
   sumsOf(region: string, count: number): number[] {
     return (this.#regions.get(region)?.sums ?? new PartSums()).folded(count);
@@ -56,10 +58,10 @@ export class Fib {
     assert(routes.every(isFirstOfRegion), "one route per app and region");
     this.#codec.encode(routes, encoded);
     const previousBytes = this.#table.set(app, routes.length === 0 ? undefined : encoded);
-    for (const route of routes) this.#count(app, route, 1);
+    for (const route of routes) this.#adjustRegionTotals(app, route, 1);
     for (const route of previousBytes === undefined ? NO_ROUTES : this.#codec.decode(previousBytes)) {
-      this.#count(app, route, -1);
-      // The codec counts the routes that use each of its codes, so that it can reuse a code.
+      this.#adjustRegionTotals(app, route, -1);
+      // Encoded routes refer to shared, reference-counted entries in the codec. `encode` took this reference.
       this.#codec.release(route);
     }
     const hadRoutes = previousBytes !== undefined;
@@ -79,12 +81,12 @@ export class Fib {
     return this.#table.names(`${after}\0`, count);
   }
 
-  #count(app: string, route: Route, by: 1 | -1): void {
-    let regionRoutes = this.#regions.get(route.region);
-    if (regionRoutes === undefined) this.#regions.set(route.region, (regionRoutes = { apps: 0, sums: new PartSums() }));
-    regionRoutes.apps += by;
-    regionRoutes.sums.add(app, route, by);
-    if (regionRoutes.apps === 0) this.#regions.delete(route.region);
+  #adjustRegionTotals(app: string, route: Route, by: 1 | -1): void {
+    let totals = this.#regions.get(route.region);
+    if (totals === undefined) this.#regions.set(route.region, (totals = { apps: 0, sums: new PartSums() }));
+    totals.apps += by;
+    totals.sums.add(app, route, by);
+    if (totals.apps === 0) this.#regions.delete(route.region);
   }
 }
 

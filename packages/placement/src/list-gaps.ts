@@ -1,6 +1,6 @@
 /**
  * Finds out what an endpoint list may be lacking. A proxy drops all its servers when it gets an empty list, but keeps
- * them when the result is `unknown`. `callerList` chooses between the two with these checks:
+ * them when the result is `unknown`. `judgeList` chooses between the two with these checks:
  *
  * - Is there a region that may have the app, but has never reported its machines? For example, the global index lists
  *   `shop` in `fra`, and `fra` does not respond.
@@ -24,21 +24,25 @@ export function findUnreportedRegion(
   viewpoint: Viewpoint,
 ): "none" | "known" | "possible" {
   const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
-  // `region` is a current response and `kept` a cached one, whereas `index` means that the machines are unknown.
+  // The source `region` is a current response, and `kept` is a cached one.
   const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
   if (requestedRegions?.every(hasReported) === true) return "none";
-  // Only a region that the index lists for the app counts, or the agent's own. If every region with unreliable index
-  // entries counted, one broken region would make proxies in the whole fleet keep their drained machines.
-  const owesReport = (name: string): boolean =>
-    sourceOf(name) === "index" || (name === viewpoint.ownRegion && !hasReported(name));
-  const isSelected = (name: string): boolean => requestedRegions?.includes(name) ?? true;
-  const missing = placement.missing.map(({ region }) => region);
-  const regionsToCheck =
-    hasPartialMap === true ? [...missing, ...placement.regions.map(({ region }) => region)] : missing;
-  if (regionsToCheck.some((name) => isSelected(name) && owesReport(name))) return "known";
-  if (hasPartialMap === true) return "possible";
-  // An entry in parentheses is a placeholder for regions whose names the agent does not know.
-  return missing.some((name) => name.startsWith("(")) ? "possible" : "none";
+
+  // Only two kinds of region are waited for. If every region that cannot be ruled out counted, one broken region would
+  // make proxies in the whole fleet keep their drained machines.
+  const isAwaited = (name: string): boolean => {
+    if (requestedRegions !== undefined && !requestedRegions.includes(name)) return false;
+    const isKnownOnlyFromIndex = sourceOf(name) === "index";
+    const isUnreportedOwnRegion = name === viewpoint.ownRegion && !hasReported(name);
+    return isKnownOnlyFromIndex || isUnreportedOwnRegion;
+  };
+  const { missing: unansweredRegions, regions: regionsWithApp } = placement;
+  if (unansweredRegions.some(({ region }) => isAwaited(region))) return "known";
+  if (hasPartialMap === true) return regionsWithApp.some(({ region }) => isAwaited(region)) ? "known" : "possible";
+
+  // A name in parentheses is a placeholder for regions whose names the agent does not know.
+  const lacksUnnamedRegions = unansweredRegions.some(({ region }) => region.startsWith("("));
+  return lacksUnnamedRegions ? "possible" : "none";
 }
 
 /**
@@ -60,10 +64,12 @@ export function findOmissions(
     return requestedRegions.map((region) => ({ region, reason: "no region of this name is known here" }));
   // A region with too many machines sends the usable ones first, and only counts the rest in `leftOut`. If all that it
   // sent are usable, the rest may include a healthy machine that the caller would have selected.
-  const mayHideHealthyMachines = ({ region, instances, leftOut }: PlacedRegion): boolean =>
-    leftOut !== undefined &&
-    (requestedRegions?.includes(region) ?? true) &&
-    (candidates.get(region) ?? []).filter(isListable).length >= instances.length;
+  const mayHideHealthyMachines = ({ region, instances: sentMachines, leftOut }: PlacedRegion): boolean => {
+    const isRequested = requestedRegions?.includes(region) ?? true;
+    if (leftOut === undefined || !isRequested) return false;
+    const usableMachines = (candidates.get(region) ?? []).filter(isListable);
+    return usableMachines.length >= sentMachines.length;
+  };
   const truncatedRegions = endpoints.length === 0 ? regions.filter(mayHideHealthyMachines) : [];
   return [
     ...(question.tooOld ?? []).map(({ region, workers }) => ({

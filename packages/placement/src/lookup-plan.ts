@@ -1,10 +1,9 @@
 /**
- * The inputs and the result of planning a router's lookup of one app. `planResolve` takes the client's `ResolveOptions`
- * and the router's knowledge (`RouterView`), and returns a `Plan`: which regions to ask, and how to judge their
- * responses.
+ * The inputs and the result of planning a lookup. A router holds the global index, which says that `shop` runs in iad
+ * (a "route"), but names no machines. It must therefore ask iad. If fra's heartbeat is overdue, `shop` may have started
+ * there unnoticed, so the router may also ask fra (a "probe").
  *
- * The router's map (`fib`) is its in-memory copy of the global index. It has a "route" for each region that runs the
- * app. A "probe" is a request to a region without a route, made because the map may be out of date.
+ * `planResolve` turns the client's `ResolveOptions` and the router's knowledge (`RouterView`) into a `Plan`.
  */
 import type { Contact, EndpointRules } from "@patina/endpoints";
 import type { Fib, PlacementClass } from "./fib.js";
@@ -24,14 +23,16 @@ export interface ResolveOptions {
   readonly wait?: Token;
 }
 
-/** A write's origin and version, as returned to its writer. */
+/** A client's receipt for a write: the database that committed it (`origin`), and its sequence number there. */
 export interface Token {
   readonly origin: string;
   readonly version: number;
 }
 
 export interface RouterView {
+  /** The in-memory map from each app to its routes. */
   readonly fib: Fib;
+  /** Each region's last heartbeat. */
   readonly regions: ReadonlyMap<string, RegionState>;
   /** True after the first synchronization with the global tier. Before that, an empty map means nothing. */
   readonly complete: boolean;
@@ -62,7 +63,7 @@ export interface Ask {
   readonly ageMs: number;
   /** `serving` if the index says that the app has a started machine there, or `standby`. Undefined without a route. */
   readonly class: PlacementClass | undefined;
-  /** A response from an older generation is ignored, because a restore has replaced that data. */
+  /** Increases whenever the region is restored from a backup. A response with a lower number is obsolete. */
   readonly generation: number;
   readonly reason: "index" | "probe";
   readonly contact?: Contact | undefined;
@@ -86,12 +87,13 @@ export interface Plan {
   /** These regions are asked only if none of `asks` has a healthy machine. */
   readonly fallback: readonly Ask[];
   /**
-   * Further regions that may have the app, but cannot be asked. They count as missing whenever the fallback is needed.
+   * Regions that would be in `fallback`, but have no known address or exceed the limit on probes. They count as missing
+   * only if the fallback is needed.
    */
   readonly unverified: readonly Missing[];
-  /** Regions of the index that are not asked, with the reason. */
+  /** Regions that have a route but cannot be asked, with the reason. The result describes them from the index. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
-  /** Regions that are already known to be missing. */
+  /** Regions that the result reports as missing whatever the responses are, such as a misspelt name in `regions`. */
   readonly missing: readonly Missing[];
   /** True if all other regions are known not to have the app. */
   readonly complete: boolean;

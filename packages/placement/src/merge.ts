@@ -17,37 +17,43 @@ import { contributionFromAnswer, contributionFromIndex } from "./region-contribu
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
+  const { regions, missing } = collectRegions(plan, answers, now);
+  // For read-your-writes, a client can name a write in `wait`. One of the regions must then confirm that it has it.
+  const awaitsWrite = plan.wait !== undefined;
+  const lacksAwaitedWrite = awaitsWrite && !answers.some(includesAwaitedWrite);
+  const coversAllRegions = plan.complete && missing.length === 0;
+  const complete = coversAllRegions && !lacksAwaitedWrite && regions.every(isWhole);
+  const resultIfEmpty = complete ? "absent" : "unknown";
+  const result = regions.length > 0 ? "found" : resultIfEmpty;
+  const placement: Placement = { app: plan.app, result, complete, regions, missing };
+  return awaitsWrite ? { ...placement, hasWaited: !lacksAwaitedWrite } : placement;
+}
+
+/** Lists the regions that have the app, and those whose answer is missing. An unreachable region can be in both. */
+function collectRegions(
+  plan: Plan,
+  answers: readonly RegionAnswer[],
+  now: Now,
+): Pick<Placement, "regions" | "missing"> {
   const answersByRegion = firstByRegion(answers);
+  const answerTo = ({ region }: Ask): RegionAnswer | undefined => answersByRegion.get(region);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
   const hasUnreliableRegions = plan.fallback.length + plan.unverified.length > 0;
   const usesFallback = hasUnreliableRegions && needsFallback(plan, answers);
   // If the fallback is not needed, its regions are included only if they have reported the app anyway.
-  const fallback = usesFallback
-    ? plan.fallback
-    : plan.fallback.filter((it) => answersByRegion.get(it.region)?.outcome === "here");
-  // Each region contributes an entry to `regions` (`placed`), to `missing`, to both, or to neither.
+  const fallback = usesFallback ? plan.fallback : plan.fallback.filter((ask) => answerTo(ask)?.outcome === "here");
   const contributions = [
-    ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answersByRegion.get(ask.region), elapsedMs)),
-    ...fallback.map((ask) =>
-      contributionFromAnswer(plan, ask, answersByRegion.get(ask.region) ?? notAsked(ask), elapsedMs),
-    ),
-    ...plan.unasked.map(({ ask, note }) => contributionFromIndex(plan, ask, note, elapsedMs)),
+    ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask), elapsedMs)),
+    ...fallback.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask) ?? notAsked(ask), elapsedMs)),
+    // The index lists these regions too, but they have no known address, or exceed the limit on requests.
+    ...plan.unasked.map(({ ask, note: whyNotAsked }) => contributionFromIndex(plan, ask, whyNotAsked, elapsedMs)),
   ];
-  const placed = contributions.flatMap((part) => part.placed ?? []);
-  const regions = [...placed.filter(isFromRegion), ...placed.filter((each) => !isFromRegion(each))];
-  const missing = [
-    ...contributions.flatMap((part) => part.missing ?? []),
-    ...plan.missing,
-    ...(usesFallback ? plan.unverified : []),
-  ];
-  // With `wait`, the caller has named a write that the result must include. A region that has it says `hasWaited`.
-  const waited = plan.wait === undefined ? {} : { hasWaited: answers.some(hasWaitedFor) };
-  const coversAllRegions = plan.complete && missing.length === 0;
-  const lacksAwaitedWrite = waited.hasWaited === false;
-  const complete = coversAllRegions && !lacksAwaitedWrite && regions.every(isWhole);
-  const resultIfEmpty = complete ? "absent" : "unknown";
-  const result = regions.length > 0 ? "found" : resultIfEmpty;
-  return { app: plan.app, result, complete, regions, missing, ...waited };
+  const withApp = contributions.flatMap(({ placed }) => placed ?? []);
+  const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
+  return {
+    regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
+    missing: [...unanswered, ...plan.missing, ...(usesFallback ? plan.unverified : [])],
+  };
 }
 
 /**
@@ -60,7 +66,8 @@ export function needsFallback({ asks, endpointRules }: Plan, answers: readonly R
     if (answer.outcome === "not-here") return [];
     const state = answer.outcome === "unreachable" ? answer.last : answer;
     const { region } = answer;
-    return state && asks.some((it) => it.region === region) ? [{ ...state, region, instances: state.machines }] : [];
+    if (!state || !asks.some((ask) => ask.region === region)) return [];
+    return [{ ...state, region, instances: state.machines }];
   });
   const isHealthy = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
     region !== undefined && whyOut(region, row, endpointRules) === undefined;
@@ -95,9 +102,11 @@ export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Cor
   const answersByRegion = firstByRegion(answers);
   return plan.asks.flatMap((ask) => {
     const answer = answersByRegion.get(ask.region);
-    // Only a region that the index lists can contradict it, and only with data that no restore has replaced.
-    if (ask.reason !== "index" || answer?.outcome !== "not-here" || answer.generation < ask.generation) return [];
-    return [{ app: plan.app, region: ask.region, generation: answer.generation }];
+    const isListedInIndex = ask.reason === "index";
+    if (!isListedInIndex || answer?.outcome !== "not-here") return [];
+    // A region's `generation` increases whenever it is restored from a backup.
+    const predatesRestore = answer.generation < ask.generation;
+    return predatesRestore ? [] : [{ app: plan.app, region: ask.region, generation: answer.generation }];
   });
 }
 
@@ -106,11 +115,11 @@ function notAsked({ region, grade }: Ask): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }
 
-function hasWaitedFor(answer: RegionAnswer): boolean {
+function includesAwaitedWrite(answer: RegionAnswer): boolean {
   return answer.outcome !== "unreachable" && answer.hasWaited === true;
 }
 
-function isFromRegion({ source }: PlacedRegion): boolean {
+function hasReportedMachines({ source }: PlacedRegion): boolean {
   return source !== "index";
 }
 

@@ -39,21 +39,24 @@ export function distanceTo(
 
 interface Ranked {
   readonly region: string;
+  /** `index` if the global index lists the region for the app, but the region has not reported its machines. */
   readonly source?: string;
   /** Set if contact was `lost`. A `returning` region responds again, but not yet for long enough to rank first. */
   readonly contact?: Contact | undefined;
   readonly minority?: true | undefined;
+  /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
   readonly class?: string | undefined;
 }
 
 /**
- * The fields that flag a region in which fewer than half of the agents are left. Such a region keeps its rank, and
- * traffic that it cannot carry spills over. Subscribers of version 0.3.0 would send it all traffic, so it appears to
- * them as `returning`.
+ * The fields with which a router tells agents that fewer than half of a region's hosts are left:
+ *
+ * - Current agents read `minority`. They keep the region's rank, and send elsewhere the traffic that it cannot carry.
+ * - Agents of version 0.3.0 ignore `minority`, and would overload the region. `returning` makes them rank it lower.
  */
 export const AS_MINORITY = { contact: "returning", minority: true } as const;
 
-/** The region's real `contact`, ignoring the `returning` that `AS_MINORITY` adds for older subscribers. */
+/** The region's real `contact`, ignoring the `returning` that `AS_MINORITY` adds for older agents. */
 export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minority">): Contact | undefined {
   return minority === true && contact === "returning" ? undefined : contact;
 }
@@ -65,7 +68,7 @@ export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minor
 export function rankOf(region: Ranked): number {
   const contact = contactIn(region);
   const { source, class: cls } = region;
-  // The source `index` means that the region has not reported its machines.
+  // The flaws are the digits of a binary number, so they add 8, 4, 2 and 1 to the rank.
   const flaws = [source === "index", contact === "lost", cls === "standby", contact === "returning"];
   return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
 }

@@ -14,9 +14,11 @@ import type { ListedRegion, Question } from "./caller-question.js";
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Picks the nearest machines. A machine is "demoted" if it is unused only because its worker is not confirmed to be
- * running. That must not send traffic to a farther region, so in a region that still has usable machines, demoted ones
- * are picked too, and then removed. With a `count` of 3, two usable machines and a demoted one give a list of two.
+ * Picks up to `count` machines. A "demoted" machine is unusable only because its worker is not confirmed to be running.
+ * That doubt must not send traffic to a farther region while the machine's own region has usable machines.
+ *
+ * Suppose that `count` is 3, and iad has two usable machines and a demoted one. The demoted machine holds the third
+ * place, so that fra cannot fill it, and is removed afterwards. The client gets just the two machines in iad.
  */
 export function pickNearest(regions: readonly ListedRegion[], nearest: NonNullable<Question["nearest"]>): Endpoint[] {
   const demoted = new Set(regions.flatMap((it) => (it.used.length > 0 ? it.demoted : [])));
@@ -37,15 +39,21 @@ function pickAcrossRegions(
   const used = regions.flatMap((it) => it.used.slice(0, count));
   const withSlots = regions.filter(({ seats }) => seats > 0);
   if (withSlots.length < 2) return used.slice(0, count);
-  // All slots of one region share an iterator, so each pick takes that region's next machine.
-  const slots = withSlots.flatMap((it) => Array<ArrayIterator<Endpoint>>(it.seats).fill(it.used.values()));
-  // Positions are fractions of the row of slots. From 0.1, the picks land at 0.1, 0.72, 0.34, 0.95 and so on.
-  const startPosition = (hash32(seed) >>> 0) / 2 ** 32;
-  const drawn = slots.flatMap((_, pick) => {
-    const position = (startPosition + pick * GOLDEN_STEP) % 1;
-    const nextMachine = slots[Math.floor(position * slots.length)]?.next();
-    return nextMachine?.done === false ? [nextMachine.value] : [];
+  const slots = withSlots.flatMap((region) => {
+    // All slots of a region share this one iterator, so no machine is picked twice.
+    const remainingMachines = region.used.values();
+    return Array<ArrayIterator<Endpoint>>(region.seats).fill(remainingMachines);
   });
+  // Positions run from 0 to 1. With the slots [iad, iad, iad, fra] and a start at 0.1, the hops land at 0.1 (iad),
+  // 0.72 (iad), 0.34 (iad) and 0.95 (fra).
+  const startPosition = (hash32(seed) >>> 0) / 2 ** 32;
+  const drawn: Endpoint[] = [];
+  for (let hop = 0; hop < slots.length; hop++) {
+    const position = (startPosition + hop * GOLDEN_STEP) % 1;
+    const remainingMachines = slots[Math.floor(position * slots.length)];
+    const machine = remainingMachines?.next().value;
+    if (machine !== undefined) drawn.push(machine);
+  }
   // If the picks gave too few machines, the others follow in the order of their regions.
   return [...new Set([...drawn, ...used])].slice(0, count);
 }

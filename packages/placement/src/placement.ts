@@ -13,7 +13,10 @@ import type { Missing } from "./lookup-plan.js";
 /** One machine as the region stores it. The router does not read it. */
 export type InstanceRow = Readonly<Record<string, unknown>>;
 
-/** What a region says about an app's machines, apart from its rows. */
+/**
+ * What a region reports besides the machines' rows: which workers are down (`hosts`), which machines are moving
+ * between regions (`moves`), and what is out of service, such as drained workers (`out`).
+ */
 export type RegionDetails = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   /** The number of machines that a size limit has left out. */
   readonly leftOut?: number;
@@ -23,6 +26,7 @@ export type RegionDetails = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   readonly lateWorkers?: readonly string[];
 };
 
+/** The outcome of asking one region: it has the app (`here`), it does not (`not-here`), or the request failed. */
 export type RegionAnswer =
   | (RegionDetails & {
       readonly region: string;
@@ -57,7 +61,7 @@ export interface LastAnswer extends RegionDetails {
 
 export interface PlacedRegion extends RegionDetails {
   readonly region: string;
-  /** `serving` or `standby`, according to the index. Undefined if only the region itself reported the app. */
+  /** From the index: `serving` if a machine is started, or else `standby`. Undefined if the index has no entry. */
   readonly class?: PlacementClass | undefined;
   /** `live` if the region answers. Otherwise `fresh`, `stale` or `expired`, by the age of its last heartbeat. */
   readonly grade: Grade;
@@ -68,11 +72,11 @@ export interface PlacedRegion extends RegionDetails {
   readonly instances: readonly InstanceRow[];
   /** Set while the region is `lost`, or is `returning` after an outage. */
   readonly contact?: Contact;
-  /** Fewer than half of the region's agents are left. See `AS_MINORITY`. */
+  /** Fewer than half of the region's agents are left. Traffic that it cannot carry goes to other regions. */
   readonly minority?: true;
   /**
-   * The farther regions that rank before this one, for example because it is lost. They take over its traffic, and
-   * the larger this region is, the more widely that traffic is spread.
+   * The regions that rank before this one although they are farther away. If fra is unreachable, these may be iad and
+   * syd for a client in fra. They take over fra's traffic, and the larger fra is, the more widely it is spread.
    */
   readonly nearerThan?: readonly string[];
   /** A remark about this part of the answer. */

@@ -30,13 +30,43 @@ export function planResolve(
   config: RouterConfig,
 ): Plan {
   checkRouterConfig(config);
+  const { asks, fallback, unasked, unverified, missing } = chooseRegions(view, app, options, now, config);
+  const mustBypassCache = options.requireLive === true || options.wait !== undefined;
+  const cachedResponseMaxAgeMs = mustBypassCache ? 0 : (options.maxAgeMs ?? 0);
+  return {
+    app,
+    regions: options.regions,
+    asks,
+    fallback,
+    unasked,
+    unverified,
+    missing,
+    complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
+    requireLive: options.requireLive ?? false,
+    maxAgeMs: options.maxAgeMs ?? Infinity,
+    keptMaxMs: cachedResponseMaxAgeMs,
+    wait: options.wait,
+    instancesMax: config.instancesMax,
+    endpointRules: config.endpointRules,
+    plannedMs: now.monotonicMs,
+  };
+}
+
+/** Assigns the regions to the two rounds, and lists those that cannot be asked. */
+function chooseRegions(
+  view: RouterView,
+  app: string,
+  options: ResolveOptions,
+  now: Now,
+  config: RouterConfig,
+): Pick<Plan, "asks" | "fallback" | "unasked" | "unverified" | "missing"> {
   const wanted = options.regions === undefined ? undefined : new Set(options.regions);
   const isWanted = (region: string): boolean => wanted === undefined || wanted.has(region);
   const routes = view.fib.lookup(app);
-  const indexed = routes
+  const withRoute = routes
     .filter(({ region }) => isWanted(region))
     .map((route) => planRequest(view, route.region, route, now, config));
-  const unreliable = unreliableRegions(view, routes, options, now, config).filter(({ region }) => isWanted(region));
+  const allProbes = unreliableRegions(view, routes, options, now, config).filter(({ region }) => isWanted(region));
   // `wait` names a write that the result must include. The map may not show it yet, so round 1 asks every region.
   const awaitsWrite = options.wait !== undefined;
   // An `unheard` region responds to this router, but its updates to the index do not arrive here.
@@ -45,33 +75,24 @@ export function planResolve(
     limitAsks(sortByPreference(view, app, candidates, options.near), max);
 
   // First round: the regions with a route, and the probes that cannot wait.
-  const urgentProbes = chooseBest(unreliable.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
-  const { asks, unasked } = chooseBest([...indexed, ...urgentProbes.asks], config.candidatesMax);
+  const urgentProbes = chooseBest(allProbes.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
+  const firstRound = chooseBest([...withRoute, ...urgentProbes.asks], config.candidatesMax);
   // Second round: all other probes.
-  const notUrgent = unreliable.filter((ask) => !isUrgent(ask));
-  const fallbackProbes = chooseBest(notUrgent, config.probesMax);
+  const notUrgent = allProbes.filter((ask) => !isUrgent(ask));
+  const secondRound = chooseBest(notUrgent, config.probesMax);
 
-  const gaps = uncoveredRegions(view, routes, wanted);
-  const mustBypassCache = options.requireLive === true || awaitsWrite;
-  return {
-    app,
-    regions: options.regions,
-    // If there is no other region to ask, the fallback regions are asked straight away.
-    asks: asks.length > 0 ? asks : fallbackProbes.asks,
-    fallback: asks.length > 0 ? fallbackProbes.asks : [],
-    unasked: unasked.filter(({ ask }) => ask.reason === "index"),
-    // If the caller has named its regions, the gaps always count as missing, and otherwise only with the fallback.
-    unverified: [...skippedProbes(fallbackProbes.unasked), ...(wanted === undefined ? gaps : [])],
-    missing: [...skippedProbes([...unasked, ...urgentProbes.unasked]), ...(wanted === undefined ? [] : gaps)],
-    complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
-    requireLive: options.requireLive ?? false,
-    maxAgeMs: options.maxAgeMs ?? Infinity,
-    keptMaxMs: mustBypassCache ? 0 : (options.maxAgeMs ?? 0), // This is how old a cached response may be.
-    wait: options.wait,
-    instancesMax: config.instancesMax,
-    endpointRules: config.endpointRules,
-    plannedMs: now.monotonicMs,
-  };
+  const skippedWithRoute = firstRound.unasked.filter(({ ask }) => ask.reason === "index");
+  const alwaysMissing = skippedProbes([...firstRound.unasked, ...urgentProbes.unasked]);
+  const missingIfFallingBack = skippedProbes(secondRound.unasked);
+  const uncovered = uncoveredRegions(view, routes, wanted);
+  const hasClientNamedRegions = wanted !== undefined;
+  if (hasClientNamedRegions) alwaysMissing.push(...uncovered);
+  else missingIfFallingBack.push(...uncovered);
+  const skipped = { unasked: skippedWithRoute, unverified: missingIfFallingBack, missing: alwaysMissing };
+
+  // If the first round is empty, the second takes its place.
+  if (firstRound.asks.length === 0) return { asks: secondRound.asks, fallback: [], ...skipped };
+  return { asks: firstRound.asks, fallback: secondRound.asks, ...skipped };
 }
 
 function planRequest(view: RouterView, region: string, route: Route | undefined, now: Now, config: RouterConfig): Ask {
@@ -81,6 +102,7 @@ function planRequest(view: RouterView, region: string, route: Route | undefined,
     apis: state?.apis ?? [],
     ...gradeOf(state, now, config),
     class: route?.class,
+    // This number increases when the region is restored from a backup. A response with a lower one is ignored.
     generation: Math.max(route?.generation ?? 0, state?.generation ?? 0),
     reason: route === undefined ? "probe" : "index",
     contact: view.contactOf?.(region),

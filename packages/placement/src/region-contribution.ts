@@ -2,7 +2,7 @@
  * Decides how one region appears in the result of a router's lookup. `mergeRegions` calls this for each planned request
  * (an `Ask`), `elapsedMs` after the plan was made. The best available source is used:
  *
- * 1. The region's answer, unless it is from an old generation, whose data a restore has replaced.
+ * 1. The region's answer, unless it predates a restore from backup. Each restore increases the region's `generation`.
  * 2. For an unreachable region, its last cached answer (the source `kept`).
  * 3. The global index, which only says that the region has the app, and names no machines.
  *
@@ -51,16 +51,23 @@ function contributionFromMachines(
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
   const reported = { region, class: ask.class, ageMs, ...freshnessFields(ageMs, isBehind), instances: machines };
   const placed = withAtMost(
-    { ...reported, ...presentDetails(answer), ...contactFields(ask, plan) },
+    { ...reported, ...presentDetails(answer), ...failoverFields(ask, plan) },
     plan.instancesMax,
     plan.endpointRules,
   );
-  const { instances, leftOut, shortened } = placed;
   // `lack` is the region's own explanation of why it may have further machines.
-  if (answer.lack !== undefined)
-    return { placed: { ...placed, note: answer.lack }, missing: { region, reason: answer.lack } };
-  if (leftOut === undefined) return { placed: shortened === true ? { note: SHORTENED, ...placed } : placed };
-  return { placed: { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` } };
+  const { lack: whyIncomplete } = answer;
+  if (whyIncomplete === undefined) return { placed: withTruncationNote(placed) };
+  return { placed: { ...placed, note: whyIncomplete }, missing: { region, reason: whyIncomplete } };
+}
+
+/** Tells the client if a size limit has removed whole machines (`leftOut`), or some of their values (`shortened`). */
+function withTruncationNote(placed: PlacedRegion): PlacedRegion {
+  const { instances, leftOut, shortened } = placed;
+  if (leftOut !== undefined)
+    return { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` };
+  if (shortened === true) return { note: SHORTENED, ...placed }; // An existing note takes precedence.
+  return placed;
 }
 
 /**
@@ -83,7 +90,7 @@ function contributionFromCache(
     source: "kept",
     instances: machines,
     ...presentDetails(last),
-    ...contactFields(ask, plan),
+    ...failoverFields(ask, plan),
     note: reason,
   };
   return { placed, missing: { region, reason } };
@@ -107,7 +114,7 @@ export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapse
     source: "index",
     instances: [],
     note,
-    ...contactFields(ask, plan),
+    ...failoverFields(ask, plan),
   };
   return { placed, missing: { region, reason: note } };
 }
@@ -141,11 +148,12 @@ function presentDetails({ hosts, moves, out, leftOut = 0, shortened, lateWorkers
  * The fields that can move traffic to other regions. `contact` is set if the region is lost or returning, and
  * `minority` if only a minority of its agents is left.
  */
-function contactFields(
+function failoverFields(
   { contact, nearerThan, isMinority }: Ask,
   { endpointRules }: Plan,
 ): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
-  // `nearerThan` matters only if traffic can spill over from this region, and is omitted otherwise.
+  // `nearerThan` lists the farther regions that would take over this region's traffic. It is sent only if that can
+  // happen: the region is in trouble, or the operator lets traffic spill over from regions with few healthy machines.
   const maySpill = contact !== undefined || isMinority === true || endpointRules.spills === true;
   return {
     ...(contact && { contact }),

@@ -4,16 +4,18 @@
  * number and its timestamp, which takes nine bytes, or ten in a fleet with more than 64 regions.
  */
 import { type Hlc, must } from "@patina/base";
-import { append, appendLength, type Bytes } from "./names/page.js";
+import { append, appendLength as appendOneOrTwoBytes, type Bytes } from "./names/page.js";
 
+/** `serving` if the app has a started machine in the region, and otherwise `standby`. */
 export type PlacementClass = "serving" | "standby";
 
 /** One row of the index: the region has the app. */
 export interface Route {
   readonly region: string;
   readonly class: PlacementClass;
-  /** The region's generation when it published the row. */
+  /** A counter that increases whenever the region is restored from a backup, as of when it published the row. */
   readonly generation: number;
+  /** The row's timestamp, from a 64-bit hybrid logical clock. */
   readonly highWater: Hlc;
 }
 
@@ -28,13 +30,15 @@ const STAMP_BYTES = 8;
 const stamp = new BigUint64Array(1);
 const stampBytes = new Uint8Array(stamp.buffer);
 /**
- * `appendLength` writes a value below 128 as one byte, and a value of up to 15 bits as two bytes with the top bit set.
- * A kind's number may be larger, so it is split into 14-bit digits, and each is written that way, the lowest first.
+ * A kind's number is written as 14-bit digits, the lowest first. Each digit has one of three forms (x is a bit of it):
+ *
+ *   0xxxxxxx             the last digit, if it is below 128
+ *   10xxxxxx xxxxxxxx    the last digit otherwise: `TWO_BYTES_FLAG` is set
+ *   11xxxxxx xxxxxxxx    another digit follows: `HAS_MORE` is set as well
  */
-const DIGIT_BASE = 0x4000;
-/** The 15th bit says that another digit follows. For example, 0x8005 is written as `HAS_MORE + 5`, and then 2. */
-const HAS_MORE = 0x4000;
-const TWO_BYTES_FLAG = 0x80;
+const DIGIT_BASE = 2 ** 14;
+const HAS_MORE = 0b01000000_00000000;
+const TWO_BYTES_FLAG = 0b10000000;
 
 export class RouteCodec {
   readonly #kinds: Kind[] = [];
@@ -48,12 +52,7 @@ export class RouteCodec {
     for (const route of routes) {
       const kind = this.#findKind(route) ?? this.#add(route);
       kind.uses++;
-      let { number } = kind;
-      while (number >= DIGIT_BASE) {
-        appendLength(to, HAS_MORE + (number % DIGIT_BASE));
-        number = Math.floor(number / DIGIT_BASE);
-      }
-      appendLength(to, number);
+      appendKindNumber(to, kind.number);
       stamp[0] = route.highWater;
       append(to, stampBytes, 0, STAMP_BYTES);
     }
@@ -62,6 +61,7 @@ export class RouteCodec {
   decode(bytes: Uint8Array): Route[] {
     const routes: Route[] = [];
     for (let at = 0; at < bytes.length;) {
+      // Read the kind's number, as `appendKindNumber` wrote it, and then the timestamp.
       let number = 0;
       for (let weight = 1; ; weight *= DIGIT_BASE) {
         let digit = bytes[at++] ?? 0;
@@ -98,6 +98,16 @@ export class RouteCodec {
     this.#kindsByRegion.set(region, regionKinds);
     return kind;
   }
+}
+
+/** `appendOneOrTwoBytes` sets `TWO_BYTES_FLAG` itself, for any value of 128 or more. */
+function appendKindNumber(to: Bytes, number: number): void {
+  let remaining = number;
+  while (remaining >= DIGIT_BASE) {
+    appendOneOrTwoBytes(to, HAS_MORE + (remaining % DIGIT_BASE));
+    remaining = Math.floor(remaining / DIGIT_BASE);
+  }
+  appendOneOrTwoBytes(to, remaining);
 }
 
 /** Packs class and generation into one key. Generations are positive, so the sign can hold the class. */

@@ -14,7 +14,7 @@ const PAGE_BYTES_MAX = 4096;
 
 // Scratch space that all tables share, so that a search allocates nothing.
 const key = emptyBytes();
-const lastKey = emptyBytes();
+const encodedGreatestName = emptyBytes();
 /** Points at one entry of a page. The entry spans the offsets from `at` to `end`, and its value starts at `valueAt`. */
 const cursor = new PageReader();
 
@@ -50,15 +50,14 @@ export class NameTable {
     const page = this.#page(index);
     const isFound = moveCursorTo(page, name, appendAfter);
 
-    // The name is the table's greatest if it is the last page's last entry, or is being inserted after that entry.
-    const endsPage = cursor.end === page.length && (isFound || cursor.at === page.length);
-    const isLast = endsPage && index === this.#pages.length - 1;
+    const isLast = index === this.#pages.length - 1 && isCursorAtLastName(page, isFound);
     this.#greatestName = isLast && value !== undefined ? name : undefined;
 
     const before = isFound ? page.bytes.slice(cursor.valueAt, cursor.end) : undefined;
     if (isSame(before, value)) return before;
     // A value of the same length is overwritten in place, and needs no spare room.
     if (before?.length !== value?.length) this.#makeGrowable(page);
+    // Inserts, replaces or removes the entry. `moveCursorTo` has set both `cursor` and `key`.
     edit(page, cursor, isFound, key, value);
     if (value === undefined) this.#size--;
     else if (!isFound) this.#size++;
@@ -107,11 +106,12 @@ export class NameTable {
 
   /** Gives this page the buffer with spare room, and shrinks the previously edited page to its exact size. */
   #makeGrowable(page: Bytes): void {
-    const before = this.#growablePage;
+    const previousPage = this.#growablePage;
     this.#growablePage = page;
-    if (before === page || before === undefined) return;
-    const roomy = { bytes: before.bytes, length: 0 };
-    before.bytes = before.bytes.slice(0, before.length);
+    if (previousPage === page || previousPage === undefined) return;
+    // Take the large buffer from the previous page, which keeps an exact copy. Then copy this page into that buffer.
+    const roomy = { bytes: previousPage.bytes, length: 0 };
+    previousPage.bytes = previousPage.bytes.slice(0, previousPage.length);
     reserve(roomy, page.length);
     roomy.bytes.set(page.bytes.subarray(0, page.length));
     page.bytes = roomy.bytes;
@@ -138,9 +138,14 @@ export class NameTable {
 function moveCursorTo(page: Bytes, name: string, appendAfter: string | undefined): boolean {
   encodeName(name, key);
   if (appendAfter === undefined) return cursor.seek(page, key);
-  encodeName(appendAfter, lastKey);
-  cursor.toEnd(page, lastKey, key);
+  encodeName(appendAfter, encodedGreatestName);
+  cursor.toEnd(page, encodedGreatestName, key);
   return false;
+}
+
+/** Whether the name that `moveCursorTo` sought is the page's last entry, or would be inserted after that entry. */
+function isCursorAtLastName(page: Bytes, isFound: boolean): boolean {
+  return cursor.end === page.length && (isFound || cursor.at === page.length);
 }
 
 function isSame(before: Uint8Array | undefined, value: Bytes | undefined): boolean {

@@ -11,13 +11,13 @@ import type { RegionState } from "../grade.js";
 
 export interface QuarantinedRow<T = Route | RegionState> {
   readonly table: string;
-  /** Undefined for a region's own row. */
+  /** Set if the row says that `region` runs this app. Undefined if the row is the region's heartbeat. */
   readonly app: string | undefined;
   readonly region: string;
   readonly reason: string;
-  /** Identifies the version of the row that was quarantined. A changed row is checked again. */
+  /** The row's key and write timestamp as one string. Any later write changes it, and the row is checked again. */
   readonly state: string;
-  /** The origin that wrote the row. */
+  /** The id of the database in which the row was written. */
   readonly origin: string;
   readonly sinceMs: number;
   /** The last valid value, if there was one: a `Route` for an app's row, or a `RegionState` for a region's row. */
@@ -81,8 +81,8 @@ export class Quarantine {
     const known = this.#rows.get(id);
     if (known?.state === row.state && known.reason === row.reason) return false;
     this.#total++;
-    if (known === undefined && this.#rows.size >= QUARANTINED_MAX) return true;
-    this.#rows.set(id, row);
+    const fitsInList = known !== undefined || this.#rows.size < QUARANTINED_MAX;
+    if (fitsInList) this.#rows.set(id, row);
     return true;
   }
 

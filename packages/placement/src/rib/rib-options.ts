@@ -10,7 +10,7 @@ import type { Quarantine, QuarantinedRow } from "./quarantine.js";
 import type { PlacementRow, RegionRow } from "./rows.js";
 import type { Switches } from "./switches.js";
 
-/** An unchecked row. `origin` is the database that wrote it. Its timestamp is set by the region that publishes it. */
+/** A row such as "iad runs shop", not yet validated. iad sets its timestamp. `origin` is the database that wrote it. */
 export type StoredPlacement = PlacementRow & { readonly origin: SqlValue };
 
 /** An unchecked heartbeat row. `epoch` and `hlc` together are its timestamp. */
@@ -20,7 +20,10 @@ export type StoredRegion = RegionRow & {
   readonly origin: SqlValue;
 };
 
-/** Where a page ended; only the reader that made it can use it. The name in a damaged row may not even be text. */
+/**
+ * A pagination cursor, to be passed back unchanged to the `RibRows` that returned it. `name` is the page's last app.
+ * SQLite allows any type in a column, so in a damaged row the name may not be text.
+ */
 export interface PageEnd {
   readonly name: SqlValue;
   readonly isText: boolean;
@@ -56,7 +59,7 @@ export interface RibOptions {
   readonly rows: RibRows;
   readonly journal: ApplyJournal;
   readonly quarantine: Quarantine;
-  /** The parts of the index that an operator has turned off at this router. */
+  /** The tables, regions and writers whose changes an operator has told this router to ignore. */
   readonly switches: () => Switches;
   readonly wallMs: () => number;
   /** A row was quarantined. */

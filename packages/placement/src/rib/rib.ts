@@ -51,8 +51,8 @@ export class Rib {
   }
 
   /**
-   * Checksums of the region's routes in the map, divided into `count` parts. A part in which the table may differ from
-   * the map is null, so that the region's publisher reads and repairs that part.
+   * Checksums with which a region audits its routes, one for each of `count` hash buckets of app names. If a bucket has
+   * an ignored or quarantined row, its checksum is null, so that the region reads and repairs that bucket's rows.
    */
   sumsOf(region: string, count: number): (number | null)[] {
     return this.#filter.reliableSums(region, count);
@@ -77,23 +77,36 @@ export class Rib {
       this.#applyRegion(checkedRow);
     }
     this.#filter.forgetIgnoredRows(); // The load notes again which rows are still switched off.
-    const interruptedApps = this.#applyInterrupted();
+    yield* this.#loadingApps((rowsByApp) => {
+      if (notFoundYet.size > 0) for (const appRows of rowsByApp.values()) appRows.forEach(markFound);
+    });
+    for (const row of this.quarantine.list()) {
+      // A row that was quarantined anew during the load is a different object, and so stays quarantined.
+      const wasDeleted = notFoundYet.get(idOf(row)) === row;
+      if (wasDeleted) this.quarantine.release(row);
+    }
+  }
+
+  /** Applies all apps in the order of their names, and yields between pages. `onPage` sees each page first. */
+  *#loadingApps(
+    onPage: (rowsByApp: ReadonlyMap<string, readonly CheckedRow<Route>[]>) => void,
+  ): Generator<void, void, undefined> {
+    const { rows } = this.#options;
+    const alreadyApplied = this.#applyInterrupted();
     // Only a map that already has apps can contain deleted ones.
     const mayHaveDeletedApps = this.fib.size > 0;
-    let sweptUpTo = "";
+    let lastSweptApp = "";
     let page = rows.placementsPage(undefined, LOAD_APPS);
     for (;;) {
       const isLastPage = page.next === undefined;
       const rowsByApp = checkedByApp(page.rows);
-      if (notFoundYet.size > 0) for (const appRows of rowsByApp.values()) appRows.forEach(markFound);
-      this.#applyBatch([...rowsByApp].filter(([app]) => !interruptedApps.has(app)));
-      if (mayHaveDeletedApps) sweptUpTo = yield* this.#removingDeletedApps(sweptUpTo, rowsByApp, isLastPage);
+      onPage(rowsByApp);
+      this.#applyBatch([...rowsByApp].filter(([app]) => !alreadyApplied.has(app)));
+      if (mayHaveDeletedApps) lastSweptApp = yield* this.#removingDeletedApps(lastSweptApp, rowsByApp, isLastPage);
       if (isLastPage) break;
       yield;
       page = rows.placementsPage(page.next, LOAD_APPS);
     }
-    // The entries are compared by identity, so that a row that was quarantined anew during the load stays quarantined.
-    for (const row of this.quarantine.list()) if (notFoundYet.get(idOf(row)) === row) this.quarantine.release(row);
   }
 
   /**
@@ -102,18 +115,19 @@ export class Rib {
    * just removed, because it may have returned between two steps, or SQLite may sort it into another page.
    */
   *#removingDeletedApps(
-    sweptUpTo: string,
+    lastSweptApp: string,
     page: ReadonlyMap<string, unknown>,
     isLastPage: boolean,
   ): Generator<void, string, undefined> {
     const pageEnd = isLastPage ? undefined : [...page.keys()].at(-1);
-    let after = sweptUpTo;
+    let after = lastSweptApp;
     for (;;) {
       const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => pageEnd === undefined || app <= pageEnd);
       const notInPage = apps.filter((app) => !page.has(app));
       this.#applyBatch(notInPage.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
       after = apps.at(-1) ?? after;
-      if (apps.length <= LOAD_APPS) return after;
+      const mayRangeHaveMore = apps.length > LOAD_APPS;
+      if (!mayRangeHaveMore) return after;
       yield;
     }
   }

@@ -14,9 +14,9 @@ import { partOf } from "@patina/base";
 import type { Fib, Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import type { Quarantine, RowName } from "./quarantine.js";
-import { stateOf } from "./row-state.js";
+import { stateOf as keyAndTimestampOf } from "./row-state.js";
 import { type Validated, REGION_NAME } from "./rows.js";
-import { switchedOff } from "./switches.js";
+import { switchedOff, type Switches } from "./switches.js";
 import type { CheckedRow } from "./checked-row.js";
 import type { RibOptions } from "./rib-options.js";
 
@@ -47,20 +47,28 @@ export class RowFilter {
     }
     const switches = this.#options.switches();
     if (switches.tables.length + switches.origins.length === 0) return routes;
-    // Deletions are ignored too while the table or the region is switched off. A deleted row has no origin to check.
-    const undeletedRoutes = this.#fib.lookup(app).filter(({ region }) => {
+    return [...routes, ...this.#retainDeletedRoutes(app, rows, switches)];
+  }
+
+  /** While a table or region is switched off, its deletions are ignored too. Returns the routes that therefore stay. */
+  #retainDeletedRoutes(app: string, rows: readonly CheckedRow<Route>[], switches: Switches): Route[] {
+    const retained = this.#fib.lookup(app).filter(({ region }) => {
+      // A deleted row has no writer to check, so `origin` is empty.
       const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
       return isOff && !rows.some((row) => row.region === region);
     });
-    for (const { region } of undeletedRoutes) this.#noteIgnored({ table: "placements", app, region });
-    return [...routes, ...undeletedRoutes];
+    for (const { region } of retained) this.#withholdChecksum({ table: "placements", app, region });
+    return retained;
   }
 
-  /** What the map gets for this row: the row, its last valid state, or nothing. */
+  /**
+   * Quarantines or releases the row as necessary, and returns what the map should hold: the row's content, its last
+   * valid content, or nothing. `inMap` reads what the map holds now.
+   */
   stateToServe<T extends Route | RegionState>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
-    const { table, app, region, origin, validation } = checkedRow;
+    const { validation } = checkedRow;
     const isOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
-    const isSuspect = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(stateOf(checkedRow));
+    const isSuspect = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
     if (!isOff && !isSuspect && "good" in validation) {
       this.#quarantine.release(checkedRow);
       return validation.good;
@@ -68,22 +76,28 @@ export class RowFilter {
     // The row cannot be used, so the map keeps what it has. A row that is only switched off is not quarantined.
     const retainedState = inMap() ?? (this.#quarantine.lastGood(checkedRow) as T | undefined);
     if (isOff) {
-      if (!hasSameChecksum(validation, retainedState)) this.#noteIgnored(checkedRow);
+      if (!hasSameChecksum(validation, retainedState)) this.#withholdChecksum(checkedRow);
       return retainedState;
     }
     const reason = !isSuspect && "bad" in validation ? validation.bad : "the process exited while applying this row";
-    const sinceMs = this.#options.wallMs();
-    const row = { table, app, region, reason, state: stateOf(checkedRow), origin, sinceMs, lastGood: retainedState };
-    if (this.#quarantine.put(row)) this.#options.onQuarantined(row);
-    // A full quarantine does not list the row.
-    if (!this.#quarantine.has(checkedRow)) this.#noteIgnored(checkedRow);
+    this.#putInQuarantine(checkedRow, reason, retainedState);
     return retainedState;
+  }
+
+  #putInQuarantine<T extends Route | RegionState>(row: CheckedRow<T>, reason: string, lastGood: T | undefined): void {
+    const { table, app, region, origin } = row;
+    const sinceMs = this.#options.wallMs();
+    const entry = { table, app, region, reason, state: keyAndTimestampOf(row), origin, sinceMs, lastGood };
+    const isNew = this.#quarantine.put(entry);
+    if (isNew) this.#options.onQuarantined(entry);
+    // `reliableSums` withholds the checksums of listed rows by itself, but a full quarantine does not list the row.
+    if (!this.#quarantine.has(row)) this.#withholdChecksum(row);
   }
 
   /**
    * Records that the map may differ from the table for this route, so that its part gets no checksum.
    */
-  #noteIgnored({ app, region }: RowName): void {
+  #withholdChecksum({ app, region }: RowName): void {
     if (app === undefined || !REGION_NAME.test(region)) return;
     this.#ignoredParts.set(region, (this.#ignoredParts.get(region) ?? new Set<number>()).add(partOf(app)));
   }
@@ -113,7 +127,7 @@ function hasSameChecksum(
   retainedState: Route | RegionState | undefined,
 ): boolean {
   if ("bad" in validation || retainedState === undefined) return false;
-  // A heartbeat has no `class`. A route's class is `serving` or `standby`.
+  // Only routes have a `class` (serving or standby). The checksum also covers `generation`, which a restore increases.
   if (!("class" in validation.good) || !("class" in retainedState)) return false;
   return validation.good.class === retainedState.class && validation.good.generation === retainedState.generation;
 }

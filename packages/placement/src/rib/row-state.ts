@@ -36,8 +36,9 @@ export function appsOfEntry(entry: string): string[] {
 }
 
 /**
- * The entries to blame for a crash. They are blamed only if all are rows of one app, or all are heartbeat rows. A batch
- * is never blamed, because it names no row.
+ * Given the entries that were in progress at a crash, returns those to quarantine: all of them if they are rows of one
+ * app, or heartbeat rows, and otherwise none. A batch does not show which row was at fault. The next start applies its
+ * apps one at a time, so that a second crash does.
  */
 export function suspectsIn(entries: readonly string[]): readonly string[] {
   const fields = entries.map(fieldsOf);

@@ -56,8 +56,8 @@ export async function checkAgent(
       throw thrown;
     }
   };
-  const isGlobal = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
-  const wholeSchema = isGlobal ? globalConfigSchema : regionalConfigSchema;
+  const isRouter = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
+  const wholeSchema = isRouter ? globalConfigSchema : regionalConfigSchema;
   const checkWholeFile = async (): Promise<readonly Finding[]> => {
     loadConfig<unknown>(file, env, wholeSchema);
     return [];
@@ -75,14 +75,14 @@ export async function checkAgent(
   if (memberConfig !== undefined) {
     const { gossip, api } = memberConfig;
     await add("certificate", async () => {
-      credentials = await readCredentials(memberConfig, isGlobal ? "global" : "regional");
+      credentials = await readCredentials(memberConfig, isRouter ? "global" : "regional");
       return credentials === undefined ? [] : checkCertificate(credentials, memberConfig);
     });
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
     await add("addresses", async () => checkOwnName(memberConfig));
     await add("peers", async () => checkSeeds(memberConfig));
-    const { dir, key } = authoritiesSetting(memberConfig, loadSections, isGlobal);
-    if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isGlobal));
+    const { dir, key } = authoritiesSetting(memberConfig, loadSections, isRouter);
+    if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isRouter));
   }
 
   const apiConfig = loadSections(z.looseObject({ api: shape.api }));
@@ -104,11 +104,11 @@ export async function checkAgent(
 function authoritiesSetting(
   { api }: MemberConfig,
   loadSections: LoadSections,
-  isGlobal: boolean,
+  isRouter: boolean,
 ): { dir: string | undefined; key: string } {
   // A router may name the directory in `borders.authorities` instead.
   const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
-  if (isGlobal) return { dir: api.authorities ?? borders, key: "borders.authorities" };
+  if (isRouter) return { dir: api.authorities ?? borders, key: "borders.authorities" };
   return { dir: api.authorities, key: "api.authorities" };
 }
 
@@ -137,7 +137,8 @@ async function checkStoreAsAgent(
   const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
   const hasRunningSeed = await isAnyRunning(seeds);
 
-  // The claimant is the evidence that the store belongs to this fleet. There is none if the certificate is unreadable.
+  // To detect a store with another fleet's backups, the check needs this fleet's identity (the "claimant"): its CAs, or
+  // just "plaintext" without TLS. The identity is unknown if the certificate is unreadable.
   const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
   const claimant = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
 
@@ -161,13 +162,23 @@ async function checkStoreAsAgent(
  * a host whose agent could start anyway.
  */
 function accessTestOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): AccessTest {
-  // The systemd unit's user matters only if this is the configuration file that the unit reads.
-  const isUnitsFile = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
-  // Without systemd, `join` runs the agent itself.
-  const mayHaveUnit = isUnitsFile && process.geteuid?.() === 0 && (purpose === "check" || hasSystemd());
-  const user = mayHaveUnit ? userOfUnit(agentServiceOf(cluster)) : undefined;
-  if (purpose === "check") return { user, fails: user?.isInUse === true ? "always" : "never" };
-  return { user, fails: purpose === "join-with-units" && needsStore ? "if-stuck" : "never" };
+  const user = systemdUserToTestAs(file, cluster, purpose);
+  if (purpose === "check") {
+    const isKnownToRunAsUser = user?.isInUse === true;
+    return { user, fails: isKnownToRunAsUser ? "always" : "never" };
+  }
+  // `if-stuck` fails the check only if the agent would wait until somebody fixes the directory's permissions.
+  const willStartFromStore = purpose === "join-with-units" && needsStore;
+  return { user, fails: willStartFromStore ? "if-stuck" : "never" };
+}
+
+/** Returns the user of the agent's systemd unit, or undefined to test as this process's own user. */
+function systemdUserToTestAs(file: string, cluster: string, purpose: Purpose): AccessTest["user"] {
+  const doesUnitReadFile = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
+  const canSwitchUser = process.geteuid?.() === 0;
+  if (!doesUnitReadFile || !canSwitchUser) return undefined;
+  const willJoinRunAgentItself = purpose !== "check" && !hasSystemd();
+  return willJoinRunAgentItself ? undefined : userOfUnit(agentServiceOf(cluster));
 }
 
 /** Turns an outage of the store into a note, and rethrows any other error. */

@@ -15,7 +15,7 @@ const WHAT = "checkpoint store";
 /**
  * The systemd units make the agent's user the owner of this directory at each start, unless it is a mount or is shared.
  */
-const UNITS_OWN_STORE = "/var/lib/patina-checkpoints";
+const SYSTEMD_MANAGED_STORE = "/var/lib/patina-checkpoints";
 
 export interface AccessTest {
   /** The user to whom root switches for the test. If undefined, the test runs as this process's user. */
@@ -61,7 +61,7 @@ export async function checkDirectoryStore(
 /** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
 function needsWriteTest(directory: string, user: UnitUser | undefined): boolean {
   if (user === undefined) return process.geteuid?.() !== 0;
-  // A router runs as `ROUTER_USER` if it shares its host with a worker. Its unit leaves the worker as the owner.
+  // If a host runs two agents, a worker and a router, the router has its own user, who never becomes the owner.
   if (user.name === ROUTER_USER) return true;
   return !willUnitChangeOwner(directory);
 }
@@ -75,13 +75,13 @@ function describeWriteFailure(
   // Only denied access can be a problem. An agent can restore from a read-only store, and a full or unreachable one may
   // recover.
   if (errnoOf(error) !== "EACCES") return { ...note(WHAT, text), hint: error.hint };
-  const isUnmounted = mayBeUnmounted(directory);
+  const looksUnmounted = mayBeUnmounted(directory);
   if (fails === "always") return problem(WHAT, text, error.hint);
   // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
-  const isStuck = isAtTopLevel && !isUnmounted;
+  const isStuck = isAtTopLevel && !looksUnmounted;
   if (fails === "if-stuck" && isStuck) return problem(WHAT, text, error.hint);
   const mount = "If a volume belongs at this empty directory, mount it first.";
-  const hint = isUnmounted ? `${mount} ${error.hint ?? ""}` : error.hint;
+  const hint = looksUnmounted ? `${mount} ${error.hint ?? ""}` : error.hint;
   return { ...note(WHAT, text), hint };
 }
 
@@ -101,8 +101,10 @@ function checkRunningAgent(directory: string, { user, fails }: AccessTest): Find
 async function whyUntestable(directory: string, user: AgentUser): Promise<string | undefined> {
   const untried = `it was not tried as the user ${user.name}`;
   try {
-    const error = await asUser(user, async () => errorOf(Promise.resolve(directory).then(statSync)));
-    // The unit mounts such a directory into the agent's sandbox, so a failure outside the unit proves nothing.
+    const statDirectory = async () => statSync(directory);
+    const error = await asUser(user, async () => errorOf(statDirectory()));
+    // systemd's sandbox hides some paths from the agent, and the unit mounts a store below such a path back in. The
+    // agent may then reach a directory that its user cannot reach from outside, so the failure proves nothing.
     const isOnlyReachableInUnit = error !== undefined && isHiddenByUnits(directory);
     return isOnlyReachableInUnit ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {
@@ -111,7 +113,7 @@ async function whyUntestable(directory: string, user: AgentUser): Promise<string
 }
 
 function willUnitChangeOwner(directory: string): boolean {
-  if (resolve(directory) !== UNITS_OWN_STORE) return false;
+  if (resolve(directory) !== SYSTEMD_MANAGED_STORE) return false;
   const stats = statSync(directory);
   return !isShared(stats) && !isMounted(directory);
 }
@@ -131,7 +133,7 @@ function mayBeUnmounted(directory: string): boolean {
     entries.closeSync();
     return isEmpty && !isMounted(directory) && !isShared(statSync(directory));
   } catch {
-    return false; // Only a mounted volume can deny root access.
+    return false; // If even root cannot list it, a volume such as an NFS share is already mounted there.
   }
 }
 

@@ -55,17 +55,25 @@ export function nodeIdFromKey(key: string, path: string): NodeId {
   }
 }
 
-/** Throws `data-dir-foreign` if this host was set up from a join bundle, or has the data directory of another node. */
+/**
+ * Throws `data-dir-foreign` if this host already has another identity: a certificate from a join bundle (the file with
+ * which a host joins without a token), or a data directory with a different node id.
+ */
 export function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: NodeId): void {
   const bundleKeysDir = join(etc, "tls", cluster);
   const nodeDir = join(data, cluster, "node");
   let foreignDir: string | undefined;
   if (existsSync(join(bundleKeysDir, "member.crt"))) foreignDir = bundleKeysDir;
-  else if ((DataDir.nodeIdIn(nodeDir) ?? node) !== node) foreignDir = nodeDir;
+  else if (belongsToOtherNode(nodeDir, node)) foreignDir = nodeDir;
   if (foreignDir === undefined) return;
   throw new AppError("data-dir-foreign", `${foreignDir} belongs to a node that has not enrolled with this host's key`, {
     hint: `A host that was added with \`patina fleet add\` joins with its join bundle. To enrol it as a new node, remove it from the fleet, and delete ${bundleKeysDir} and ${nodeDir}.`,
   });
+}
+
+function belongsToOtherNode(nodeDir: string, node: NodeId): boolean {
+  const owner = DataDir.nodeIdIn(nodeDir);
+  return owner !== undefined && owner !== node;
 }
 
 export function chooseWorkerName({ name, hostname }: Enrolment, configPath: string): string {
@@ -80,8 +88,8 @@ export function chooseWorkerName({ name, hostname }: Enrolment, configPath: stri
 }
 
 /** Returns the normalised `--address` of this run or of an earlier one, or undefined if none was ever given. */
-export function chooseAddress(enrolment: Enrolment, home: string): string | undefined {
-  const addressFile = join(home, "tls", GIVEN_ADDRESS);
+export function chooseAddress(enrolment: Enrolment, clusterDataDir: string): string | undefined {
+  const addressFile = join(clusterDataDir, "tls", GIVEN_ADDRESS);
   let { address } = enrolment;
   if (address === undefined && existsSync(addressFile)) address = readFileSync(addressFile, "utf8").trim();
   if (address === undefined) return undefined;

@@ -58,20 +58,22 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 
   let accepted: Accepted;
   try {
-    // Send even an expired token, because only a signer knows whether it has been extended. A host with a valid
-    // certificate does not wait out an outage of the signers, but only for its name or address to become free.
-    accepted = await applyWithRetries(enrolment, applicant, hasValidCertificate ? isNameOrAddressTaken : isTransient);
+    // A host with a valid certificate can start without a signer, so it does not wait out an outage of the signers.
+    const shouldRetry = hasValidCertificate ? isNameOrAddressTaken : isTransient;
+    // Send even an expired token, because only a signer knows whether it has been extended.
+    accepted = await requestCertificate(enrolment, applicant, shouldRetry);
   } catch (thrown) {
     if (!hasEnrolledBefore) throw thrown;
     const explanation = await whyFailureIsHarmless(asAppError(thrown), hasValidCertificate);
     if (explanation === undefined) throw thrown;
     enrolment.tell(explanation);
+    // Nothing was installed, so there is no hand-edited file to report (`isKept`), and no need to restart (`isNew`).
     return { cluster, config, isKept: false, isNew: false };
   }
 
   const { name } = applicant;
   const { address, fleet } = accepted;
-  // A signer of an earlier release sends the checkpoint key only inside `fleet`.
+  // `fleet` has the fleet's settings. The key for backups is taken from there, since older signers send no other copy.
   const { checkpoint_key: storeKey } = fleet;
   installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
@@ -85,7 +87,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
  * Tries the signers in rounds. The pauses grow and are randomised, so that waiting hosts do not all hit a restarted
  * signer at once.
  */
-async function applyWithRetries(
+async function requestCertificate(
   { urls, token, waitMs, tell }: Enrolment,
   applicant: Applicant,
   shouldRetry: (error: AppError) => boolean,
@@ -121,9 +123,10 @@ async function whyFailureIsHarmless(
   // The signer sets `runs_at` if this node is already running at another address.
   if (await isLocalAddress(details?.["runs_at"]))
     return "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.";
-  // A rejected token and a signer's outage (`TRANSIENT_CODES`) are always tolerated. With a valid certificate, so is a
-  // misconfigured signer: `SIGNER_SPECIFIC_CODES` has those errors in addition to the transient ones.
-  const toleratedCodes = hasValidCertificate ? SIGNER_SPECIFIC_CODES : TRANSIENT_CODES;
-  if (code !== "join-token-refused" && !toleratedCodes.has(code)) return undefined;
+  const isTokenRejected = code === "join-token-refused";
+  const isSignerDown = TRANSIENT_CODES.has(code);
+  const isSignerDownOrMisconfigured = SIGNER_SPECIFIC_CODES.has(code);
+  const canDoWithoutSigner = hasValidCertificate ? isSignerDownOrMisconfigured : isSignerDown;
+  if (!isTokenRejected && !canDoWithoutSigner) return undefined;
   return `This host has enrolled before, and keeps its files: ${message}`;
 }

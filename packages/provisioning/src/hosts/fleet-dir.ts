@@ -69,7 +69,7 @@ export class FleetDir {
     const document = readJsonFile(file, { code: "config-invalid" });
     try {
       const plan = planSchema.parse(document);
-      // `shares_host` is derived again, because commands of 0.4.0 drop it when they rewrite the file.
+      // Flag each router that shares a worker's host again, because version 0.4.0 drops the flag from the file.
       return { ...plan, machines: plan.machines.map((it) => withSharedHostFlag(it, plan.machines)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
@@ -87,8 +87,8 @@ export class FleetDir {
   }
 
   /**
-   * Saves the plan. It also records whether the store has a key, so that `storeKey` can tell a lost key from a store
-   * that never had one.
+   * Saves the plan. If there is a checkpoint key, the store's URL is also copied to `sealed_store`, so that `storeKey`
+   * can tell a lost key from a store that never had one.
    */
   write(plan: FleetPlan): void {
     const sealedStore = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
@@ -113,31 +113,38 @@ export class FleetDir {
   }
 
   /**
-   * Returns the checkpoint key to put in join bundles, or undefined if the store has none. Throws `sealing-mismatch` if
-   * the store should have a key that is missing or was never adopted, because hosts would then write unprotected
-   * checkpoints.
+   * Repairs what an interrupted or older command has left undone, which may write to the directory, and then returns
+   * the key that protects the store's checkpoints (backups). Returns undefined if the store has no key. Throws
+   * `sealing-mismatch` if the key is lost or never reached the hosts, which would then write unprotected checkpoints.
    */
   storeKey(): KeyRing | undefined {
-    const { checkpoints, sealed_store: sealedStore, machines, retired_machines: retired = [] } = this.read();
-    if (checkpoints === undefined) return undefined;
-    const { url: store } = openObjectStore(checkpoints);
+    const plan = this.read();
+    const { checkpoints: configuredUrl } = plan;
+    if (configuredUrl === undefined) return undefined;
+    const { url: store } = openObjectStore(configuredUrl);
     const currentKey = this.keys.present();
     const preparedKey = this.keys.prepared(store);
-    // An adopted key may have been rotated since, so compare only `names`, the part of a key that a rotation keeps. A
-    // difference means that the prepared key was never adopted.
-    if (preparedKey !== undefined && preparedKey.names !== currentKey?.names) {
-      const hasHadHosts = machines.length + retired.length > 0;
-      if (hasHadHosts) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
-      this.adoptKey(store); // `fleet init` was interrupted, and no host uses the store yet.
+    if (preparedKey !== undefined && !isAdopted(preparedKey, currentKey)) {
+      this.#finishInterruptedAdoption(plan, configuredUrl, store);
       return preparedKey;
     }
-    const planRecordsKey = isSameStore(sealedStore, checkpoints);
-    if (currentKey !== undefined) {
-      if (!planRecordsKey) this.#recordKeyInPlan(); // Version 0.4.0 does not record the key.
-      return currentKey;
-    }
-    if (!planRecordsKey) return undefined; // This store has never had a key.
-    throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
+    const planRecordsKey = isSameStore(plan.sealed_store, configuredUrl);
+    const hasKey = currentKey !== undefined;
+    if (planRecordsKey && !hasKey) throw this.#lostKeyError(store);
+    if (hasKey && !planRecordsKey) this.#recordKeyInPlan(); // Version 0.4.0 does not record the key.
+    return currentKey;
+  }
+
+  /** Adopts the key that an interrupted `fleet init` has prepared. Throws if any host may have used the store. */
+  #finishInterruptedAdoption(plan: FleetPlan, configuredUrl: string, normalisedUrl: string): void {
+    const { machines: hosts, retired_machines: retiredHosts = [] } = plan;
+    const hasHadHosts = hosts.length + retiredHosts.length > 0;
+    if (hasHadHosts) throw unadoptedKey(this, configuredUrl, this.keys.pathFor(normalisedUrl));
+    this.adoptKey(normalisedUrl);
+  }
+
+  #lostKeyError(store: string): AppError {
+    return new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
       hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
     });
   }
@@ -235,6 +242,14 @@ export class FleetDir {
     else if (isListed || existsSync(join(this.operator, `${cluster}.crt`))) return;
     await this.renewOperator(cluster);
   }
+}
+
+/**
+ * Whether the prepared key has become the current one, which may have been rotated since. Only `names` is compared. It
+ * is not a list, but the one secret string in a key ring that no rotation changes.
+ */
+function isAdopted(preparedKey: KeyRing, currentKey: KeyRing | undefined): boolean {
+  return preparedKey.names === currentKey?.names;
 }
 
 /**

@@ -1,7 +1,10 @@
 /**
- * Holds the rules that `patina fleet` applies when it adds hosts and regions to the fleet's plan (`fleet.json`). A host
- * can run at most one worker and one router, and a router on a worker's host gets different ports. A standalone fleet
- * has exactly one region and no routers, and stops being standalone when its first router is added.
+ * The rules for adding hosts and regions to the fleet's plan (`fleet.json`). Each entry of its `machines` is one agent:
+ * a worker, which belongs to a region, or a router, which serves the index that connects the regions.
+ *
+ * A "standalone" fleet has one region and no routers. To grow it, the operator first adds a router, for example on a
+ * worker's host. That router gets the flag `shares_host`, which gives it different ports. A host can run at most one
+ * worker and one router.
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
@@ -43,8 +46,10 @@ export function withSharedHostFlag(machine: FleetHost, all: readonly FleetHost[]
 
 /** Whether two agents would need the same ports of one host. */
 export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
-  // A worker and a router can share an address, but only if `shares_host` gives the router different ports.
-  return a.address === b.address && (isRouter(a) === isRouter(b) || a.shares_host === b.shares_host);
+  if (a.address !== b.address) return false;
+  const haveSameRole = isRouter(a) === isRouter(b);
+  const useSamePorts = a.shares_host === b.shares_host;
+  return haveSameRole || useSamePorts;
 }
 
 /**
@@ -53,8 +58,8 @@ export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
  */
 export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan; machine: FleetHost } {
   const existingHost = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
-  // `named` puts a router's name in its configuration. A router that was added without this flag must not get it,
-  // because it goes by its node id, and may own rows under that id.
+  // A router with the flag `named` identifies itself by its name, and any other by its node id. New routers get the
+  // flag. An existing router stays as it is, because database rows may record that node id as their owner.
   const isNamed = isRouter(wanted) && (existingHost === undefined || existingHost.named === true);
   const machine = withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
   // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.

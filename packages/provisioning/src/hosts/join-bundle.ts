@@ -13,7 +13,7 @@ import { readSecret } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { stringify } from "smol-toml";
 import { z } from "zod";
-import { signersAuthorityIn } from "../tls/authority-dir.js";
+import { type AuthorityDir, signersAuthorityIn } from "../tls/authority-dir.js";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
 import { MEMBER_DAYS } from "../tls/validity.js";
 import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.js";
@@ -45,35 +45,27 @@ const bundleSchema = z.strictObject({
 export type JoinBundle = z.infer<typeof bundleSchema>;
 
 /**
- * Builds a host's bundle. Its certificate is reissued if `isRenewed` is set, if it expires soon, or if the host's
+ * Builds a host's bundle. Its certificate is reissued if `mustRenew` is set, if it expires soon, or if the host's
  * address or the CA has changed.
  */
 export async function joinBundleFor(
   fleet: FleetDir,
   plan: FleetPlan,
   host: FleetHost,
-  isRenewed = false,
+  mustRenew = false,
 ): Promise<JoinBundle> {
-  const { cluster, name, address } = host;
-  const ring = fleet.storeKey();
-  const isGlobal = cluster === GLOBAL_CLUSTER;
-  const dir = fleet.memberDir(host);
-  const { cert, key } = memberPathsIn(dir);
+  const { cluster, name } = host;
+  const backupKeys = fleet.storeKey();
+  const isRouter = cluster === GLOBAL_CLUSTER;
+  const { cert, key } = memberPathsIn(fleet.memberDir(host));
   const authority = await fleet.authority(cluster);
   const isSigner = host.signer === true;
-  const { days = MEMBER_DAYS } = host;
-  const member = { role: isGlobal ? "global" : "regional", days, hosts: [address], isSigner } as const;
-  if (!existsSync(cert)) {
-    await ensureMember(dir, authority, member);
-  } else if (!isNewCaPending(fleet, cluster)) {
-    if (isRenewed) await renewMember(dir, authority, member);
-    else await ensureMember(dir, authority, member);
-  }
+  await issueCertificateIfDue(fleet, host, authority, mustRenew);
 
   // Routers and workers authenticate each other, so each tier gets the other tier's CA certificates.
-  const caPathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
-  const otherTierClusters = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
-  const storeKey = ring && { name: keyFileNameOf(ring), text: textOfKeyRing(ring) };
+  const caPathOf = (other: string): string => `tls/${isRouter ? "regions" : "routers"}/${other}.crt`;
+  const otherTierClusters = isRouter ? plan.regions : [GLOBAL_CLUSTER];
+  const storeKey = backupKeys && { name: keyFileNameOf(backupKeys), text: textOfKeyRing(backupKeys) };
   const files = [
     { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },
     { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
@@ -81,14 +73,15 @@ export async function joinBundleFor(
   ];
   if (storeKey !== undefined)
     files.push({ path: `tls/${cluster}/${storeKey.name}`, text: storeKey.text, secret: true });
-  // A signer hands out keys to hosts that enrol. Its files must precede the gossip keyring, because a rotation takes a
-  // new keyring as proof that an enrolled host has the new files.
+  // A signer is a worker that passes certificates and keys on to hosts that join with a token ("enrol"). Files are
+  // installed in this order, and the gossip keyring must follow the signer's files: once an enrolled host has the new
+  // keyring, `patina fleet rotate` assumes that it has received everything else too.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: storeKey?.text }, host)));
   files.push({ path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true });
   for (const other of otherTierClusters)
     files.push({ path: caPathOf(other), text: fleet.trusted(other), secret: false });
 
-  const removed = isGlobal ? plan.retired.map(caPathOf) : [];
+  const removed = isRouter ? plan.retired.map(caPathOf) : [];
   return {
     patina: "machine 1",
     cluster,
@@ -97,9 +90,26 @@ export async function joinBundleFor(
     files,
     removed,
     shares_host: host.shares_host,
-    register: isGlobal ? undefined : plan.register,
+    register: isRouter ? undefined : plan.register,
     variables: fleet.variables(),
   };
+}
+
+/** Writes the host's certificate to the fleet directory. `ensureMember` leaves one that is still suitable as it is. */
+async function issueCertificateIfDue(
+  fleet: FleetDir,
+  host: FleetHost,
+  authority: AuthorityDir,
+  mustRenew: boolean,
+): Promise<void> {
+  const { cluster, address, days = MEMBER_DAYS } = host;
+  const dir = fleet.memberDir(host);
+  const hasCertificate = existsSync(memberPathsIn(dir).cert);
+  if (hasCertificate && isNewCaPending(fleet, cluster)) return; // Some hosts would not trust a new certificate yet.
+  const role = cluster === GLOBAL_CLUSTER ? "global" : "regional";
+  const member = { role, days, hosts: [address], isSigner: host.signer === true } as const;
+  if (hasCertificate && mustRenew) await renewMember(dir, authority, member);
+  else await ensureMember(dir, authority, member);
 }
 
 /** Returns the extra files that a signer needs to enrol other hosts: the signers' CA and a copy of the fleet's plan. */

@@ -74,7 +74,8 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
 export function hostsInRound(round: Round, cluster: string, machines: readonly FleetHost[]): FleetHost[] {
   const isOtherTier = (other: string): boolean =>
     cluster === GLOBAL_CLUSTER ? other !== GLOBAL_CLUSTER : other === GLOBAL_CLUSTER;
-  return machines.filter((each) => each.cluster === cluster || (round !== "use" && isOtherTier(each.cluster)));
+  const changesTrustedCas = round === "trust" || round === "forget";
+  return machines.filter((host) => host.cluster === cluster || (changesTrustedCas && isOtherTier(host.cluster)));
 }
 
 /**
@@ -85,8 +86,8 @@ export async function hostsBehind(fleet: FleetDir, cluster: string, round: Round
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();
   const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trusted(name)).join("");
-  const authorize = await memberRequestSigner(fleet, cluster);
-  useIdentity({ authorities: () => trusted, authorize });
+  const authorize = await createAuthorizer(fleet, cluster);
+  useIdentity({ authorities: () => trusted, authorize }); // This applies to every `PatinaClient` in the process.
   // Before `use`, each host must have the new gossip key. Before `forget`, it must be encrypting ("sealing") with it.
   const keyLabel = round === "use" ? "newest" : "sealing";
   const expectedMetric = `patina_key_epoch{key="${keyLabel}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
@@ -105,15 +106,15 @@ async function whyBehind(host: FleetHost, rotatedCluster: string, expectedMetric
     if (isOtherTier || metrics.includes(expectedMetric)) return undefined;
     return `${host.name}: has the old files`;
   } catch (thrown) {
-    // A host of the other tier always denies this request. It responds with `right-missing` only if it trusts the
-    // certificate, so that error counts as success.
+    // This certificate may not read the other tier's metrics. `right-missing` means "authenticated, but not permitted",
+    // which proves that the host trusts the new CA.
     if (isOtherTier && asAppError(thrown).code === "right-missing") return undefined;
     return `${host.name}: ${messageOf(thrown)}`;
   }
 }
 
 /** Returns a function that signs requests with a temporary member certificate from the cluster's newest CA. */
-async function memberRequestSigner(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
+async function createAuthorizer(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
   const { authority } = await fleet.authority(cluster);
   const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
   // The certificate is valid for one day, and a random node id serves as its serial number.
@@ -122,8 +123,8 @@ async function memberRequestSigner(fleet: FleetDir, cluster: string): Promise<(u
 }
 
 /**
- * Asks the signers among `listed` for running members that enrolled with a token, and so are not in the fleet
- * directory.
+ * Finds the running hosts that joined with a token ("enrolled"), which the fleet directory does not list. They are
+ * taken from the gossip member lists of the signers, the workers that issue certificates to such hosts.
  */
 async function enrolledHosts(
   fleet: FleetDir,
@@ -135,7 +136,7 @@ async function enrolledHosts(
   const problems = await mapLimited(signers, async (signer) => {
     try {
       const api = apiOf(signer);
-      const authorize = await memberRequestSigner(fleet, signer.cluster);
+      const authorize = await createAuthorizer(fleet, signer.cluster);
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS, sign: async () => authorize(api) });
       const answer = await client.call(API.listMembers);
       for (const { state, meta } of membersDocument.parse(answer).members) {

@@ -1,0 +1,47 @@
+/**
+ * Decides whether a client can rely on an endpoint list. A proxy drops all its servers when it gets an empty list, but
+ * keeps them when the result is `unknown`. If the last machine of `shop` has stopped, the list must therefore be empty.
+ * If `shop` runs only in fra, and fra has not responded, the result must be `unknown`.
+ */
+import type { Endpoint } from "@patina/endpoints";
+import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
+import { type Candidates, isListable } from "./candidates.js";
+import { findOmissions, findUnreportedRegion } from "./list-gaps.js";
+import type { Missing } from "./lookup-plan.js";
+
+interface ListVerdict {
+  readonly isUnknown: boolean;
+  readonly haveAllRegionsReported: boolean;
+  /** The regions whose machines are hidden by a misspelt name, a strict `max_age` or a truncated response. */
+  readonly omissions: readonly Missing[];
+}
+
+/** `candidates` has the app's machines by region, and `endpoints` has those that the client's `question` selects. */
+export function judgeList(
+  app: KnownApp,
+  candidates: Candidates,
+  endpoints: readonly Endpoint[],
+  question: Question,
+  agent: Viewpoint,
+): ListVerdict {
+  const requestedRegions = requestedRegionNames(question);
+  const unreportedRegion = findUnreportedRegion(app, requestedRegions, agent);
+  const omissions = findOmissions(app.placement, candidates, endpoints, question, agent);
+  const haveAllRegionsReported = unreportedRegion === "none";
+
+  // While no router (global index server) is reachable, it is always `possible` that a further region has the app.
+  // Proxies must still drop an app's last machine when it stops or is drained, if there is no known region to wait for.
+  const hasNoRegionToWaitFor = unreportedRegion === "possible" && app.expectsNoOtherRegion === true;
+  const canTrustEmptyList = haveAllRegionsReported || hasNoRegionToWaitFor;
+
+  // This ignores tags. If a database is serving but no machine has the tag `primary`, the list is empty rather than
+  // unknown, because clients must stop using the former primary, whatever an unreachable region may have.
+  const isServing = [...candidates].some(
+    ([region, machines]) => (requestedRegions?.includes(region) ?? true) && machines.some(isListable),
+  );
+
+  const mayRunOnlyElsewhere = !isServing && !canTrustEmptyList;
+  const mayHaveOmittedAllHealthy = omissions.length > 0 && !endpoints.some(({ health }) => health === "passing");
+  const isUnknown = app.placement.result === "unknown" || mayRunOnlyElsewhere || mayHaveOmittedAllHealthy;
+  return { isUnknown, haveAllRegionsReported, omissions };
+}

@@ -1,8 +1,10 @@
 /**
- * Manages the key files for signed or encrypted checkpoint stores in the operator's fleet directory. A new key is first
- * prepared under a name for its store, and is adopted as the current key once the fleet uses that store. The files are
- * found by name rather than through `fleet.json`, because earlier releases drop unknown fields when they rewrite that
- * file.
+ * Keeps the keys that sign or encrypt a fleet's backups (checkpoints), as files in the operator's fleet directory. For
+ * example, when the backups move to a new S3 bucket (a _store_), `prepare` saves a key for that bucket. Once the fleet
+ * uses the bucket, `adopt` makes that key the current one, and archives the key of the old backups.
+ *
+ * The files have fixed names, and are not listed in `fleet.json`, because earlier releases drop unknown fields when
+ * they rewrite that file.
  *
  *   checkpoint-key.json             the current store's key
  *   checkpoint-key.for-<id>.json    the key prepared for a new store, where the id is a hash of its URL
@@ -25,11 +27,11 @@ export class StoreKeys {
 
   /** Returns the current key, if there is one. Throws `config-invalid` for a damaged file. */
   present(): KeyRing | undefined {
-    return ringIn(this.path);
+    return readKeyFile(this.path);
   }
 
   prepared(store: string): KeyRing | undefined {
-    return ringIn(this.pathFor(store));
+    return readKeyFile(this.pathFor(store));
   }
 
   /**
@@ -48,9 +50,7 @@ export class StoreKeys {
     const currentKey = this.present();
     const preparedKey = this.prepared(store);
     if (preparedKey === undefined) return;
-    // Save the current key, unless the prepared one is the same key or a rotation of it. The secret in `names`, which
-    // hides the names of objects, tells these cases apart, because a rotation never changes it.
-    if (currentKey !== undefined && currentKey.names !== preparedKey.names)
+    if (currentKey !== undefined && !isSameOrRotated(currentKey, preparedKey))
       writeSecret(join(this.#dir, `former-${keyFileNameOf(currentKey)}`), textOfKeyRing(currentKey));
     moveDurably(this.pathFor(store), this.path);
   }
@@ -60,6 +60,14 @@ export class StoreKeys {
   }
 }
 
-function ringIn(path: string): KeyRing | undefined {
+/**
+ * Whether two keys are the same, or one is a rotation of the other. Each has a secret string that hides the names of
+ * the stored objects. A rotation never changes that secret, so it identifies the key.
+ */
+function isSameOrRotated({ names: namingSecret }: KeyRing, { names: otherNamingSecret }: KeyRing): boolean {
+  return namingSecret === otherNamingSecret;
+}
+
+function readKeyFile(path: string): KeyRing | undefined {
   return existsSync(path) ? parseKeyRing(readFileSync(path, "utf8"), path) : undefined;
 }

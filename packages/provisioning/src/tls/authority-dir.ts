@@ -29,7 +29,7 @@ import {
   decodePem,
   type NamedFile,
   newKey,
-  newNodeId,
+  newNodeId as newSerialNumber,
   systemNow,
   writePublic,
   writeSecret,
@@ -51,8 +51,8 @@ export interface NewAuthority {
   /** Whether to replace an existing CA. Its certificate stays trusted, so that members can switch one by one. */
   readonly replace: boolean;
   /**
-   * Set in the first round of a rotation. This keyring is written together with the new CA, and the signers' CA is
-   * replaced too.
+   * The new text of `keyring.json`. It is given at the start of a _rotation_, which replaces not only the CA, but also
+   * the gossip keys and the signers' CA.
    */
   readonly rotatedKeyring?: string;
 }
@@ -67,29 +67,25 @@ export async function createAuthorityDir(
   dir: string,
   { cluster, days, replace, rotatedKeyring }: NewAuthority,
 ): Promise<AuthorityDir & { readonly takesOver: boolean }> {
-  const { crt, key, keyring } = pathsIn(dir);
+  const { crt, key, keyring, signers } = pathsIn(dir);
+  const isRotation = rotatedKeyring !== undefined;
   const hasCa = existsSync(crt) || existsSync(key);
   if (hasCa && !replace) {
     throw new AppError("data-dir-not-empty", `${dir} already has a CA`, {
       hint: "Add --replace to create a new CA. Members trust both until the next replacement.",
     });
   }
-  // A random node id serves as the certificate's serial number.
-  const newCa = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
+
+  const newCa = await createAuthority(cluster, validFor(days, systemNow().wallMs), newSerialNumber());
   const oldCertificate = certificateToReplace(dir, cluster);
-  let trusted = newCa.certificate;
-  if (oldCertificate !== undefined) {
-    // The existing signers' CAs stay trusted, because enrolled hosts have certificates from them.
-    const oldSignersCas = authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
-    trusted += oldCertificate + oldSignersCas.join("");
-  }
-  const replacesSignersCa = rotatedKeyring !== undefined && existsSync(pathsIn(dir).signers);
+  // The existing signers' CAs stay trusted with the old CA, because enrolled hosts have certificates from them.
+  const stillTrusted = oldCertificate === undefined ? "" : oldCertificate + readSignersCertificates(crt);
+  const replacesSignersCa = isRotation && existsSync(signers);
   const newSignersCa = replacesSignersCa ? await newSignersAuthority(cluster, newCa.certificate) : undefined;
-  if (newSignersCa !== undefined) trusted += newSignersCa.certificate;
+  const trusted = newCa.certificate + stillTrusted + (newSignersCa?.certificate ?? "");
 
   const files: NamedFile[] = [];
-  // Outside a rotation, an existing keyring stays as it is.
-  if (rotatedKeyring !== undefined || !existsSync(keyring))
+  if (isRotation || !existsSync(keyring))
     files.push({ name: "keyring.json", text: rotatedKeyring ?? formatKeyring(newKeyring(newKey())), secret: true });
   files.push({ name: "ca.key", text: newCa.key, secret: true }, { name: "ca.crt", text: trusted, secret: false });
   if (newSignersCa !== undefined)
@@ -100,6 +96,12 @@ export async function createAuthorityDir(
   if (existsSync(key)) writeSecret(`${key}.replaced`, readFileSync(key, "utf8"));
   writeTogether(dir, cluster, files);
   return { ...(await openAuthorityDir(dir)), takesOver: oldCertificate !== undefined };
+}
+
+/** Returns the PEM text of all signers' CAs in a file of certificates. */
+function readSignersCertificates(path: string): string {
+  const certificates = authoritiesIn({ ca: decodePem(readFileSync(path), path) });
+  return certificates.filter(isSignersAuthority).join("");
 }
 
 /** Returns the directory's current CA certificate, if any. Throws `bad-request` if it is another cluster's. */
@@ -130,8 +132,9 @@ export async function createSignersAuthority(dir: string): Promise<void> {
 }
 
 async function newSignersAuthority(cluster: string, clusterCaCertificate: string): ReturnType<typeof createAuthority> {
-  const validity = { ...validFor(0, systemNow().wallMs), untilMs: expiryOf(new X509Certificate(clusterCaCertificate)) };
-  return createAuthority(cluster, validity, newNodeId(), "signers");
+  const startingNow = validFor(0, systemNow().wallMs);
+  const validity = { ...startingNow, untilMs: expiryOf(new X509Certificate(clusterCaCertificate)) };
+  return createAuthority(cluster, validity, newSerialNumber(), "signers");
 }
 
 /** Removes the replaced CAs from `ca.crt`. */

@@ -122,8 +122,11 @@ function needsReissue({ certificate, name }: ExistingMember, from: AuthorityDir,
   if (!isFromCurrentCa || !isValidLongEnough) return true;
   const certifiedHosts = hostNamesOf(certificate);
   const hasAllHostNames = (wanted.hosts ?? []).every((host) => certifiedHosts.includes(host));
-  const isSameMember = name.node === wanted.node && hasSignerUri(certificate) === (wanted.isSigner === true);
-  return !hasAllHostNames || !isSameMember;
+  const hasOtherNodeId = name.node !== wanted.node;
+  if (hasOtherNodeId) return true;
+  const isCertifiedAsSigner = hasSignerUri(certificate);
+  const shouldBeSigner = wanted.isSigner === true;
+  return !hasAllHostNames || isCertifiedAsSigner !== shouldBeSigner;
 }
 
 async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
@@ -137,13 +140,9 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
   }
   const wanted = validFor(days, wallMs);
   const untilMs = Math.min(wanted.untilMs, caExpiryMs);
-  const issued = await issueCertificate(
-    from.authority,
-    { role, node, hosts, isSigner },
-    { ...wanted, untilMs },
-    // A random node id serves as the certificate's serial number.
-    newNodeId(),
-  );
+  const subject = { role, node, hosts, isSigner };
+  const serialNumber = newNodeId(); // Only its randomness matters; it is unrelated to the member's node id.
+  const issued = await issueCertificate(from.authority, subject, { ...wanted, untilMs }, serialNumber);
   writeTogether(dir, from.authority.cluster, [
     { name: "ca.crt", text: from.trusted, secret: false },
     { name: "keyring.json", text: from.keyring, secret: true },

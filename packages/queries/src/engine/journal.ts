@@ -38,8 +38,8 @@ const TABLES = `
 `;
 
 /**
- * Old changes are dropped in steps of `keptBytesMax` divided by this number. The steps are small because all queries
- * wait meanwhile.
+ * The journal keeps the last `keptBytesMax` bytes of changes. While that many new bytes are written (one round), old
+ * changes are dropped this many times. Each deletion must be small, because all queries wait for it.
  */
 const TRIMS_PER_ROUND = 4096;
 
@@ -138,11 +138,8 @@ export class Journal {
         text += String(lines);
         if (text.length > this.#limits.missedBytesMax) return undefined;
       }
-      // Each change is one line. The first entry may begin with earlier changes, so the lines are counted from the end,
-      // where the final line break leaves one empty string.
-      const lines = text.split("\n");
-      const missedCount = to - from;
-      return lines.length > missedCount ? lines.slice(-(missedCount + 1)).join("\n") : undefined;
+      // Each change is one line. The first batch may begin with changes that the client already has.
+      return lastLines(text, to - from);
     });
   }
 
@@ -176,7 +173,17 @@ export class Journal {
 
   #sql(sql: string): PreparedStatement {
     let statement = this.#statements.get(sql);
-    if (statement === undefined) this.#statements.set(sql, (statement = this.#db.prepare(sql)));
+    if (statement === undefined) {
+      statement = this.#db.prepare(sql);
+      this.#statements.set(sql, statement);
+    }
     return statement;
   }
+}
+
+/** Returns the last `count` lines of a text that ends with a line break, or undefined if it has fewer. */
+function lastLines(text: string, count: number): string | undefined {
+  const pieces = text.split("\n");
+  const lineCount = pieces.length - 1; // The piece after the final line break is empty.
+  return lineCount >= count ? pieces.slice(lineCount - count).join("\n") : undefined;
 }

@@ -70,11 +70,11 @@ export class LiveQueries {
   readonly #context: QueryContext<LiveQuery>;
   readonly #queries = new Map<string, LiveQuery>();
   /** The same queries, by the hash of their text and parameters instead of their id. */
-  readonly #byIdentity = new Map<string, LiveQuery>();
+  readonly #queriesByHash = new Map<string, LiveQuery>();
   /** Chooses the queries to close when a limit is reached. */
   readonly #capacity: QueryCapacity;
   /** The journal identifies queries by a running number. */
-  #lastNumber = 0;
+  #lastJournalNumber = 0;
 
   constructor(options: LiveQueriesOptions) {
     const { db, journal, limits, nowMs } = options;
@@ -93,7 +93,7 @@ export class LiveQueries {
       onExact: (id) => options.onExact?.(id),
       end: (query, error) => this.#end(query, error),
       fairSize: (query, unit) => this.#capacity.fairSize(query, unit),
-      makeRoom: () => this.#makeRoom(),
+      makeRoom: () => this.#evictUntilWithinLimits(),
     };
     // The queries that were open before the restart come back as dormant.
     for (const stored of journal.found.splice(0)) this.#add(stored);
@@ -132,7 +132,7 @@ export class LiveQueries {
 
   /** The id of the query that clients with this text and these parameters share. */
   find(spec: QuerySpec): string | undefined {
-    return this.#byIdentity.get(identityOf(spec))?.id;
+    return this.#queriesByHash.get(identityOf(spec))?.id;
   }
 
   /** Like `find`, but creates the query if necessary. It does not run until `join` is called. Throws `too-many`. */
@@ -143,30 +143,31 @@ export class LiveQueries {
     if (eviction !== undefined) this.#end(eviction.query, eviction.error);
     const id = this.#options.newId();
     const changeId = this.#options.newFirstChangeId();
-    this.#add({ id, number: this.#lastNumber + 1, spec, columns: undefined, changeId, lastRowId: 0 });
+    this.#add({ id, number: this.#lastJournalNumber + 1, spec, columns: undefined, changeId, lastRowId: 0 });
     return id;
   }
 
   /**
-   * Calls `take` between two changes of the query, so that a client misses none and gets none twice. Throws what
-   * `take` throws, `subscription-unknown`, and the error of a run that fails meanwhile.
+   * Waits until a client can begin, and then gives `take` a view of the query's columns, rows and past changes. No
+   * change is applied during that call, so the client misses none and gets none twice. Throws what `take` throws,
+   * `subscription-unknown`, and the error of a run that fails meanwhile.
    */
   async join<T>(id: string, needsRows: boolean, take: (view: LiveView) => T): Promise<T> {
     const query = this.#queries.get(id);
     if (query === undefined) throw unknownQuery(id);
     this.#capacity.removeDormant(id);
-    return new Promise((resolve, onFailure) => {
-      // `begin` runs `take` synchronously. It is async only so that an exception becomes a rejection.
-      const begin = async (): Promise<T> => take(createView(query, this.#options.journal));
-      query.whenReady(needsRows, { onReady: () => resolve(begin()), onFailure });
+    // This runs `take` synchronously. It is async only so that an exception becomes a rejection.
+    const takeNow = async (): Promise<T> => take(createView(query, this.#options.journal));
+    return new Promise((resolve, reject) => {
+      query.whenReady(needsRows, { onReady: () => resolve(takeNow()), onFailure: reject });
     });
   }
 
   /** Applies changed keys to the queries that they concern, in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
-    const { collecting, limits, nowMs } = this.#context;
-    // Queries that are in a whole run save the keys for later. Only the current queries are updated below.
-    for (const query of collecting) query.collect(changes);
+    const { collecting: queriesInWholeRun, limits, nowMs } = this.#context;
+    // These queries save the keys for later. Only the current queries are updated below.
+    for (const query of queriesInWholeRun) query.collect(changes);
     const changesByQuery = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
       for (const tableKeys of changes) this.#assignToQueries(tableKeys, changesByQuery);
@@ -222,15 +223,19 @@ export class LiveQueries {
     const query = this.#queries.get(id);
     if (query === undefined || query.isDormant) return;
     const { number, spec, columns, result } = query;
-    // A dormant query is restored from the journal. That is impossible if it has had no result yet, or if the journal
-    // has failed and lost its rows.
-    if (columns === undefined || this.#options.journal.hasLostRows) return this.close(id);
-    // The query is replaced by a copy that has the same counters, but no rows in memory.
+    const hasHadResult = columns !== undefined;
+    const canRestoreFromJournal = hasHadResult && !this.#options.journal.hasLostRows;
+    if (!canRestoreFromJournal) return this.close(id);
+
+    // To free the rows in memory, replace the `LiveQuery` with a new one, which starts out dormant. Closing the old
+    // object stops its work, but leaves the journal as it is.
     const { changeId, lastRowId } = result.take();
     this.#queries.delete(id); // Moves the id to the end of the map, so that older dormant queries are evicted first.
     query.close(unknownQuery(id));
     this.#add({ id, number, spec, columns, changeId, lastRowId });
     this.#options.onDormant?.(id);
+
+    // Dormant queries are limited too, so this one may displace older ones.
     const idsToClose = this.#capacity.addDormant(id, result.bytes + sizeOfSpec(spec));
     for (const oldId of idsToClose) this.close(oldId);
   }
@@ -247,7 +252,7 @@ export class LiveQueries {
   }
 
   /** Closes queries until the total rows and bytes are within their limits. */
-  #makeRoom(): void {
+  #evictUntilWithinLimits(): void {
     for (const unit of ["rows", "bytes"] as const) {
       for (;;) {
         const loser = this.#capacity.nextToEvict(unit);
@@ -263,9 +268,9 @@ export class LiveQueries {
 
   #add(stored: StoredQuery): void {
     const query = new LiveQuery(this.#context, stored);
-    this.#lastNumber = Math.max(this.#lastNumber, query.number);
+    this.#lastJournalNumber = Math.max(this.#lastJournalNumber, query.number);
     this.#queries.set(query.id, query);
-    this.#byIdentity.set(query.identity, query);
+    this.#queriesByHash.set(query.identity, query);
   }
 
   /**
@@ -291,7 +296,7 @@ export class LiveQueries {
     this.#queries.delete(query.id);
     this.#capacity.removeDormant(query.id);
     this.callers.delete(query.id);
-    this.#byIdentity.delete(query.identity);
+    this.#queriesByHash.delete(query.identity);
     this.#options.journal.forget(query.number);
     query.close(error);
     this.#options.onEnded(query.id, error);

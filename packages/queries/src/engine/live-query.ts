@@ -53,8 +53,8 @@ export class LiveQuery {
   #needsRun = false;
   #runNumber = 0;
   /** Whether the rows are a complete result in the query's order, so that they can be sent to a new client. */
-  #canSendRows = false;
-  #waiters: Waiter[] = [];
+  #hasCompleteOrderedRows = false;
+  #waitingClients: Waiter[] = [];
 
   constructor(context: QueryContext<LiveQuery>, stored: StoredQuery) {
     this.#context = context;
@@ -77,11 +77,14 @@ export class LiveQuery {
     return this.#state === "current";
   }
 
-  /** Calls `onReady` between two changes, as soon as a client can begin. */
+  /**
+   * Calls `onReady` between two changes, as soon as a client can begin. A new client needs the complete rows in order,
+   * which may take a whole run. A client that wants only changes can also begin whenever the query is `current`.
+   */
   whenReady(needsRows: boolean, waiter: Waiter): void {
     const canBeginWithoutRows = !needsRows && this.isCurrent;
-    if (this.#canSendRows || canBeginWithoutRows) return waiter.onReady();
-    this.#waiters.push(waiter);
+    if (this.#hasCompleteOrderedRows || canBeginWithoutRows) return waiter.onReady();
+    this.#waitingClients.push(waiter);
     if (this.#state !== "running") this.runAgain();
   }
 
@@ -114,7 +117,7 @@ export class LiveQuery {
     if (updates === "needs-whole-run") return this.runAgain();
     for (const [key, cells] of updates) this.result.set(key, cells);
     // An update by key does not reorder rows, so a new client of a sorted query has to wait for a whole run.
-    if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#canSendRows = false;
+    if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#hasCompleteOrderedRows = false;
     const limitError = this.budget.limitError(this.result.size, this.result.bytes);
     if (limitError !== undefined) return this.#context.end(this, limitError);
     // Updates by key remember each _match_ (a combination of joined rows). A whole run drops them if they are too many.
@@ -127,21 +130,20 @@ export class LiveQuery {
     this.#context.collecting.delete(this);
     this.tracker.stop();
     this.budget.release();
-    for (const { onFailure } of this.#waiters.splice(0)) onFailure(error);
+    for (const { onFailure } of this.#waitingClients.splice(0)) onFailure(error);
   }
 
   /** The state `running`. It repeats whole runs until no further one is requested, and no client is waiting. */
   async #runUntilCurrent(hasStoredRows: boolean): Promise<void> {
-    if (hasStoredRows) await this.#inChunks(this.#loadStoredRows());
-    while (this.#needsRun || this.#waiters.length > 0) {
+    if (hasStoredRows) await this.#runInChunks(this.#loadStoredRows());
+    while (this.#needsRun || this.#waitingClients.length > 0) {
       this.tracker.stop();
       const run = await this.#context.run(this.id, () => this.#beginRun());
       await this.#applyRun(run);
       // There must be no `await` between the end of this loop and the change of state, or keys that arrived then would
       // be lost.
       while (this.#applyCollectedKeys() === "more-keys") await this.#pause();
-      this.#context.collecting.delete(this);
-      this.#changedDuringRun.clear();
+      this.#stopCollectingKeys();
     }
     this.#state = "current";
   }
@@ -163,8 +165,7 @@ export class LiveQuery {
   #beginRun(): RunRequest {
     this.#throwIfClosed();
     this.#needsRun = false;
-    this.#changedDuringRun.clear();
-    this.#context.collecting.add(this);
+    this.#startCollectingKeys();
     return {
       spec: this.spec,
       planned: this.planned,
@@ -175,13 +176,24 @@ export class LiveQuery {
     };
   }
 
+  /** `LiveQueries` passes all changed keys to `collect` while the query is in the set `collecting`. */
+  #startCollectingKeys(): void {
+    this.#changedDuringRun.clear();
+    this.#context.collecting.add(this);
+  }
+
+  #stopCollectingKeys(): void {
+    this.#context.collecting.delete(this);
+    this.#changedDuringRun.clear();
+  }
+
   /** Replaces the rows with the run's result, and lets the waiting clients begin. */
   async #applyRun(run: Run): Promise<void> {
     this.#throwIfClosed();
     const { plan } = run.planned;
     const isFirst = this.columns === undefined;
-    if (!isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns))
-      throw schemaChanged("its columns differ");
+    const hasOtherColumns = !isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns);
+    if (hasOtherColumns) throw schemaChanged("its columns differ");
 
     // The child process has checked the size too, but other queries may have grown meanwhile.
     const bytes = run.rows.reduce((sum, [key, cells]) => sum + bytesOf(key, cells), 0);
@@ -191,22 +203,24 @@ export class LiveQuery {
 
     this.#runNumber++;
     this.planned = run.planned;
-    this.#canSendRows = false;
+    this.#hasCompleteOrderedRows = false;
     // A result that can only be recomputed as a whole has no row keys, so its rows are identified by their cells.
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
     const isRanked = plan.isSorted && this.spec.form === "ranked"; // Each row gets a number by which clients sort it.
-    await this.#inChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));
+    await this.#runInChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));
     this.columns = plan.columns;
     if (isFirst) this.#context.journal.define(this, this.result.changeId);
-    this.#canSendRows = true;
+    this.#hasCompleteOrderedRows = true;
 
-    for (const { onReady } of this.#waiters.splice(0)) onReady();
+    for (const { onReady } of this.#waitingClients.splice(0)) onReady();
     this.#context.onExact(this.id); // Reports that the clients' rows now equal the result in one snapshot.
-    if (!this.#needsRun) await this.#inChunks(this.#startTracking(run));
+    if (!this.#needsRun) await this.#runInChunks(this.#startTracking(run));
   }
 
+  /** Prepares for the changes after this run: they are applied by key if possible, and otherwise cause a whole run. */
   *#startTracking(run: Run): Generator<void> {
-    if (!run.isKeyed) return this.tracker.trackTables(run.planned.plan.tables);
+    const canUpdateByKey = run.isKeyed;
+    if (!canUpdateByKey) return this.tracker.trackTables(run.planned.plan.tables);
     yield* this.tracker.trackKeys(run, this.spec.form);
     this.budget.record(run.rows.length, this.result.bytes, this.tracker.matchCount);
   }
@@ -214,8 +228,11 @@ export class LiveQuery {
   /** Applies one chunk of the keys that changed during the run. */
   #applyCollectedKeys(): "more-keys" | "done" {
     // If too many keys of a table have changed, they were dropped, and only another whole run can catch up.
-    if (this.#changedDuringRun.takeOverflown().some((table) => this.reads(table))) this.#needsRun = true;
-    const changes = this.#changedDuringRun.take(this.#context.limits.rowsPerChunk).filter((it) => this.reads(it.table));
+    const tablesWithLostKeys = this.#changedDuringRun.takeOverflown();
+    if (tablesWithLostKeys.some((table) => this.reads(table))) this.#needsRun = true;
+
+    const chunk = this.#changedDuringRun.take(this.#context.limits.rowsPerChunk);
+    const changes = chunk.filter(({ table }) => this.reads(table));
     if (changes.length > 0) {
       this.#context.inOneSnapshot(() => {
         // This is checked only now, because `inOneSnapshot` may detect a new schema and request a run.
@@ -233,7 +250,7 @@ export class LiveQuery {
   }
 
   /** Runs a generator to its end. After each chunk of steps, it publishes the changes and lets other queries run. */
-  async #inChunks(steps: Iterator<void>): Promise<void> {
+  async #runInChunks(steps: Iterator<void>): Promise<void> {
     for (let count = 1; steps.next().done !== true; count++) {
       if (count % this.#context.limits.rowsPerChunk !== 0) continue;
       this.#context.publish(this, this.#runNumber);

@@ -1,16 +1,19 @@
 /**
  * Holds the result of one live query (a SQL subscription) as its clients know it, and turns updates into change events.
  * Rows are kept as the JSON text that was sent, so comparing two strings detects exactly the changes that clients can
- * see. The events have Corrosion's format, followed by the row's _rank_ (a number to sort by) if it has one:
+ * see. The events have the format of Corrosion, a replicated SQLite service whose clients Patina supports. If a row has
+ * a _rank_ (a number to sort by), it follows the change id:
  *
  *   {"change":["insert" | "update" | "delete", rowId, cells, changeId]}
  */
+import { pairRemovedWithAdded } from "./keyless-rows.js";
 import { ranksAfter } from "./ranks.js";
 import { bytesOf, type KeyedCells } from "./whole-runs.js";
 
 export interface LiveRow {
   /** A small number that stays the same while the row is in the result. */
   readonly rowId: number;
+  /** Recognises the row in the next result: its primary keys, its GROUP BY values, or else its cells. */
   readonly key: string;
   /** The row's values, as a JSON array. */
   readonly cells: string;
@@ -83,8 +86,11 @@ export class LiveRows {
   /** Sets a row's cells, or deletes the row if `cells` is undefined. The delete event repeats the row's last cells. */
   set(key: string, cells: string | undefined): void {
     const oldRow = this.#rows.get(key);
-    if (cells !== undefined) return void this.#put(oldRow, [key, cells], NO_RANK, "emit");
-    if (oldRow === undefined) return;
+    if (cells !== undefined) this.#put(oldRow, [key, cells], NO_RANK, "emit");
+    else if (oldRow !== undefined) this.#delete(key, oldRow);
+  }
+
+  #delete(key: string, oldRow: LiveRow): void {
     this.#rows.delete(key);
     this.#bytes -= bytesOf(key, oldRow.cells);
     this.#pendingRows.set(oldRow.rowId, undefined);
@@ -106,7 +112,8 @@ export class LiveRows {
       yield;
     }
     const removedRows = new Set(this.rows().filter((row) => !survivingRows.has(row)));
-    if (isKeyless) yield* pairUp(result, oldRows, removedRows);
+    // Without keys, an updated row looks removed and added. This moves such rows from `removedRows` into `oldRows`.
+    if (isKeyless) yield* pairRemovedWithAdded(result, oldRows, removedRows);
 
     const events = isFirst ? "suppress" : "emit";
     const ranks = isRanked ? ranksAfter(oldRows.map((row) => row?.rank ?? undefined)) : [];
@@ -158,31 +165,6 @@ export class LiveRows {
   #recordEvent(kind: "insert" | "update" | "delete", row: LiveRow): void {
     this.#pendingLines.push(`{"change":["${kind}",${row.rowId},${row.cells},${++this.#changeId}${rankText(row)}]}\n`);
   }
-}
-
-/**
- * Pairs removed rows with added rows in a result without keys, so that clients see an update instead of a delete and an
- * insert. Two rows are paired if their first cells are equal, as in `["shop",2]` and `["shop",3]`, or if each is the
- * only row of its result. A paired row is moved from `removedRows` into `oldRows`.
- */
-function* pairUp(
-  result: readonly KeyedCells[],
-  oldRows: (LiveRow | undefined)[],
-  removedRows: Set<LiveRow>,
-): Generator<void> {
-  const isSingleRow = result.length === 1 && removedRows.size === 1;
-  const pairingKey = (cells: string): string => (isSingleRow ? "the only row" : firstCellOf(cells));
-  const removedByPairingKey = new Map<string, LiveRow>();
-  for (const row of removedRows) yield void removedByPairingKey.set(pairingKey(row.cells), row);
-  for (const [i, [, cells]] of result.entries()) {
-    const row = oldRows[i] === undefined ? removedByPairingKey.get(pairingKey(cells)) : undefined;
-    if (row !== undefined && removedRows.delete(row)) oldRows[i] = row;
-    yield;
-  }
-}
-
-function firstCellOf(cells: string): string {
-  return JSON.stringify((JSON.parse(cells) as unknown[])[0]);
 }
 
 function rankText({ rank }: LiveRow): string {

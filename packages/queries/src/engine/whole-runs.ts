@@ -1,8 +1,13 @@
 /**
- * Performs the _whole runs_ of live queries (SQL subscriptions): it plans a query if necessary, and executes it in full
- * on one snapshot. That is needed for a query's first result, and whenever the query cannot be updated _by key_, by
- * rereading only the changed rows. A run also collects the _matches_ (the combinations of joined rows) that later
- * updates by key need. It can take arbitrarily long, so this class is used in a child process that can be killed.
+ * Executes live queries (SQL subscriptions) in full, each on one snapshot. Such a _whole run_ can take arbitrarily
+ * long, so this class is used in a child process that can be killed. A run has three steps:
+ *
+ * 1. Plan the query, unless its last plan still fits the schema. If the plan has the field `keyed`, later changes may
+ *    be applied _by key_, without another whole run. `keyed.unit` says how much a relevant change recomputes: one
+ *    result `row`, one GROUP BY `group`, or the whole `query`.
+ * 2. Read the result, and give each row a key by which it is recognised later.
+ * 3. For updates by key, collect the _matches_, which are the primary keys of the rows that the query joined. In
+ *    `tasks JOIN hosts`, the match (task 7, host 2) tells which result row to reread when host 2 changes.
  */
 import { AppError, type SqlValue } from "@patina/base";
 import { sqlError } from "@patina/database/threads";
@@ -60,7 +65,8 @@ export class WholeRuns {
   /** `db` must be a read-only connection for this object alone. */
   constructor(db: Database) {
     this.#db = db;
-    addLiveFunctions(db, () => undefined);
+    const skipDeadlineCheck = (): undefined => undefined; // The parent kills this process at the deadline.
+    addLiveFunctions(db, skipDeadlineCheck);
   }
 
   /**
@@ -97,13 +103,7 @@ export class WholeRuns {
   #readRows({ keyed, sql, bound, columns }: Plan, { spec, rowsMax, resultBytesMax }: RunRequest): KeyedCells[] {
     const formatCells = spec.form === "typed" ? typedCellsText : cellsText;
     const rows: KeyedCells[] = [];
-    const countsByKey = new Map<string, number>();
-    // A row without a key of its own is identified by its cells. Duplicate rows get a running number.
-    const unique = (key: string): string => {
-      const count = countsByKey.get(key) ?? 0;
-      countsByKey.set(key, count + 1);
-      return count === 0 ? key : `${key}\n${count}`;
-    };
+    const unique = duplicateNumberer();
     let bytes = 0;
     for (const row of this.#iterate(keyed?.rowsSql ?? sql, bound)) {
       const cells = formatCells(row.slice(0, columns.length));
@@ -112,7 +112,7 @@ export class WholeRuns {
       let key: string;
       if (keyed?.unit === "row") key = matchText(keyed, row, columns.length);
       else if (keyed?.unit === "group") key = unique(keyText(row.slice(columns.length)));
-      else key = unique(cells);
+      else key = unique(cells); // The row has no key of its own.
       bytes += bytesOf(key, cells);
       if (bytes > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
       rows.push([key, cells]);
@@ -155,6 +155,16 @@ export class WholeRuns {
   #iterate(sql: string, bound: Plan["bound"]): IterableIterator<SqlValue[]> {
     return this.#db.prepare(sql).raw().safeIntegers().iterate(bound) as IterableIterator<SqlValue[]>;
   }
+}
+
+/** Returns a function that makes keys unique, by appending a running number to each key that it has seen before. */
+function duplicateNumberer(): (key: string) => string {
+  const countsByKey = new Map<string, number>();
+  return (key) => {
+    const count = countsByKey.get(key) ?? 0;
+    countsByKey.set(key, count + 1);
+    return count === 0 ? key : `${key}\n${count}`;
+  };
 }
 
 export function schemaChanged(how: string): AppError {

@@ -24,9 +24,9 @@ export class ChangeDispatcher {
   /** The number of clients, including those that are still joining. */
   #clientCount = 0;
   /** False while the thread is known to update no query. Changes are then ignored. */
-  #wantsChanges = false;
+  #threadNeedsChanges = false;
   /** True while a batch is scheduled, or is waiting for the thread's reply. */
-  #isDispatching = false;
+  #isBatchPending = false;
   #markTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -40,7 +40,7 @@ export class ChangeDispatcher {
 
   onClientJoining(): void {
     this.#clientCount++;
-    this.#wantsChanges = true;
+    this.#threadNeedsChanges = true;
   }
 
   onClientGone(): void {
@@ -48,11 +48,11 @@ export class ChangeDispatcher {
   }
 
   onThreadLost(): void {
-    this.#wantsChanges = false;
+    this.#threadNeedsChanges = false;
   }
 
   add(rows: readonly ChangedRow[]): void {
-    if (!this.#wantsChanges) return;
+    if (!this.#threadNeedsChanges) return;
     for (const { table, key } of rows) {
       this.#queuedKeys.add(table, key);
       if (table === SCHEMAS_TABLE_NAME) this.#hasNewSchema = true;
@@ -61,15 +61,15 @@ export class ChangeDispatcher {
   }
 
   dispatchSoon(): void {
-    if (this.#isDispatching) return;
-    this.#isDispatching = true;
+    if (this.#isBatchPending) return;
+    this.#isBatchPending = true;
     setImmediate(() => this.#sendBatch()); // All changes of one event-loop iteration go together.
   }
 
   #sendBatch(): void {
-    if (!this.#wantsChanges) {
+    if (!this.#threadNeedsChanges) {
       this.#queuedKeys.clear();
-      this.#isDispatching = false;
+      this.#isBatchPending = false;
       return;
     }
     const { keysPerRequestMax, threadSilentMs, markWithinMs } = this.#config;
@@ -78,7 +78,8 @@ export class ChangeDispatcher {
       hasNewSchema: this.#hasNewSchema,
       overflown: this.#queuedKeys.takeOverflown(), // The tables with too many keys to list.
       changes: this.#queuedKeys.take(keysPerRequestMax),
-      // Under constant writes, the queue is never empty. These queries get a full run, which always ends in a mark.
+      // Under constant writes, the queue never empties, and no mark would be sent. A query whose clients have waited
+      // for `markWithinMs` therefore gets a full run, which reads one snapshot, and so always ends in a mark.
       overdue: this.#marks.waitingSince(this.#nowMs() - markWithinMs),
     };
     this.#hasNewSchema = false;
@@ -88,10 +89,14 @@ export class ChangeDispatcher {
   #onReply(reply: LiveReply): void {
     // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
     if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
+
+    // A client that is still joining may be about to start a query that this reply does not know yet.
     const updatesNoQuery = reply.kind === "applied" && !reply.isAwake;
-    if (updatesNoQuery && this.#clientCount === 0) this.#wantsChanges = false;
+    if (updatesNoQuery && this.#clientCount === 0) this.#threadNeedsChanges = false;
     if (!this.#queuedKeys.isEmpty) return this.#sendBatch();
-    this.#isDispatching = false;
+
+    // No keys are left, so every query that is not in a full run has caught up with the last commit.
+    this.#isBatchPending = false;
     if (reply.kind === "applied") this.#marks.sendExcept(reply.running);
     this.pollForMarks();
   }
@@ -102,7 +107,7 @@ export class ChangeDispatcher {
    */
   pollForMarks(): void {
     if (this.#isClosed || !this.#marks.hasWaiters) return;
-    const isBatchComing = this.#isDispatching || this.#markTimer !== undefined;
+    const isBatchComing = this.#isBatchPending || this.#markTimer !== undefined;
     if (isBatchComing) return;
     this.#markTimer = setTimeout(() => {
       this.#markTimer = undefined;
@@ -112,7 +117,7 @@ export class ChangeDispatcher {
 
   close(): void {
     this.#isClosed = true;
-    this.#wantsChanges = false;
+    this.#threadNeedsChanges = false;
     clearTimeout(this.#markTimer);
   }
 }

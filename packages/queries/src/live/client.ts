@@ -1,9 +1,10 @@
 /**
  * The stream of NDJSON lines for one client of a live query (a SQL subscription), which the HTTP route reads and sends.
- * The client first fetches the query's rows at its own speed, and then receives the changes that have been queued for
- * it:
+ * The stream has three sections:
  *
- *   head ──► rows (pulled, until the last) ──► changes (pushed, bounded) ──► end
+ * 1. The `head`, which is known from the start, such as the line with the column names.
+ * 2. The query's current rows. Each chunk is fetched only when the client is ready to read it.
+ * 3. The changes, which `push` queues as they happen. If the client reads too slowly, the stream ends with an error.
  *
  * This is a class instead of a generator function, because a generator that is awaiting a promise ignores `return()`
  * until the promise settles, and most clients disconnect during such a wait.
@@ -51,9 +52,9 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   /** Undefined once no rows remain to be fetched. */
   #fetchRows: ClientOptions["fetchRows"];
   /** Once this is true, nothing more is queued, but the queued lines can still be read. */
-  #isOver = false;
+  #hasEnded = false;
   /** Resumes the `next` that is waiting for lines. It is set only during such a wait, when the stream is idle. */
-  #wake: (() => void) | undefined;
+  #resumeIdleRead: (() => void) | undefined;
   /** The result of the latest `next`. Each call is chained to it, so that concurrent calls get their lines in order. */
   #lastRead: Promise<string | undefined> = Promise.resolve(undefined);
   #unsentHead: string;
@@ -66,7 +67,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     this.#fetchRows = fetchRows;
     this.#unsentHead = head;
     this.#keepAlive = setInterval(() => {
-      const isIdle = this.#wake !== undefined;
+      const isIdle = this.#resumeIdleRead !== undefined;
       if (isIdle) this.push(KEEP_ALIVE, 0, 0);
     }, bounds.keepAliveMs);
   }
@@ -81,7 +82,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
    * with an error. `run` is the number of the query's full rerun that has produced the lines, if any.
    */
   push(lines: string, count: number, bytes: number, run?: number): void {
-    if (this.#isOver) return;
+    if (this.#hasEnded) return;
     if (!this.#queue.tryAdd(lines, count, bytes, run)) {
       const queued = this.#queue.countedLines;
       const message = `lagged: ${queued} changes are already waiting for this client; subscribe again and read faster`;
@@ -97,7 +98,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
    * changes are useless to it, and are dropped.
    */
   fail({ code, message, hint }: Pick<LiveFailure, "code" | "message"> & { readonly hint?: string | undefined }): void {
-    if (this.#isOver) return;
+    if (this.#hasEnded) return;
     if (this.hasRows) this.#dropUnsent();
     const errorLine = this.#hasBareErrors ? { error: message } : { error: message, code, hint };
     this.#queue.addUncounted(`${JSON.stringify(errorLine)}\n`);
@@ -105,7 +106,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   async next(): Promise<IteratorResult<string, void>> {
-    this.#lastRead = this.#lastRead.then(() => this.#take());
+    this.#lastRead = this.#lastRead.then(() => this.#waitForLines());
     const lines = await this.#lastRead;
     return lines === undefined ? { done: true, value: undefined } : { done: false, value: lines };
   }
@@ -131,7 +132,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   /** Waits for the next lines to send. Returns undefined at the end of the stream. */
-  async #take(): Promise<string | undefined> {
+  async #waitForLines(): Promise<string | undefined> {
     for (;;) {
       if (this.#unsentHead !== "") {
         const head = this.#unsentHead;
@@ -141,8 +142,8 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
       const rows = await this.#takeRows();
       if (rows !== undefined) return rows;
       if (!this.#queue.isEmpty) return this.#queue.takeAll();
-      if (this.#isOver) return undefined;
-      await new Promise<void>((resolve) => (this.#wake = resolve));
+      if (this.#hasEnded) return undefined;
+      await new Promise<void>((resolve) => (this.#resumeIdleRead = resolve));
     }
   }
 
@@ -160,15 +161,15 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   #end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     clearInterval(this.#keepAlive);
     this.#onGone();
     this.#wakeUp();
   }
 
   #wakeUp(): void {
-    this.#wake?.();
-    this.#wake = undefined;
+    this.#resumeIdleRead?.();
+    this.#resumeIdleRead = undefined;
   }
 }

@@ -38,20 +38,30 @@ export interface LiveStream {
 export interface HostOptions {
   readonly config?: LiveQueriesConfig;
   /**
-   * A fixed first change id for new queries. The default is random, which alone prevents a client from resuming with
-   * the id of another query's change.
+   * A fixed first change id for new queries. By default, each query starts at a random id. With a fixed one, a client
+   * that resumes with a change id of an earlier query could be sent the wrong changes.
    */
   readonly firstChangeId?: number;
   readonly onWarning?: (text: string) => void;
 }
 
-/** A client's slot under `clientsMax`, which it holds from its request on. `end` disconnects the client. */
+/**
+ * One of the `clientsMax` slots. A client is one subscription, and its _caller_ is whoever opened it. When all slots
+ * are taken, a caller with few clients can evict a client of the caller with the most, even one that is still joining.
+ */
 interface ClientSlot {
+  /** Evicts the client: it rejects the request of a joining client, and ends the stream of a joined one. */
   end: (error: AppError) => void;
 }
 
 const stopping = (): AppError =>
   new AppError("not-ready", "the agent is stopping", { hint: "Subscribe at another agent." });
+
+function rowFormatOf({ isCorrosion, isRanked }: LiveStreamOptions): "typed" | "ranked" | "plain" {
+  if (isCorrosion === true) return "typed"; // For clients of Corrosion, whose API Patina also serves.
+  if (isRanked === true) return "ranked"; // Each row has a number by which the client sorts it.
+  return "plain";
+}
 
 export class LiveQueriesHost {
   readonly #config: LiveQueriesConfig;
@@ -92,8 +102,7 @@ export class LiveQueriesHost {
    */
   async open(sql: string, params: LiveParams, options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
     assertShortSql(sql);
-    const nativeForm = options.isRanked === true ? "ranked" : "plain";
-    return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : nativeForm }, options, signal);
+    return this.#join({ sql, params, form: rowFormatOf(options) }, options, signal);
   }
 
   /**
@@ -122,7 +131,7 @@ export class LiveQueriesHost {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopping();
     const caller = options.share ?? "";
-    this.#makeRoom(caller);
+    this.#evictClientIfFull(caller);
     this.#dispatcher.onClientJoining();
     const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClientNumber };
     const leave = (): void => this.#sendLeave(request.client);
@@ -139,7 +148,8 @@ export class LiveQueriesHost {
       // The client is admitted within the callback, because the thread's next event may already be a change for it.
       this.#thread.ask(request, (reply) => {
         signal?.removeEventListener("abort", leave);
-        if (reply.kind === "joined" && this.#slots.has(slot)) return resolve(this.#admit(request, reply, slot));
+        const wasEvicted = !this.#slots.has(slot);
+        if (reply.kind === "joined" && !wasEvicted) return resolve(this.#admit(request, reply, slot));
         // Either the join has failed, or the slot went to another caller, in which case `end` has already rejected.
         this.#dispatcher.onClientGone();
         this.#slots.delete(slot);
@@ -152,7 +162,7 @@ export class LiveQueriesHost {
    * At the limit, disconnects a client of the caller that has the most. Throws `too-many` if the new caller
    * already has its fair share.
    */
-  #makeRoom(caller: string): void {
+  #evictClientIfFull(caller: string): void {
     const { size } = this.#slots;
     if (size < this.#config.clientsMax) return;
     const loser = this.#slots.itemToEvictFor(caller);

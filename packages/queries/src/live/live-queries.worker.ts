@@ -21,9 +21,13 @@ import { RunPool } from "./runs/run-pool.js";
 const port = must(parentPort, "a parent thread");
 const { path, config, firstChangeId } = workerData as LiveThreadData;
 const send = (message: FromThread): void => port.postMessage(message);
+
 const db = new Database(path, { readonly: true, fileMustExist: true });
 const file = new JournalFile(join(dirname(path), "live.db"), (text) => send({ kind: "warning", text }));
 const runs = new RunPool(path, config);
+
+// `live` evaluates the queries, and `subscribers` attaches clients to them. Each needs the other, but the callbacks
+// that use `subscribers` cannot run before both exist, because no query starts until a client joins.
 const live = new LiveQueries({
   db,
   journal: new Journal(file.open(), config, (thrown) => file.replace(thrown)),
@@ -32,14 +36,19 @@ const live = new LiveQueries({
   newFirstChangeId: () => firstChangeId ?? newCounter(),
   nowMs: () => systemNow().monotonicMs,
   pause: async () => new Promise((resolve) => setImmediate(resolve)),
-  run: async (id, begin) => runs.run(id, subscribers.shareOf(id), begin),
+  run: async (id, buildRequest) => {
+    const caller = subscribers.shareOf(id); // API callers take turns at the child processes.
+    return runs.run(id, caller, buildRequest);
+  },
   onChanges: (queryChanges) => {
     send({
       kind: "changed",
       queries: queryChanges.map(({ id, run, lines }) => ({ id, run, lines: lines.join(""), count: lines.length })),
     });
   },
+  // A full run has finished, so the clients' rows are consistent.
   onExact: (id) => send({ kind: "exact", id }),
+  // The query has no clients and is no longer updated, so cancel its run.
   onDormant: (id) => runs.forget(id, unknownQuery(id)),
   onEnded: (id, error) => {
     runs.forget(id, error);
@@ -48,7 +57,8 @@ const live = new LiveQueries({
   },
 });
 const subscribers: Subscribers = new Subscribers(live, config);
-setInterval(() => live.poll(), config.pollMs);
+
+setInterval(() => live.poll(), config.pollMs); // Reruns the queries of tables whose changes are not reported.
 process.on("exit", () => void runs.close()); // A thread that fails must leave no busy process behind.
 
 async function perform(request: LiveRequest, reply: (reply: LiveReply) => void): Promise<void> {
@@ -58,7 +68,10 @@ async function perform(request: LiveRequest, reply: (reply: LiveReply) => void):
     case "rows":
       return reply(subscribers.nextRows(request.client));
     case "list": {
-      const queries = live.list().map(({ keyedMs, ...it }) => ({ ...it, msPerSecond: runs.costOf(it.id, keyedMs) }));
+      const queries = live.list().map(({ keyedMs: incrementalUpdateMs, ...query }) => ({
+        ...query,
+        msPerSecond: runs.costOf(query.id, incrementalUpdateMs),
+      }));
       return reply({ kind: "listed", queries });
     }
     case "leave":
@@ -80,7 +93,7 @@ async function perform(request: LiveRequest, reply: (reply: LiveReply) => void):
   reply({ kind: "done" });
 }
 
-port.on("message", ([to, request]: [number, LiveRequest]) => {
-  const reply = (reply: LiveReply): void => send({ kind: "reply", to, reply });
+port.on("message", ([requestId, request]: [number, LiveRequest]) => {
+  const reply = (answer: LiveReply): void => send({ kind: "reply", to: requestId, reply: answer });
   perform(request, reply).catch((thrown: unknown) => reply({ kind: "failed", failure: failureOf(thrown) }));
 });

@@ -1,8 +1,11 @@
 /**
- * Tracks the clients of live queries (SQL subscriptions) that are waiting for a _mark_. A mark is the line
- * `{"mark":true}`, which tells a client that its rows are consistent: they equal the query's result at one commit. That
- * is always true after a full run of the query. After incremental updates, it is true only once no changed keys are
- * pending, because each row is read in its current state, which may come from a later commit.
+ * Tells the clients of live queries (SQL subscriptions) when their rows are consistent. Suppose that one transaction
+ * deletes an app's only instance and inserts its replacement. The two changes may reach a proxy separately, and in
+ * between it would see no instance. The proxy can therefore wait for a _mark_, the line `{"mark":true}`, which says
+ * that its rows equal the query's result at one commit.
+ *
+ * This class remembers which clients are owed a mark. Its callers send the marks after a query has run in full, or once
+ * all changed rows have been reread. Before that, the rows may come from different commits.
  */
 import type { LiveClient } from "./client.js";
 
@@ -36,7 +39,7 @@ export class MarkWaiters {
     for (const client of clients) client.push(MARK, 0, 0);
   }
 
-  /** Sends marks for all queries except those that are still running. */
+  /** Sends marks for all queries except those with these ids, which are still recomputing their result. */
   sendExcept(running: readonly string[]): void {
     const excepted = new Set(running);
     for (const id of this.#waiting.keys()) if (!excepted.has(id)) this.send(id);

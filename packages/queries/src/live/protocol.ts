@@ -23,6 +23,7 @@ export interface LiveThreadData {
 export interface LiveStreamOptions {
   /** Resume after this change instead of sending all rows; 0 starts over. */
   readonly from: number | undefined;
+  /** Leave out the initial result, and send only its changes. */
   readonly skipRows: boolean;
   /** If the changes after `from` are gone, send a `reset` line and start over instead of failing. */
   readonly mayReset?: boolean;
@@ -31,8 +32,8 @@ export interface LiveStreamOptions {
   /** Send a `mark` line whenever the client's rows equal the query's result at one commit. */
   readonly isMarked?: boolean;
   /**
-   * Use the format of Corrosion's clients: typed numbers, only changes with `skipRows`, and errors without a code or
-   * hint.
+   * Serve a client of Corrosion, a replicated SQLite service with a similar API. It expects typed numbers, errors
+   * without a code or hint, and no line of column names if `skipRows` is set.
    */
   readonly isCorrosion?: boolean;
   /** Whether the query may read the table of tokens. */
@@ -46,6 +47,7 @@ export interface LiveJoin {
   /** A query, or the id of one. */
   readonly query: QuerySpec | string;
   readonly options: LiveStreamOptions;
+  /** A number that the main thread chooses, and repeats in this client's `rows` and `leave` requests. */
   readonly client: number;
 }
 
@@ -59,7 +61,7 @@ export type LiveRequest =
       /** The tables that have too many changed keys to list. Their queries must run again in full. */
       readonly overflown: readonly string[];
       readonly hasNewSchema: boolean;
-      /** Queries whose clients have waited too long for a mark. */
+      /** The ids of queries to run in full, because their clients have waited too long for a consistent result. */
       readonly overdue: readonly string[];
     }
   | { readonly kind: "list" }
@@ -86,8 +88,8 @@ export type LiveReply =
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
   | { readonly kind: "listed"; readonly queries: readonly LiveQueryCost[] }
   /**
-   * All queries except those in `running` have applied every key so far. `isAwake` is false if no query needs further
-   * keys.
+   * The reply to `changes`. All queries are up to date, except the ids in `running`, which are in a full run or are
+   * catching up after one. `isAwake` is false if no query is being updated, so that `changes` need not be sent.
    */
   | { readonly kind: "applied"; readonly running: readonly string[]; readonly isAwake: boolean }
   | { readonly kind: "done" }

@@ -23,7 +23,7 @@ import { NO_CALLER, QueryRetention } from "./query-retention.js";
 interface Cursor {
   readonly rows: readonly LiveRow[];
   at: number;
-  readonly lastLine: string;
+  readonly endOfQueryLine: string;
 }
 
 type Reply = (reply: LiveReply) => void;
@@ -57,7 +57,7 @@ export class Subscribers {
     const acceptsFreshStart = from === FROM_START || mayReset;
     // A newly created query has no past changes, so it is useless to a client that insists on resuming.
     const mayCreate = hasSentSql && acceptsFreshStart;
-    const id = this.#findQuery(request, caller, mayCreate);
+    const id = this.#findOrCreateQuery(request, caller, mayCreate);
     this.#clients.set(request.client, { id, caller });
     this.#retention.addClient(id, caller);
     try {
@@ -68,7 +68,8 @@ export class Subscribers {
         if (outcome === "resumed") return;
         resetLine = outcome.resetLine;
       }
-      await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, resetLine, beganMs)));
+      // The client is new, or could not resume. Unlike resuming, this may have to wait for the query's rows.
+      await this.#live.join(id, !skipRows, (view) => reply(this.#startAfresh(view, request, resetLine, beganMs)));
     } catch (thrown) {
       const isStillWaiting = this.#clients.has(request.client);
       this.leave(request.client);
@@ -90,7 +91,7 @@ export class Subscribers {
     }
     if (cursor.at < cursor.rows.length) return { kind: "rows", lines, isLast: false };
     this.#cursors.delete(client);
-    return { kind: "rows", lines: lines + cursor.lastLine, isLast: true };
+    return { kind: "rows", lines: lines + cursor.endOfQueryLine, isLast: true };
   }
 
   leave(client: number): void {
@@ -110,10 +111,13 @@ export class Subscribers {
   }
 
   /** Returns the id of the requested query. Throws if there is none, or if the client may not read its tables. */
-  #findQuery({ query, options }: LiveJoin, caller: string, mayCreate: boolean): string {
+  #findOrCreateQuery({ query, options }: LiveJoin, caller: string, mayCreate: boolean): string {
     const isId = typeof query === "string";
     // Near the limits that all queries share, free the memory of other queries that have no clients.
-    if (this.#live.isCrowded) this.#retention.makeUnusedDormant(isId ? query : this.#live.find(query));
+    if (this.#live.isCrowded) {
+      const idToKeep = isId ? query : this.#live.find(query);
+      this.#retention.makeUnusedDormant(idToKeep);
+    }
     if (isId) {
       if (!this.#retention.has(query)) throw unknownQuery(query);
       if (options.mayReadSecrets !== true) refuseSecrets(this.#live.sqlOf(query));
@@ -129,16 +133,17 @@ export class Subscribers {
    * Starts a client from the beginning. It gets the columns now, and then fetches the rows and the `eoq` (end of query)
    * line.
    */
-  #begin(view: LiveView, { options, client }: LiveJoin, resetLine: string, beganMs: number): LiveReply {
+  #startAfresh(view: LiveView, { options, client }: LiveJoin, resetLine: string, beganMs: number): LiveReply {
     const { id, hash, columns, changeId } = view;
     const time = (systemNow().monotonicMs - beganMs) / 1000;
     const head = `${resetLine}${JSON.stringify({ columns })}\n`;
-    const lastLine = `${JSON.stringify({ eoq: { time, change_id: changeId } })}\n`;
+    const endOfQueryLine = `${JSON.stringify({ eoq: { time, change_id: changeId } })}\n`;
     if (options.skipRows) {
       // Corrosion's clients then expect nothing but changes.
-      return { kind: "joined", id, hash, lines: options.isCorrosion === true ? "" : head + lastLine, hasRows: false };
+      const lines = options.isCorrosion === true ? "" : head + endOfQueryLine;
+      return { kind: "joined", id, hash, lines, hasRows: false };
     }
-    this.#cursors.set(client, { rows: view.rows(), at: 0, lastLine });
+    this.#cursors.set(client, { rows: view.rows(), at: 0, endOfQueryLine });
     return { kind: "joined", id, hash, lines: head, hasRows: true };
   }
 }

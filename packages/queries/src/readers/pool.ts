@@ -104,6 +104,7 @@ export class ReaderPool {
       const reply = await reader.ask({ kind: "start", sql, params, mayReadSecrets: requester.mayReadSecrets });
       assert(reply.kind === "started", "a reader answers a query with its columns");
       const { columns, types } = reply;
+      // From here on, `streamBatches` is responsible for finishing the job.
       return { columns, ...(types && { types }), batches: streamBatches(reader, job) };
     } catch (thrown) {
       job.finish();
@@ -127,8 +128,8 @@ export class ReaderPool {
   }
 
   /**
-   * Reserves a process for a trial run. `write` is called only once the process is ready, so that other writes are not
-   * blocked while it starts. Throws like `query` if it exceeds a limit.
+   * Reserves a process, and calls `write` with a function that makes a trial run (a _rehearsal_) in that process. Other
+   * writes wait for `write`, so it is called only once the process is ready. Throws like `query` if it exceeds a limit.
    */
   async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, requester = THE_AGENT): Promise<T> {
     const { reader, job } = await this.#startJob(WRITE, this.#config.deadlineMs, requester);

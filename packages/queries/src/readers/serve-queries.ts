@@ -82,23 +82,27 @@ class Connection {
   }
 
   async perform(request: Exclude<ReaderRequest, { kind: "open" | "cancel" }>): Promise<ReaderReply> {
-    if (request.kind === "next") return this.#nextBatch(must(this.#running, "a running query"));
-    if (request.kind === "rehearse") {
-      if (this.#trialRunner === undefined) {
-        const database = await import("@patina/database");
-        this.#trialRunner = new database.TrialRunner(this.#settings.path);
+    // `@patina/database` is loaded on demand, because ordinary queries need only a small part of it.
+    switch (request.kind) {
+      case "start":
+        this.#beginRead();
+        return this.#startQuery(request);
+      case "next":
+        return this.#nextBatch(must(this.#running, "a running query"));
+      case "plan": {
+        this.#beginRead();
+        const { planChange } = await import("@patina/database");
+        const planned = planChange(this.#db, request.change);
+        this.endRead();
+        return { kind: "planned", planned };
       }
-      return { kind: "rehearsed", rehearsed: this.#trialRunner.run(request.statements) };
+      case "rehearse":
+        if (this.#trialRunner === undefined) {
+          const database = await import("@patina/database");
+          this.#trialRunner = new database.TrialRunner(this.#settings.path);
+        }
+        return { kind: "rehearsed", rehearsed: this.#trialRunner.run(request.statements) };
     }
-    this.#beginRead();
-    if (request.kind === "plan") {
-      // This is loaded on demand, because ordinary queries need only a small part of the package.
-      const { planChange } = await import("@patina/database");
-      const planned = planChange(this.#db, request.change);
-      this.endRead();
-      return { kind: "planned", planned };
-    }
-    return this.#startQuery(request);
   }
 
   /**

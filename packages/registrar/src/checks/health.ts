@@ -1,7 +1,7 @@
 /**
- * Runs all health checks of a worker's registrar. The registrar finds services in several sources (Docker, files and
- * the Consul API), and passes each source's current list to `follow`, which starts and stops checks to match. It then
- * reads the results to decide which services get traffic.
+ * Runs all health checks of a registrar, the process that writes one row for each service of its host (the _worker_).
+ * The registrar finds services in several sources (Docker, files and the Consul API), and passes each source's current
+ * list to `follow`, which starts and stops checks to match. It then reads the results to decide which get traffic.
  *
  * All sources share one instance, because a check of the whole worker, or its maintenance mode, applies to the services
  * of every source.
@@ -148,14 +148,19 @@ export class HealthChecks {
   /** Returns a warning for each check of this source that has the same id as an earlier check. */
   sharedIds(source: SourceName): string[] {
     const serviceIdByCheckId = new Map<string, string>();
-    return this.checks().flatMap(({ source: checkSource, serviceId, running: { check } }) => {
-      if (checkSource === "docker") return [];
+    const warnings: string[] = [];
+    for (const watched of this.checks()) {
+      if (watched.source === "docker") continue;
+      const { check } = watched.running;
       const firstServiceId = serviceIdByCheckId.get(check.id);
-      if (firstServiceId === undefined) serviceIdByCheckId.set(check.id, serviceId);
-      if (firstServiceId === undefined || checkSource !== source) return [];
-      const both = `${nameOf(firstServiceId)} and ${nameOf(serviceId)}`;
-      return [`${both} both have the check ${check.id}, so a report counts for both: give each its own id`];
-    });
+      if (firstServiceId === undefined) {
+        serviceIdByCheckId.set(check.id, watched.serviceId);
+      } else if (watched.source === source) {
+        const both = `${nameOf(firstServiceId)} and ${nameOf(watched.serviceId)}`;
+        warnings.push(`${both} both have the check ${check.id}, so a report counts for both: give each its own id`);
+      }
+    }
+    return warnings;
   }
 
   /** Applies a service's update to the TTL checks with this id. Returns false if there is no such check. */
@@ -174,9 +179,10 @@ export class HealthChecks {
   /** Waits, for a few seconds at most, until every check that may apply to this source's services has a result. */
   async untilFirstResults(source: SourceName, stop: AbortSignal): Promise<void> {
     // Any source except Docker can define checks for the services of other sources, so those sources must be listed
-    // first. `earlier` has a key for every source in use.
+    // first.
+    const sourcesInUse = (): SourceName[] => [...this.#options.earlier.keys()];
     const areSourcesListed = (): boolean =>
-      [...this.#options.earlier.keys()].every((name) => name === "docker" || this.#listings.has(name));
+      sourcesInUse().every((name) => name === "docker" || this.#listings.has(name));
     const mayApply = (it: WatchedCheck): boolean => it.source === source || it.isSeparate;
     const hasAllResults = (): boolean =>
       areSourcesListed() && this.checks().every((it) => it.running.hasResult || !mayApply(it));

@@ -1,6 +1,13 @@
 /**
  * Keeps the status of one health check up to date. For an HTTP, TCP or gRPC check, it probes the service at each
  * interval. For a TTL check, the service sends its own updates, and the check becomes critical if none arrives in time.
+ *
+ * Two separate rules apply to the first probes:
+ *
+ * - A check that starts as critical gets _quick tries_ until its first success. A service that needs one second to boot
+ *   then gets traffic after one second, even if its interval is ten. These probes count like any other.
+ * - After a restart of the registrar, the first few failures may be ignored and retried, so that one failed probe does
+ *   not take a healthy service out of traffic.
  */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
@@ -45,7 +52,7 @@ export interface InitialState extends Result {
 export class RunningCheck {
   readonly check: Check;
   readonly address: Address;
-  readonly #isImplied: boolean;
+  readonly #mayProbeAnyAddress: boolean;
   readonly #worker: WorkerLocation;
   readonly #events: CheckEvents;
   readonly #stopped = new AbortController();
@@ -55,7 +62,7 @@ export class RunningCheck {
   /** The timer for the next probe, or for the expiry of a TTL check. */
   #nextTimer: LongTimer | undefined;
   /** Runs while the check is critical, and calls `onGivenUp` after `removeAfterMs`. */
-  #giveUpTimer: LongTimer | undefined;
+  #deregisterTimer: LongTimer | undefined;
 
   constructor(
     { check, address, isImplied }: CheckTarget,
@@ -65,12 +72,12 @@ export class RunningCheck {
   ) {
     this.check = check;
     this.address = address;
-    this.#isImplied = isImplied;
+    this.#mayProbeAnyAddress = isImplied;
     this.#worker = worker;
     this.#events = events;
     this.#tally = firstTally(check, initial, initial.isNextFinal);
     this.#hasResult = check.kind === "ttl";
-    this.#startOrCancelGiveUpTimer();
+    this.#startOrCancelDeregisterTimer();
     const isCritical = initial.status === "critical";
     if (check.kind !== "ttl") {
       const quickTries = isCritical ? STARTING_TRIES : 0;
@@ -99,7 +106,7 @@ export class RunningCheck {
   stop(): void {
     this.#stopped.abort();
     this.#nextTimer?.cancel();
-    this.#giveUpTimer?.cancel();
+    this.#deregisterTimer?.cancel();
   }
 
   #update(tally: Tally): void {
@@ -109,36 +116,35 @@ export class RunningCheck {
     const isFirstOutput = this.#tally.output === "" && tally.output !== "";
     this.#tally = tally;
     this.#hasResult = true;
-    this.#startOrCancelGiveUpTimer();
+    this.#startOrCancelDeregisterTimer();
     if (isFirstResult || isNewStatus || isFirstOutput) this.#events.onChanged();
   }
 
-  #startOrCancelGiveUpTimer(): void {
+  #startOrCancelDeregisterTimer(): void {
     const { removeAfterMs } = this.check;
     if (this.#tally.status !== "critical") {
-      this.#giveUpTimer?.cancel();
-      this.#giveUpTimer = undefined;
-    } else if (removeAfterMs !== undefined && this.#giveUpTimer === undefined) {
-      this.#giveUpTimer = new LongTimer(this.#events.onGivenUp, removeAfterMs);
+      this.#deregisterTimer?.cancel();
+      this.#deregisterTimer = undefined;
+    } else if (removeAfterMs !== undefined && this.#deregisterTimer === undefined) {
+      this.#deregisterTimer = new LongTimer(this.#events.onGivenUp, removeAfterMs);
     }
   }
 
-  /**
-   * Probes once, and schedules the next probe. `quickTries` is the number of quick probes that a starting service has
-   * left, and its first success cancels the rest. `retries` is the number of failures that may still be discarded.
-   */
-  async #probe(quickTries: number, retries = 0): Promise<void> {
+  /** Probes once, and schedules the next probe. */
+  async #probe(quickTries: number, failuresToIgnore = 0): Promise<void> {
     const serviceAddress = { ...this.address, host: this.address.host || this.#worker.host };
     const result = await probe(
       this.check,
       serviceAddress,
-      addressLookupFor(this.#worker, this.#isImplied),
+      addressLookupFor(this.#worker, this.#mayProbeAnyAddress),
       this.#stopped.signal,
     );
     if (this.#stopped.signal.aborted) return;
-    if (result.status === "critical" && retries > 0)
-      return this.#scheduleNext(() => void this.#probe(quickTries, retries - 1), STARTING_EVERY_MS);
-    const quickTriesLeft = result.status === "critical" ? quickTries - 1 : 0;
+    const hasFailed = result.status === "critical";
+    if (hasFailed && failuresToIgnore > 0)
+      return this.#scheduleNext(() => void this.#probe(quickTries, failuresToIgnore - 1), STARTING_EVERY_MS);
+
+    const quickTriesLeft = hasFailed ? quickTries - 1 : 0;
     const { intervalMs } = this.check;
     const pauseMs = quickTriesLeft > 0 ? Math.min(intervalMs, STARTING_EVERY_MS) : intervalMs;
     this.#scheduleNext(() => void this.#probe(quickTriesLeft), pauseMs);

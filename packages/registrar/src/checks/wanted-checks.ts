@@ -17,9 +17,6 @@ export interface WantedCheck extends CheckTarget {
 
 /** Returns the checks of the started services, and the checks defined outside any service, by `checkKey`. */
 export function wantedChecks(source: SourceName, { services, checks = [] }: Listing): Map<string, WantedCheck> {
-  // An empty target, or a path such as `/health`, names no host. Docker's checks come from container labels, which
-  // cannot name one either: if such a target is a full URL, the registrar has filled in the host itself.
-  const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");
   const startedServices = services.filter(({ state = "started" }) => state === "started");
   const inServices = startedServices.flatMap(({ id, host, port, checks: serviceChecks }) =>
     serviceChecks.map((check) => ({
@@ -28,7 +25,7 @@ export function wantedChecks(source: SourceName, { services, checks = [] }: List
       check,
       address: { host, port },
       // If neither the service nor the check names a host, any of the worker's addresses may be probed.
-      isImplied: host === "" && namesNoHost(check),
+      isImplied: host === "" && !hasUserChosenHost(check, source),
     })),
   );
   const separate = checks.map(({ serviceId, check }) => ({
@@ -39,6 +36,13 @@ export function wantedChecks(source: SourceName, { services, checks = [] }: List
     isImplied: false,
   }));
   return new Map([...inServices, ...separate].map((it) => [checkKey(source, it), it]));
+}
+
+/** Whether the user has written a host into the check, as in `http://10.0.0.7/health`, but not in `/health`. */
+function hasUserChosenHost({ target }: Check, source: SourceName): boolean {
+  // Container labels cannot name a host. If such a check has a full URL, the registrar has filled in the host itself.
+  if (source === "docker") return false;
+  return target !== "" && !target.startsWith("/");
 }
 
 /** Returns a key such as `["file","web","service:web"]`. */

@@ -4,6 +4,10 @@
  *
  * There are four cases: a pair differs in a field, only Consul has an instance, only Patina has it, or a name has
  * several spellings. A difference in the field `passing` covers both health and absence.
+ *
+ * Most causes lie with a _registrar_, the process on each node (a _worker_, in Patina) that copies the services of the
+ * local Consul agent into rows. For example, if it has stopped, a new instance is `passing` in Consul, but `absent` in
+ * Patina.
  */
 import { pairInstances } from "./pairing.js";
 
@@ -44,7 +48,7 @@ export interface Worker {
   readonly registrars: Readonly<Record<string, string>>;
 }
 
-const NOT_FOLLOWED = "its row does not come from Consul, or its registrar is behind";
+const WHY_NOT_COPIED = "its row does not come from Consul, or its registrar is behind";
 
 /** `workers` is undefined if the datacenter has no region. */
 export function differencesOf(
@@ -100,13 +104,11 @@ function otherSpellings(patina: readonly Instance[]): Difference[] {
 
 function healthDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
   const statuses = [statusOf(inConsul), statusOf(inPatina)] as const;
-  if (statusOf(inConsul) !== "warning")
-    return compareField(
-      inConsul,
-      "passing",
-      statuses,
-      inPatina.failure?.text ?? `in Consul, ${inConsul.failure?.text}`,
-    );
+  if (statusOf(inConsul) !== "warning") {
+    // The reason is used only if the statuses differ, and then at least one side has a failing check.
+    const failingCheck = inPatina.failure?.text ?? `in Consul, ${inConsul.failure?.text}`;
+    return compareField(inConsul, "passing", statuses, failingCheck);
+  }
   // In Consul, each client chooses whether to use an instance with a warning. In Patina the registrar chooses for all,
   // so some clients see a change with either setting.
   const why = getsTraffic(inPatina)
@@ -124,19 +126,19 @@ function metaDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
     inConsul,
     "meta",
     [textOf(inConsul), textOf(inPatina)],
-    `the table machines lacks the column meta, or ${NOT_FOLLOWED}`,
+    `the table machines lacks the column meta, or ${WHY_NOT_COPIED}`,
   );
 }
 
 /** Failing instances are compared too, since they get traffic once they recover. */
 function pairDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
-  const whyTags = `Consul's catalog may override them (enable_tag_override), or ${NOT_FOLLOWED}`;
+  const whyTags = `Consul's catalog may override them (enable_tag_override), or ${WHY_NOT_COPIED}`;
   const whyAddress = "its worker advertises another address than Consul's node: give the registrar --address";
   return [
     ...healthDifferences(inConsul, inPatina),
     ...compareField(inConsul, "address", [inConsul.address, inPatina.address], whyAddress),
     ...compareField(inConsul, "tags", [JSON.stringify(inConsul.tags), JSON.stringify(inPatina.tags)], whyTags),
-    ...compareField(inConsul, "weight", [String(inConsul.weight), String(inPatina.weight)], NOT_FOLLOWED),
+    ...compareField(inConsul, "weight", [String(inConsul.weight), String(inPatina.weight)], WHY_NOT_COPIED),
     ...metaDifferences(inConsul, inPatina),
   ];
 }

@@ -39,7 +39,7 @@ export async function compareOnce(
   readConsul: Read,
   wanted: ReadonlySet<string> | undefined,
 ): Promise<Round> {
-  const { region } = patina;
+  const { region, isOfConsulNodes: onlyConsulNodes } = patina;
   const [consulEntries, patinaEntries, workers] = await Promise.all([
     readEntries(readConsul, wanted),
     region === undefined ? [] : readEntries(patinaReader(region), wanted),
@@ -47,20 +47,23 @@ export async function compareOnce(
   ]);
   // `isPlain` leaves out the proxies and gateways of Consul's service mesh.
   const comparedInConsul = consulEntries.filter(({ Service }) => isPlain(Service));
-  const nodes = patina.isOfConsulNodes ? await readConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes") : undefined;
-  const consulNodes = new Set(nodes?.flatMap(nodeNameAndAddress));
-  const comparedInPatina = patinaEntries.filter(
-    ({ Node }) => nodes === undefined || nodeNameAndAddress(Node).some((name) => consulNodes.has(name)),
-  );
+  let comparedInPatina: readonly Entry[] = patinaEntries;
+  if (onlyConsulNodes) {
+    const consulNodes = await readConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes");
+    comparedInPatina = entriesOnNodes(patinaEntries, consulNodes);
+  }
+
   const ips = await ipsOfNames(comparedInPatina, new Set(comparedInConsul.map(hostOf)));
   const inConsul = comparedInConsul.map((it) => instanceOf(it, hostOf(it)));
   const inPatina = comparedInPatina.map((it) => instanceOf(it, ips.get(hostOf(it)) ?? hostOf(it)));
   const services = new Set([...inConsul, ...inPatina].map(({ service }) => service));
+  // The state of Patina's nodes (workers) helps to explain a missing instance. It is undefined only without a region.
+  const workerDetails = workers === undefined ? undefined : (workers.details ?? []);
   return {
     services: services.size,
     unknown: [...(wanted ?? [])].filter((name) => !services.has(name)),
     instances: inConsul.filter(({ failure }) => failure === undefined).length,
-    differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
+    differences: differencesOf(inConsul, inPatina, workerDetails),
     unsupportedFields: unsupportedFieldDifferences(consulEntries, workers?.region),
   };
 }
@@ -82,6 +85,12 @@ async function ipsOfNames(
       async (name) => [name, (await addressesOfName(name)).find((ip) => consulAddresses.has(ip))] as const,
     ),
   );
+}
+
+/** Returns the entries whose node has the name or the address of one of these nodes. */
+function entriesOnNodes(entries: readonly Entry[], nodes: readonly Entry["Node"][]): Entry[] {
+  const namesAndAddresses = new Set(nodes.flatMap(nodeNameAndAddress));
+  return entries.filter(({ Node }) => nodeNameAndAddress(Node).some((it) => namesAndAddresses.has(it)));
 }
 
 function nodeNameAndAddress({ Node, Address }: Entry["Node"]): string[] {

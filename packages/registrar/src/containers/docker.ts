@@ -72,8 +72,8 @@ export class Docker implements Source {
     this.#runningIds = joinRunningIds(listed);
     const ids = new Set(listed.map(({ Id }) => Id));
     for (const id of cachedIds) if (!ids.has(id)) this.#cache.delete(id);
-    await mapLimited(listed, async (entry) => this.#inspect(entry));
-    const containers = listed.map((entry) => ({ id: shortId(entry), ...this.#cacheEntryOf(entry.Id) }));
+    await mapLimited(listed, async (entry) => this.#inspectIfChanged(entry));
+    const containers = listed.map((entry) => ({ id: shortId(entry), ...this.#ensureCacheEntry(entry.Id) }));
     const { services, problems } = servicesOf(containers.flatMap(withStopSignalApplied), this.#settings);
     const failed = containers.filter(({ failure }) => failure !== undefined);
     return {
@@ -88,8 +88,8 @@ export class Docker implements Source {
     await Promise.all([this.#followEvents(onChanged, signal), this.#poll(onChanged, signal)]);
   }
 
-  async #inspect(entry: ListEntry): Promise<void> {
-    const cached = this.#cacheEntryOf(entry.Id);
+  async #inspectIfChanged(entry: ListEntry): Promise<void> {
+    const cached = this.#ensureCacheEntry(entry.Id);
     const summary = summarise(entry);
     if (cached.inspectedSummary === summary) return;
     cached.inspectedSummary = summary; // An event during the inspection clears it again.
@@ -129,19 +129,22 @@ export class Docker implements Source {
    * also retries failed inspections.
    */
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
-    for (; !signal.aborted; await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined)) {
-      if ([...this.#cache.values()].some(({ failure }) => failure !== undefined)) onChanged();
-      if (!this.#api.isPodman) continue;
-      // `list` reports a failure.
-      const running = await this.#api.read<ListEntry[]>("/containers/json").catch(() => undefined);
-      if (!Array.isArray(running) || joinRunningIds(running) !== this.#runningIds) onChanged();
+    while (!signal.aborted) {
+      const hasFailedInspection = [...this.#cache.values()].some(({ failure }) => failure !== undefined);
+      if (hasFailedInspection) onChanged();
+      if (this.#api.isPodman) {
+        const running = await this.#api.read<ListEntry[]>("/containers/json").catch(() => undefined);
+        // A failed request counts as a change, so that `list` runs into the same error, and reports it.
+        if (!Array.isArray(running) || joinRunningIds(running) !== this.#runningIds) onChanged();
+      }
+      await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
   /** Applies an event, and returns whether it can affect the services. */
   #applyEvent({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
     if (!RELEVANT_ACTIONS.test(Action)) return false;
-    const cached = this.#cacheEntryOf(ID);
+    const cached = this.#ensureCacheEntry(ID);
     cached.inspectedSummary = undefined;
     // Docker sends a `kill` event for every signal, including those that do not stop the container.
     if (Action === "kill") cached.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
@@ -149,7 +152,7 @@ export class Docker implements Source {
     return true;
   }
 
-  #cacheEntryOf(id: string): CachedContainer {
+  #ensureCacheEntry(id: string): CachedContainer {
     const cached = this.#cache.get(id) ?? { signals: new Map() };
     this.#cache.set(id, cached);
     return cached;

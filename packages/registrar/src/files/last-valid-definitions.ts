@@ -2,7 +2,12 @@
  * Remembers the last valid definitions of each service file, so that a typo does not take the file's services out of
  * traffic. `ServiceFiles` passes in each scan of the directory. The definitions are saved, and so survive a restart.
  *
- * If a file was already invalid in the very first scan, its content is unknown, and existing rows might belong to it.
+ * Suppose that `web.json` has a syntax error. What is used in its place depends on its past:
+ *
+ * - It was valid before: its last valid definitions.
+ * - It was added after the first scan: `NOTHING`, because it cannot have registered any service yet.
+ * - It has been invalid since the very first scan: `UNKNOWN_CONTENT`. Services that are already registered (as rows in
+ *   the database) might have come from it.
  */
 import { StateFile, type StateLocation } from "../state-file.js";
 import type { Definitions } from "./definitions.js";
@@ -37,9 +42,9 @@ export class LastValidDefinitions {
     if (definitions !== undefined) return definitions;
     const isFirstScan = this.#contents === undefined;
     const previous = this.#contents?.get(name);
-    const wasNeverValid = isFirstScan || previous === UNKNOWN_CONTENT;
+    const hasUnknownPast = isFirstScan || previous === UNKNOWN_CONTENT;
     // `isMistake` tells an invalid or unreadable file, whose content stays unknown, from one that defines nothing.
-    if (wasNeverValid) return isMistake === true ? UNKNOWN_CONTENT : NOTHING;
+    if (hasUnknownPast) return isMistake === true ? UNKNOWN_CONTENT : NOTHING;
     // A file that first appears in a later scan cannot have any rows yet.
     return previous ?? NOTHING;
   }

@@ -13,6 +13,10 @@ import { type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } f
  */
 const UNLISTED_TIMES_MAX = 5;
 
+// A 404 proves an absence only if it has Consul's wording, because an unknown route returns that status too.
+const UNKNOWN_ID_WORDING = /unknown .*service/i;
+const UNKNOWN_NAME_WORDING = /^\[\]|not found/i;
+
 const instancesShape = z.array(z.object({ Service: z.object({ ID: z.string() }) }));
 
 export class AbsenceChecks {
@@ -31,9 +35,13 @@ export class AbsenceChecks {
    * Consul is not asked. Throws if Consul cannot tell, or keeps contradicting its own list.
    */
   async isGone(id: string, name: string | undefined): Promise<boolean> {
-    if (name === undefined || (await this.#isAbsent(id, name))) {
+    if (name === undefined) {
       this.#unlistedCounts.delete(id);
-      if (name !== undefined) this.#absentIds.add(id);
+      return true;
+    }
+    if (await this.#isAbsent(id, name)) {
+      this.#unlistedCounts.delete(id);
+      this.#absentIds.add(id);
       return true;
     }
     const times = (this.#unlistedCounts.get(id) ?? 0) + 1;
@@ -58,24 +66,32 @@ export class AbsenceChecks {
    * Asks Consul about one service. Only such a request tells "absent" from "forbidden", because lists simply omit what
    * the token may not read.
    */
-  async #isAbsent(id: string, name: string): Promise<boolean> {
+  #isAbsent(id: string, name: string): Promise<boolean> {
     // Some ids cannot be written in a request path. In that case, ask for all instances of the service's name.
-    const isById = fitsPath(id);
-    if (!isById && !fitsPath(name))
-      throw new Error(
-        `Consul cannot confirm that the service ${id} is gone: delete its row, and restart the registrar`,
-      );
-    const reply = await this.#api.ask(isById ? `/v1/agent/service/${encodeURIComponent(id)}` : healthOfName(name));
-    if (reply.status === 403)
-      throw new AppError("consul-refused", `Consul's token may not read the service ${id}`, { hint: TOKEN_HINT });
-    // A 404 proves the absence only if it has Consul's wording, because an unknown route returns that status too.
-    const absenceWording = isById ? /unknown .*service/i : /^\[\]|not found/i;
-    if (reply.status === 404 && absenceWording.test(reply.body)) return true;
-    if (!isById) {
-      const instancesOfName = this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES);
-      return instancesOfName.every((it) => it.Service.ID !== id);
-    }
+    return fitsPath(id) ? this.#isAbsentById(id) : this.#isAbsentByName(id, name);
+  }
+
+  async #isAbsentById(id: string): Promise<boolean> {
+    const reply = await this.#api.ask(`/v1/agent/service/${encodeURIComponent(id)}`);
+    if (reply.status === 403) throw tokenRefused(id);
+    if (reply.status === 404 && UNKNOWN_ID_WORDING.test(reply.body)) return true;
     this.#api.documentIn(reply, listedService); // This throws unless the response describes a service.
     return false;
   }
+
+  async #isAbsentByName(id: string, name: string): Promise<boolean> {
+    if (!fitsPath(name))
+      throw new Error(
+        `Consul cannot confirm that the service ${id} is gone: delete its row, and restart the registrar`,
+      );
+    const reply = await this.#api.ask(healthOfName(name));
+    if (reply.status === 403) throw tokenRefused(id);
+    if (reply.status === 404 && UNKNOWN_NAME_WORDING.test(reply.body)) return true;
+    const instancesOfName = this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES);
+    return instancesOfName.every((it) => it.Service.ID !== id);
+  }
+}
+
+function tokenRefused(id: string): AppError {
+  return new AppError("consul-refused", `Consul's token may not read the service ${id}`, { hint: TOKEN_HINT });
 }

@@ -30,10 +30,11 @@ export class ConfirmedServices {
   /** Whether the last poll left no change waiting to be confirmed. */
   isSettled = false;
   readonly #poller: AgentPoller;
+  /** The _view_: Consul's latest lists, plus whatever a reload may have removed only for a moment. */
   readonly #viewWithoutReloads = new SteadyView();
   readonly #absences: AbsenceChecks;
   /** The entries of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
-  #polledEntries: Entries | undefined;
+  #lastPollEntries: Entries | undefined;
   #namesInRows: Names = new Map();
 
   constructor(api: ConsulApi, poller: AgentPoller) {
@@ -58,14 +59,19 @@ export class ConfirmedServices {
     }
     view.forget(goneIds);
 
-    // Filter 3: apply only the changes on which the previous poll and this one agree.
+    this.#acceptChangesSeenTwice();
+    return this.entries;
+  }
+
+  /** Filter 3: an entry takes its new state if the previous poll and this one agree, and otherwise stays as it is. */
+  #acceptChangesSeenTwice(): void {
+    const view = this.#viewWithoutReloads;
     const { services, checks } = view.snapshot();
     const polledEntries = entriesOf(services, checks);
-    const agreedEntries = agreed(this.entries, this.#polledEntries ?? new Map(), polledEntries);
+    const agreedEntries = agreed(this.entries, this.#lastPollEntries ?? new Map(), polledEntries);
     if (!areAlike(agreedEntries, this.entries)) this.entries = agreedEntries;
-    this.#polledEntries = polledEntries;
+    this.#lastPollEntries = polledEntries;
     this.isSettled = !view.hasPendingChanges && areAlike(agreedEntries, polledEntries);
-    return this.entries;
   }
 
   /**
@@ -77,7 +83,7 @@ export class ConfirmedServices {
     this.#absences.forgetDeletedRows(rows);
     for (let polls = 0; ; polls++) {
       const unresolved = this.#unresolvedIds(rows);
-      const hasPolled = this.#polledEntries !== undefined;
+      const hasPolled = this.#lastPollEntries !== undefined;
       if (unresolved.length === 0 && hasPolled) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
       // The view may never have seen these services. `expect` makes them count as missing if the next poll lacks them.

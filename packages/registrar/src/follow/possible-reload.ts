@@ -9,8 +9,10 @@
  * 2. Restoring: an item of the wave returns in a poll that has lost nothing.
  *
  * For example, polls that list 300, 120, 0, 90 and 300 items show a reload, whereas 300, 299, 299, 299 and 299 show a
- * real loss. Services in crash loops also come and go, but cannot keep giving the second sign. If there are many, every
- * poll loses something. If there are few, each gives the sign just once, because an item leaves the wave on its return.
+ * real loss.
+ *
+ * Services in crash loops also come and go, but cannot imitate the restoring phase for long. If many are crashing,
+ * every poll loses something. If few are, each counts just once, because an item leaves the wave when it returns.
  */
 
 /** A loss is accepted after this many consecutive polls without a sign of a reload. */
@@ -44,8 +46,8 @@ export interface PollDifference {
 export class PossibleReload {
   /** The items whose return is awaited. */
   #wave: Items;
-  /** True while the reload may still be removing items, so that further losses join the wave. */
-  #isWaveGrowing = true;
+  /** The phase that the reload would be in, if it is one. */
+  #phase: "removing" | "restoring" = "removing";
   #calmPolls = 0;
   #furtherReloads = 0;
 
@@ -64,25 +66,25 @@ export class PossibleReload {
 
   observe({ missing, lostCount, hasGained, isCertainReload }: PollDifference, present: Items): void {
     const stillMissing = new Set([...this.#wave].filter((item) => !present.has(item)));
-    const isRestoring = stillMissing.size < this.#wave.size && lostCount === 0;
+    const showsRestoring = stillMissing.size < this.#wave.size && lostCount === 0;
     const isMassLoss = lostCount >= LOST_AT_ONCE;
-    const isRemoving = isMassLoss && !hasGained;
+    const showsRemoving = isMassLoss && !hasGained;
 
     // A mass loss after the removal phase may be the start of another reload.
-    const mayBeAnotherReload = isMassLoss && !this.#isWaveGrowing;
+    const mayBeAnotherReload = isMassLoss && this.#phase === "restoring";
     if (mayBeAnotherReload) this.#furtherReloads++;
-    const startsNewWave = mayBeAnotherReload && this.#furtherReloads <= FURTHER_RELOADS_MAX;
+    const restartsRemovalPhase = mayBeAnotherReload && this.#furtherReloads <= FURTHER_RELOADS_MAX;
 
-    if (this.#isWaveGrowing || startsNewWave || isCertainReload) {
-      // A reload explains this poll's losses, so they join the wave.
+    const canExplainNewLosses = this.#phase === "removing" || restartsRemovalPhase || isCertainReload;
+    if (canExplainNewLosses) {
       this.#wave = missing;
-      this.#countPoll(isRemoving || isRestoring || isCertainReload);
+      this.#countPoll(showsRemoving || showsRestoring || isCertainReload);
       // The removal phase ends as soon as any item appears, unless it has only begun with this poll.
-      this.#isWaveGrowing = startsNewWave || !hasGained;
+      this.#phase = hasGained && !restartsRemovalPhase ? "restoring" : "removing";
     } else {
-      // The removal phase is over, so new losses are ignored, and only a returning item extends the wait.
+      // New losses get their own `PossibleReload`. Only a returning item extends this wait.
       this.#wave = stillMissing;
-      this.#countPoll(isRestoring);
+      this.#countPoll(showsRestoring);
     }
   }
 

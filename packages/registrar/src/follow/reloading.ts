@@ -8,12 +8,14 @@
  * loss is judged separately, and does not delay changes to the services that are present. In this file, an "item" is a
  * service or a check.
  *
+ * A service that first appears while other items are missing is held back, because its checks may not be loaded yet.
+ *
  * For each poll, the caller calls `observe`, asks Consul about each service in `lost`, passes the answer to `forget` or
  * `keep`, and then reads `snapshot`. For example, if the check of `web` vanishes and returns two polls later, every
  * snapshot still has that check.
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
-import { LOST_AT_ONCE, type Items, PossibleReload } from "./possible-reload.js";
+import { LOST_AT_ONCE, type Items, type PollDifference, PossibleReload } from "./possible-reload.js";
 
 const serviceItem = (id: string): string => `service ${id}`;
 const checkItem = (id: string): string => `check ${id}`;
@@ -35,18 +37,18 @@ export class SteadyView {
    * The items that are kept although Consul no longer lists them, each with its wait. A `PossibleReload` is one such
    * wait, and `isOver` after three consecutive polls without a sign of a reload.
    */
-  readonly #missing = new Map<string, PossibleReload>();
+  readonly #waitByMissingItem = new Map<string, PossibleReload>();
   /** New services, by id, that are held back because a reload may not have loaded their checks yet. */
   readonly #withheldServices = new Map<string, PossibleReload>();
 
   /** Whether further polls may change the view, even if Consul's lists stay the same. */
   get hasPendingChanges(): boolean {
-    return this.#missing.size + this.#withheldServices.size > 0;
+    return this.#waitByMissingItem.size + this.#withheldServices.size > 0;
   }
 
   /** The ids of the missing services whose wait is over. They stay in the view until `forget`. */
   get lost(): string[] {
-    return [...this.#services.keys()].filter((id) => this.#missing.get(serviceItem(id))?.isOver === true);
+    return [...this.#services.keys()].filter((id) => this.#waitByMissingItem.get(serviceItem(id))?.isOver === true);
   }
 
   /** Announces a service that already has a row in Patina, so that it counts as missing if the next poll lacks it. */
@@ -63,31 +65,35 @@ export class SteadyView {
     ]);
     const knownItems = [...[...this.#services.keys()].map(serviceItem), ...[...this.#checks.keys()].map(checkItem)];
     const missing = new Set(knownItems.filter((item) => !present.has(item)));
-    const newlyMissing = [...missing].filter((item) => !this.#missing.has(item));
+    const newlyMissing = [...missing].filter((item) => !this.#waitByMissingItem.has(item));
 
-    // Advance the waits that earlier polls have started.
     const difference = {
       missing,
       lostCount: newlyMissing.length,
       hasGained: [...present].some((item) => !presentBefore.has(item)),
       isCertainReload: this.#countReloadedChecks(presentBefore, present) >= LOST_AT_ONCE,
     };
-    for (const item of present) this.#missing.delete(item);
-    // Many items can share one `PossibleReload`, which must count this poll only once.
-    for (const possibleReload of new Set([...this.#missing.values(), ...this.#withheldServices.values()]))
-      possibleReload.observe(difference, present);
+    this.#advanceWaits(difference, present);
 
     // This poll's losses and new services start a wait of their own. If nothing is missing, `#endWaits` releases the
     // new services at once.
-    const possibleReload = new PossibleReload(missing);
-    for (const item of newlyMissing) this.#missing.set(item, possibleReload);
+    const wait = new PossibleReload(missing);
+    for (const item of newlyMissing) this.#waitByMissingItem.set(item, wait);
     for (const service of services) {
-      if (this.#services.get(service.ID) === undefined) this.#withheldServices.set(service.ID, possibleReload);
+      if (this.#services.get(service.ID) === undefined) this.#withheldServices.set(service.ID, wait);
       this.#services.set(service.ID, service);
     }
     for (const check of checks) this.#checks.set(check.CheckID, check);
     this.#present = present;
     this.#endWaits();
+  }
+
+  /** Stops waiting for the items that have returned, and shows this poll to the remaining waits. */
+  #advanceWaits(difference: PollDifference, present: Items): void {
+    for (const item of present) this.#waitByMissingItem.delete(item);
+    // Many items can share one wait, which must count this poll only once.
+    const waits = new Set([...this.#waitByMissingItem.values(), ...this.#withheldServices.values()]);
+    for (const wait of waits) wait.observe(difference, present);
   }
 
   /** Counts the checks that came or went while their service stayed. Many of these in one poll prove a reload. */
@@ -105,7 +111,7 @@ export class SteadyView {
     for (const id of ids) {
       this.#services.delete(id);
       this.#withheldServices.delete(id);
-      this.#missing.delete(serviceItem(id));
+      this.#waitByMissingItem.delete(serviceItem(id));
     }
     this.#endWaits();
   }
@@ -115,9 +121,9 @@ export class SteadyView {
    * poll still lacks them, they count as newly missing, and a new wait starts.
    */
   keep(id: string): void {
-    this.#missing.delete(serviceItem(id));
+    this.#waitByMissingItem.delete(serviceItem(id));
     for (const { CheckID, ServiceID } of this.#checks.values())
-      if (ServiceID === id) this.#missing.delete(checkItem(CheckID));
+      if (ServiceID === id) this.#waitByMissingItem.delete(checkItem(CheckID));
   }
 
   snapshot(): ConsulSnapshot {
@@ -130,15 +136,15 @@ export class SteadyView {
   /** Drops the missing checks whose wait is over, and releases the new services that need no longer be held back. */
   #endWaits(): void {
     for (const { CheckID, ServiceID } of this.#checks.values()) {
-      const isWaitOver = this.#missing.get(checkItem(CheckID))?.isOver === true;
+      const isWaitOver = this.#waitByMissingItem.get(checkItem(CheckID))?.isOver === true;
       if (!isWaitOver) continue;
       // Keep a check for as long as its missing service is kept. Otherwise a failing service would briefly look healthy
       // while it is being removed.
-      if (this.#missing.has(serviceItem(ServiceID))) continue;
+      if (this.#waitByMissingItem.has(serviceItem(ServiceID))) continue;
       this.#checks.delete(CheckID);
-      this.#missing.delete(checkItem(CheckID));
+      this.#waitByMissingItem.delete(checkItem(CheckID));
     }
-    for (const [id, possibleReload] of this.#withheldServices)
-      if (!possibleReload.waitsFor((item) => this.#missing.has(item))) this.#withheldServices.delete(id);
+    for (const [id, wait] of this.#withheldServices)
+      if (!wait.waitsFor((item) => this.#waitByMissingItem.has(item))) this.#withheldServices.delete(id);
   }
 }

@@ -1,12 +1,14 @@
 /**
- * Follows the table changes of one live query (a SQL subscription) between two _whole runs_, which execute its full
- * SQL. After each run, `LiveQuery` chooses one of two modes:
+ * Keeps a live query (a SQL subscription) up to date between two _whole runs_, which execute its full SQL. After each
+ * run, `LiveQuery` chooses one of two modes:
  *
- * - `trackKeys`: the query is updated _by key_, which rereads only the changed rows.
- * - `trackTables`: any change of the query's tables needs another whole run.
+ * - `trackKeys`: the query is updated _by key_. If host 2 changes under `tasks JOIN hosts`, only the rows with host 2
+ *   are reread. For that, the run must collect the _matches_: the keys that it joined, such as (task 7, host 2).
+ * - `trackTables`: the run collected no matches, so any change of the query's tables needs another whole run.
  *
  * Updates by key block the thread that all queries share, so they have a deadline. If two of them fail within
- * `wholeForMs`, they are _suspended_ for that long, and the query uses only whole runs.
+ * `wholeForMs`, or a run could not collect the matches, updates by key are _suspended_ for `wholeForMs`. Meanwhile,
+ * runs do not try to collect matches.
  */
 import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "../changed-keys.js";
@@ -36,23 +38,23 @@ export class ChangeTracker<Query> {
   readonly #context: TrackerContext<Query>;
   readonly #query: Query;
   /** Performs the updates by key. It is set only by `trackKeys`. */
-  #increments: Increments<Query> | undefined;
+  #keyUpdater: Increments<Query> | undefined;
   /** The index entries that `trackTables` has made. */
-  #tableUses: TableUse<Query>[] = [];
+  #indexEntries: TableUse<Query>[] = [];
   /** The query's time budget. It sets each update's deadline, from the number of keys and the time used lately. */
-  #timeShare: TimeShare;
+  #timeBudget: TimeShare;
   #lastFailureMs = NEVER;
   #suspendedUntilMs = NEVER;
 
   constructor(context: TrackerContext<Query>, query: Query) {
     this.#context = context;
     this.#query = query;
-    this.#timeShare = new TimeShare(context.limits.sliceMs);
+    this.#timeBudget = new TimeShare(context.limits.sliceMs);
   }
 
-  /** The number of _matches_, which are the combinations of joined rows that updates by key have to remember. */
+  /** The number of matches in memory. */
   get matchCount(): number {
-    return this.#increments?.size ?? 0;
+    return this.#keyUpdater?.size ?? 0;
   }
 
   get isSuspended(): boolean {
@@ -62,7 +64,7 @@ export class ChangeTracker<Query> {
   /** Loads a run's matches. It yields after each, so that the caller can let other queries run. */
   *trackKeys({ planned: { plan }, rows, matches }: Run, form: QuerySpec["form"]): Generator<void> {
     const { db, index, deadline, limits } = this.#context;
-    this.#increments = new Increments({
+    this.#keyUpdater = new Increments({
       db,
       index,
       query: this.#query,
@@ -70,46 +72,48 @@ export class ChangeTracker<Query> {
       cellsText: form === "typed" ? typedCellsText : cellsText,
       onStep: () => deadline.check(),
     });
-    this.#timeShare = new TimeShare(limits.sliceMs);
-    // If the plan has no separate statement for its matches, the keys of the result rows are the matches.
-    const allMatches = plan.keyed?.matchesSql === undefined ? rows.map(([key]) => key) : matches;
-    // `stop` may clear `#increments` during a `yield`.
-    for (const match of allMatches) yield this.#increments?.add(match);
+    this.#timeBudget = new TimeShare(limits.sliceMs);
+    // If there is exactly one result row per match, the run does not list the matches again.
+    const areRowKeysTheMatches = plan.keyed?.matchesSql === undefined;
+    const allMatches = areRowKeysTheMatches ? rows.map(([key]) => key) : matches;
+    // `stop` may clear `#keyUpdater` during a `yield`.
+    for (const match of allMatches) yield this.#keyUpdater?.add(match);
   }
 
   /**
-   * Registers the query for every change of these tables, without a filter on their rows (`equalities`). It also
-   * suspends updates by key, so that the next runs do not try to collect matches again.
+   * Registers the query for every change of these tables, with no key columns and no row filter (`equalities`). A
+   * suspension that has already begun is not extended, so that updates by key eventually get another try.
    */
   trackTables(tables: readonly string[]): void {
     if (!this.isSuspended) this.#suspend();
-    this.#tableUses = tables.map((table) => ({ query: this.#query, table, key: [], equalities: undefined }));
-    for (const use of this.#tableUses) this.#context.index.add(use);
+    this.#indexEntries = tables.map((table) => ({ query: this.#query, table, key: [], equalities: undefined }));
+    for (const use of this.#indexEntries) this.#context.index.add(use);
   }
 
   /** Returns the result rows that these keys have changed. */
   readUpdates(changes: readonly TableKeys[]): RowUpdates | "needs-whole-run" {
     const { deadline, nowMs, limits } = this.#context;
     const keyCount = changes.reduce((sum, { keys }) => sum + keys.length, 0);
-    deadline.untilMs = this.#timeShare.begin(nowMs(), keyCount);
+    deadline.untilMs = this.#timeBudget.begin(nowMs(), keyCount);
     try {
-      return this.#increments?.update(changes) ?? "needs-whole-run";
+      return this.#keyUpdater?.update(changes) ?? "needs-whole-run";
     } catch {
       // The update timed out, or a statement failed; the whole run will show whether the query itself is at fault. A
       // single failure may be due to a busy host, so only a second one suspends updates by key.
-      if (nowMs() - this.#lastFailureMs < limits.wholeForMs) this.#suspend();
+      const hasFailedRecently = nowMs() - this.#lastFailureMs < limits.wholeForMs;
+      if (hasFailedRecently) this.#suspend();
       this.#lastFailureMs = nowMs();
       return "needs-whole-run";
     } finally {
-      this.keyedMs += this.#timeShare.end(nowMs());
+      this.keyedMs += this.#timeBudget.end(nowMs());
     }
   }
 
   /** Takes the query out of the index. */
   stop(): void {
-    this.#increments?.close();
-    this.#increments = undefined;
-    for (const use of this.#tableUses.splice(0)) this.#context.index.remove(use, []);
+    this.#keyUpdater?.close();
+    this.#keyUpdater = undefined;
+    for (const use of this.#indexEntries.splice(0)) this.#context.index.remove(use, []);
   }
 
   #suspend(): void {

@@ -80,7 +80,10 @@ export class Increments<Query> {
     return groupStatements === undefined ? updates : this.#recomputeGroups(groupStatements, updates);
   }
 
-  /** Fills in the rows of the affected groups, which `updates` so far only lists, by their GROUP BY values. */
+  /**
+   * On entry, `updates` maps the GROUP BY values of each affected group to `NOT_IN_RESULT`. This fills in the groups
+   * that still have a result row, so the others end up deleted.
+   */
   #recomputeGroups(
     groupStatements: NonNullable<KeyedPlan["group"]>,
     updates: RowUpdates,
@@ -99,10 +102,12 @@ export class Increments<Query> {
 
   #keysToReread(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const keysBySource = new Map(this.#matches.sources.map((source) => [source, new Set<string>()]));
+    // Every match has a row of the first table in FROM, so any match can be reread through that table's key.
     const [firstSourceKeys] = keysBySource.values();
     for (const [source, sourceKeys] of keysBySource) {
       const changedKeys = changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []));
-      if (!source.isOptional) {
+      const isLeftJoined = source.isOptional;
+      if (!isLeftJoined) {
         for (const key of changedKeys) sourceKeys.add(key);
         continue;
       }
@@ -135,6 +140,11 @@ export class Increments<Query> {
         updates.set(match, this.#formatCells(row));
       }
     }
+    this.#replaceMatches(oldMatches, newMatches);
+  }
+
+  /** Remembers the new matches instead of the old ones. It uses up `oldMatches`. */
+  #replaceMatches(oldMatches: Set<string>, newMatches: ReadonlySet<string>): void {
     for (const match of newMatches) {
       const wasRemembered = oldMatches.delete(match);
       if (!wasRemembered) this.#matches.add(match);
@@ -143,16 +153,12 @@ export class Increments<Query> {
   }
 
   /**
-   * Makes a group's remembered matches equal those in the database. The group is about to be computed from the current
-   * rows, including any whose key has not been reported yet. If such a row were not remembered, and were deleted before
-   * its report, nothing would show that this group has to be recomputed.
+   * Makes a group's remembered matches equal those in the database, which can be ahead of the reported keys. Suppose
+   * that a group's `count(*)` is about to include task 9, whose insert has not been reported yet. If task 9 is deleted
+   * before that report arrives, only a remembered match can tell which group has to be counted again.
    */
   #syncGroupMatches(group: string, matchesInDatabase: readonly string[], updates: RowUpdates): void {
-    const differing = new Set(this.#matches.inGroup(group));
-    for (const match of matchesInDatabase) {
-      const isOnBothSides = differing.delete(match);
-      if (!isOnBothSides) differing.add(match);
-    }
+    const differing = symmetricDifference(this.#matches.inGroup(group), matchesInDatabase);
     const keys = new Set([...differing].map(firstSourceKey));
     for (const key of keys) this.#reread(must(this.#matches.sources[0], "a source"), key, updates);
   }
@@ -165,6 +171,16 @@ export class Increments<Query> {
   #formatCells(row: readonly SqlValue[]): string {
     return this.#cellsText(row.slice(0, this.#columnCount));
   }
+}
+
+/** Returns the items that are on only one of the two sides. */
+function symmetricDifference(left: Iterable<string>, right: Iterable<string>): Set<string> {
+  const differing = new Set(left);
+  for (const item of right) {
+    const isOnBothSides = differing.delete(item);
+    if (!isOnBothSides) differing.add(item);
+  }
+  return differing;
 }
 
 function firstSourceKey(match: string): string {

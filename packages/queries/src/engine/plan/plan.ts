@@ -9,10 +9,7 @@ import {
   assertReadStatement,
   COPIES_MAX,
   copiesOf,
-  inside,
   isWord,
-  itemsOf,
-  nameOf,
   numberParameters,
   parseSchema,
   tokenize,
@@ -20,7 +17,7 @@ import {
 import type { Database } from "@patina/sqlite";
 import { bindParameters, textOf } from "../live-parameters.js";
 import type { QuerySpec } from "../query-spec.js";
-import { dependsOnTime, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
+import { rejectCurrentTime } from "./current-time.js";
 import type { ConstantOf } from "./equalities.js";
 import { type KeyedPlan, keyedPlanOf } from "./keyed-plan.js";
 import { readProgram } from "./program.js";
@@ -108,8 +105,10 @@ function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
     (sum, token) => sum + (token.kind === "parameter" ? sizeOfValue(constantOf(token) ?? null) : 0),
     0,
   );
-  // `copiesOf` estimates how many copies of a value the query's expressions can make.
-  return parameterBytes <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), stringConstant) <= COPIES_MAX;
+  if (parameterBytes > CHEAP_CHARS_MAX) return false;
+  // Even a short query can build a huge value, by copying a column many times, as in `name || name || name`.
+  const afterFirstKeyword = tokens.slice(1);
+  return copiesOf(afterFirstKeyword, stringConstant) <= COPIES_MAX;
 }
 
 function selectTokens(sql: string): Tokens {
@@ -135,26 +134,6 @@ function withViews(tokens: Tokens, views: readonly { name: string; sql: string }
     }
   }
   return texts;
-}
-
-/**
- * Rejects date functions that read the current time, such as `date('now')`. The functions also check this themselves,
- * but only once a row makes SQLite call them.
- */
-function rejectCurrentTime(tokens: Tokens, constantOf: ConstantOf): void {
-  for (const [at, token] of tokens.entries()) {
-    const name = nameOf(token)?.toLowerCase() ?? "";
-    const timePositions = TIME_ARGUMENTS.get(name);
-    if (timePositions === undefined || tokens[at + 1]?.text !== "(") continue;
-    const callArguments = itemsOf(inside(tokens, at + 1));
-    if (timePositions.some((position) => isNow(callArguments[position], constantOf))) throw dependsOnTime(`${name}()`);
-  }
-}
-
-function isNow(argument: Tokens | undefined, constantOf: ConstantOf): boolean {
-  if (argument === undefined) return true; // `date()` means `date('now')`.
-  const constant = argument.length === 1 ? constantOf(argument[0]) : undefined;
-  return constant !== undefined && meansNow(constant);
 }
 
 function compiles(db: Database, sql: string): boolean {

@@ -51,6 +51,7 @@ export class RunPool {
   #isClosed = false;
 
   constructor(path: string, config: LiveQueriesConfig) {
+    // Starting a process is slow, so one is kept on standby while any change could cause a run.
     const needsStandby = (): boolean => [...this.#queries.values()].some((query) => query.rerunsOnEveryChange);
     this.#processes = new RunProcesses(path, config, needsStandby);
     this.#config = config;
@@ -63,9 +64,26 @@ export class RunPool {
    * Runs a query when its turn comes. After `close`, the promise never settles, because a rejection would delete the
    * query from the journal, and its clients could not resume after the restart.
    */
-  async run(id: string, caller: string, begin: () => RunRequest): Promise<Run> {
+  async run(id: string, caller: string, buildRequest: () => RunRequest): Promise<Run> {
     const nowMs = systemNow().monotonicMs;
-    const query = this.#queries.get(id) ?? {
+    const query = this.#queries.get(id) ?? this.#addQuery(id, nowMs);
+    if (query.pausedUntilMs > nowMs) await delay(query.pausedUntilMs - nowMs);
+    for (let attempts = 1; ; attempts++) {
+      await query.lane.enter(caller);
+      await this.#walPause.wait();
+      if (this.#isClosed) return new Promise(() => undefined);
+      try {
+        return await this.#attempt(query, caller, buildRequest);
+      } catch (thrown) {
+        if (this.#isClosed) continue; // The next iteration then waits for ever.
+        const hasProcessDied = asAppError(thrown).code === "internal";
+        if (!hasProcessDied || attempts >= ATTEMPTS_MAX) throw thrown;
+      }
+    }
+  }
+
+  #addQuery(id: string, nowMs: number): QueryState {
+    const query: QueryState = {
       sinceMs: nowMs,
       lane: this.#lanes.first,
       pausedUntilMs: 0,
@@ -74,20 +92,7 @@ export class RunPool {
       process: undefined,
     };
     this.#queries.set(id, query);
-    if (query.pausedUntilMs > nowMs) await delay(query.pausedUntilMs - nowMs);
-    for (let attempts = 1; ; attempts++) {
-      await query.lane.enter(caller);
-      await this.#walPause.wait();
-      if (this.#isClosed) return new Promise(() => undefined);
-      try {
-        return await this.#attempt(query, caller, begin);
-      } catch (thrown) {
-        // A process that was killed or has crashed fails with `internal`. After `close`, every error is ignored, and
-        // the next iteration waits for ever.
-        const mayRetry = asAppError(thrown).code === "internal" && attempts < ATTEMPTS_MAX;
-        if (!mayRetry && !this.#isClosed) throw thrown;
-      }
-    }
+    return query;
   }
 
   /** Returns a query's milliseconds of work per second, including `otherMs` that it has used outside this pool. */
@@ -115,13 +120,14 @@ export class RunPool {
   }
 
   /** Makes one attempt. The caller must hold a slot in `query.lane`, which this method releases. */
-  async #attempt(query: QueryState, caller: string, begin: () => RunRequest): Promise<Run> {
+  async #attempt(query: QueryState, caller: string, buildRequest: () => RunRequest): Promise<Run> {
     const { slow } = this.#lanes;
     let occupiedLane = query.lane;
     let timer: NodeJS.Timeout | undefined;
-    const moveToSlowLane = (): void => {
+    // This is tried repeatedly, because a slow slot may become free, or another query may start to wait.
+    const moveToSlowLaneOrKill = (): void => {
       if (occupiedLane === slow) return;
-      query.lane = slow;
+      query.lane = slow; // If the process is killed below, `run` retries in this lane.
       if (slow.tryEnter(caller)) {
         occupiedLane.leave(caller);
         occupiedLane = slow;
@@ -131,8 +137,8 @@ export class RunPool {
       query.process = this.#processes.acquire();
       await query.process.ready();
       if (query.cancelReason !== undefined) throw query.cancelReason;
-      timer = setInterval(moveToSlowLane, this.#config.makeRoomMs);
-      const run = await query.process.run(begin());
+      timer = setInterval(moveToSlowLaneOrKill, this.#config.makeRoomMs);
+      const run = await query.process.run(buildRequest());
       this.#planNextRun(query, run, occupiedLane);
       return run;
     } finally {

@@ -35,13 +35,12 @@ async function run(request: RunRequest, rowsPerChunk: number): Promise<void> {
 // Makes this process exit with the agent, and be the first that the kernel kills when memory runs out.
 becomeExpendable();
 process.on("message", (message: ToRun) => {
-  if (message.kind === "run") {
-    run(message.order, message.rowsPerChunk).catch(async (thrown: unknown) =>
-      send({ kind: "failed", failure: failureOf(thrown) }),
-    );
+  if (message.kind === "open") {
+    // This is always the first message.
+    runs = new WholeRuns(openMapped(message.path));
+    void send({ kind: "ready" });
     return;
   }
-  // The only other message comes first, and names the database to open.
-  runs = new WholeRuns(openMapped(message.path));
-  void send({ kind: "ready" });
+  const { order: request, rowsPerChunk } = message;
+  run(request, rowsPerChunk).catch(async (thrown: unknown) => send({ kind: "failed", failure: failureOf(thrown) }));
 });

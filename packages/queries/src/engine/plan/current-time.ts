@@ -1,0 +1,27 @@
+/**
+ * Rejects a live query (a SQL subscription) that reads the clock, as in `WHERE day = date('now')`. Its result could
+ * change without any row changing, so its clients would not be told. The date functions also check this themselves, but
+ * only once a row makes SQLite call them.
+ */
+import { inside, itemsOf, nameOf } from "@patina/database/threads";
+import { dependsOnTime, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
+import type { ConstantOf } from "./equalities.js";
+import type { Tokens } from "./select-parts.js";
+
+/** `constantOf` returns the value of a token that is a literal or a bound parameter. */
+export function rejectCurrentTime(tokens: Tokens, constantOf: ConstantOf): void {
+  for (const [at, token] of tokens.entries()) {
+    const name = nameOf(token)?.toLowerCase() ?? "";
+    const timePositions = TIME_ARGUMENTS.get(name); // Which of a date function's arguments are times.
+    const isDateFunctionCall = timePositions !== undefined && tokens[at + 1]?.text === "(";
+    if (!isDateFunctionCall) continue;
+    const callArguments = itemsOf(inside(tokens, at + 1));
+    if (timePositions.some((position) => isNow(callArguments[position], constantOf))) throw dependsOnTime(`${name}()`);
+  }
+}
+
+function isNow(argument: Tokens | undefined, constantOf: ConstantOf): boolean {
+  if (argument === undefined) return true; // `date()` means `date('now')`.
+  const constant = argument.length === 1 ? constantOf(argument[0]) : undefined;
+  return constant !== undefined && meansNow(constant);
+}

@@ -54,10 +54,10 @@ function carryOver(database: ReplicatedDatabase, state: CarriedOverState): strin
   return database.origin;
 }
 
-/** Returns the nodes that were running when the checkpoint was taken, but are not running during the restore. */
+/** Returns the members that have no recorded departure in the checkpoint, but are not running during the restore. */
 function nodesLostSinceCheckpoint(image: ReplicatedDatabase, runningNow: ReadonlySet<string>): string[] {
-  const runningAtCheckpoint = image.members.voters();
-  return runningAtCheckpoint.filter((node) => !runningNow.has(node));
+  const membersAtCheckpoint = image.members.voters();
+  return membersAtCheckpoint.filter((node) => !runningNow.has(node));
 }
 
 /** Returns the tokens that stay valid, and the writes for those that are new or changed since the checkpoint. */

@@ -131,7 +131,7 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
   // An unreadable store matters only if no agent is left to report on the backup.
   if (storeStatus === undefined || storeStatus instanceof AppError)
     return isAllDown ? { isCheckpointUnknown: true, storeFailure: storeStatus?.message } : {};
-  // `waiting` is the reason that agents have written there. `unstarted` is a restore that no agent has started from.
+  // `waiting` is the reason that agents have written there. `unstarted` is a restore with no checkpoint since.
   const { ageMs, waiting, unstarted } = storeStatus;
   return {
     ageMs,

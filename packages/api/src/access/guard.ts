@@ -76,7 +76,7 @@ export class Guard {
   async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
     if (access.route !== "GET /readyz") this.assertServes();
-    // A browser must always address this agent by one of its own names. Other clients must do so only under `enforce`.
+    // A browser must always use a known host name or an IP address. Other clients must do so only under `enforce`.
     const whoNeedsKnownHost = mode === "enforce" ? "all-clients" : "browsers-only";
     const originRefusal = this.#hostCheck.refusal(request, whoNeedsKnownHost);
     if (originRefusal !== undefined) throw this.#recordRejection(originRefusal, request, ANONYMOUS, access);

@@ -9,7 +9,7 @@
  */
 import { AppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
-import { appNamed, type Location } from "@patina/placement";
+import { appNamed as chooseSpelling, type Location } from "@patina/placement";
 import type { Cancel } from "./clock.js";
 import { Entries, type ViewOptions } from "./entries.js";
 import type { Need, AppSnapshot } from "./app-snapshot.js";
@@ -114,7 +114,7 @@ export class View {
     const isLowerCaseMatch = hasLowerCaseApp && name === lower;
     const isExactMatch = isLowerCaseMatch || names?.others?.includes(name) === true;
     if (isPending && !isExactMatch) return undefined;
-    return appNamed(name, hasLowerCaseApp, names);
+    return chooseSpelling(name, hasLowerCaseApp, names);
   }
 
   #isFollowedAndFound(app: string, need: Need): boolean {
@@ -128,24 +128,30 @@ export class View {
   settled(app: string, done: (snapshot: AppSnapshot) => void, need: Need = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending) return done(first);
-    const stopWaiting = this.admitWaiting();
+    const watchedNeed = need === "own" ? "endpoints" : need; // `watch` always covers all regions.
+    this.#waitUntilSettled(app, watchedNeed, first, done);
+  }
+
+  /** Checks the app after each change, and when its snapshot expires, which is when it stops waiting for a region. */
+  #waitUntilSettled(app: string, need: Exclude<Need, "own">, first: AppSnapshot, done: (it: AppSnapshot) => void): void {
     const { clock } = this.#options;
-    const waitsFor = need === "own" ? "endpoints" : need; // `watch` always covers all regions.
-    // Check again after each change, and when the snapshot expires, which is when it stops waiting for a region.
-    let cancel: Cancel | undefined;
-    const checkAfter = (ms: number): void => {
-      cancel?.();
-      cancel = clock.after(ms, check);
-    };
-    const check = (): void => {
-      const snapshot = this.peek(app, waitsFor);
-      if (snapshot.isPending) return checkAfter(Math.max(1, snapshot.expiresAtMs - clock.monotonicMs()));
-      stopWaiting();
-      stopWatching();
-      done(snapshot);
-    };
-    const stopWatching = this.watch(app, () => checkAfter(0), waitsFor);
-    checkAfter(Math.max(1, first.expiresAtMs - clock.monotonicMs()));
+    const readApp = (): AppSnapshot => this.peek(app, need);
+    const msUntilExpiry = ({ expiresAtMs }: AppSnapshot): number => Math.max(1, expiresAtMs - clock.monotonicMs());
+    let cancelCheck: Cancel | undefined;
+    const stopWaiting = this.admitWaiting();
+    const stopWatching = this.watch(app, () => checkAfter(0), need);
+    checkAfter(msUntilExpiry(first));
+
+    function checkAfter(delayMs: number): void {
+      cancelCheck?.();
+      cancelCheck = clock.after(delayMs, () => {
+        const snapshot = readApp();
+        if (snapshot.isPending) return checkAfter(msUntilExpiry(snapshot));
+        stopWaiting();
+        stopWatching();
+        done(snapshot);
+      });
+    }
   }
 
   /** Counts a waiting request until the returned function is called. Throws `too-many`. */

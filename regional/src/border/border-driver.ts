@@ -49,7 +49,7 @@ export interface BorderDriverOptions {
 export class BorderDriver {
   readonly #daemon: Daemon;
   readonly #stateMachine: Border;
-  readonly #view: DatabaseView;
+  readonly #regionReader: DatabaseView;
   readonly #routerClient: GlobalClient;
   readonly #routers: Routers;
   readonly #beforeRequest: () => Promise<void>;
@@ -66,6 +66,7 @@ export class BorderDriver {
     beforeRequest = async () => Promise.resolve(),
   }: BorderDriverOptions) {
     this.#beforeRequest = beforeRequest;
+    // The generation increases with each restore from a backup, so that routers can reject agents from before it.
     const { name: region, generation } = daemon.database.cluster;
     this.#daemon = daemon;
     // Each region tries the routers in its own order, which spreads the load. All agents of a region use the same
@@ -84,28 +85,28 @@ export class BorderDriver {
     });
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
-    this.#view = new DatabaseView(daemon);
-    this.#stateMachine = new Border({ view: this.#view, generation, globals: apis().length, config });
+    this.#regionReader = new DatabaseView(daemon);
+    this.#stateMachine = new Border({ view: this.#regionReader, generation, globals: apis().length, config });
     this.#routers = routers;
-    routers.onChanged(() => this.#step({ kind: "globals", count: apis().length }));
+    routers.onChanged(() => this.#dispatch({ kind: "globals", count: apis().length }));
   }
 
   start(addressColumn = defaultEndpointRules.addressColumn): void {
     this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#stateMachine.unpublishable));
     // A region without routers may be used as a plain replicated database, whose schema needs no apps.
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
-    this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
+    this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#regionReader.schemaFault : undefined));
     this.#daemon.watchFinding("unpublished-tables", () =>
-      hasRouters() || this.#routers.isStandalone ? this.#view.unpublishedTables(addressColumn) : undefined,
+      hasRouters() || this.#routers.isStandalone ? this.#regionReader.unpublishedTables(addressColumn) : undefined,
     );
     this.#daemon.onEvent((event) => {
-      if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
+      if (mayChangeRole(event)) this.#dispatch({ kind: "region-changed" });
       if (event.kind !== "changed" || !this.#stateMachine.keepsSummary) return;
       // A row that has moved from one app to another affects both.
       const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
-      if (apps.length > 0) this.#step({ kind: "touched", apps });
+      if (apps.length > 0) this.#dispatch({ kind: "touched", apps });
     });
-    this.#step({ kind: "start" });
+    this.#dispatch({ kind: "start" });
     this.#examineChangedApps();
   }
 
@@ -114,7 +115,7 @@ export class BorderDriver {
     for (const timer of this.#timers) clearTimeout(timer);
   }
 
-  #step(input: BorderInput): void {
+  #dispatch(input: BorderInput): void {
     if (this.#isStopped) return;
     for (const effect of this.#stateMachine.handle(input, systemNow())) this.#perform(effect);
   }
@@ -122,7 +123,7 @@ export class BorderDriver {
   /** Re-examines as many changed apps as fit into one short time slice. */
   #examineChangedApps(): void {
     const until = systemNow().monotonicMs + BORDER.sliceMs;
-    while (this.#stateMachine.touchedCount > 0 && systemNow().monotonicMs < until) this.#step({ kind: "look" });
+    while (this.#stateMachine.touchedCount > 0 && systemNow().monotonicMs < until) this.#dispatch({ kind: "look" });
   }
 
   #perform(effect: BorderEffect): void {
@@ -131,6 +132,7 @@ export class BorderDriver {
         return this.#sendRequest(publishRequest(this.#routerClient, effect));
       case "heartbeat":
         return this.#sendRequest(heartbeatRequest(this.#routerClient, effect));
+      // To find wrong index rows, the publisher reads a router's checksums, and then the rows that differ.
       case "read-sums":
       case "read-index":
         return this.#sendRequest(auditRequest(this.#routerClient, effect));
@@ -138,9 +140,10 @@ export class BorderDriver {
         return this.#sendRequest(lastHeartbeatRequest(this.#routerClient, effect));
       case "wake":
         return this.#after(effect.afterMs, () => {
-          this.#step({ kind: "wake", timer: effect.timer });
+          this.#dispatch({ kind: "wake", timer: effect.timer });
           if (effect.timer.kind === "look") this.#examineChangedApps();
         });
+      // The remaining effects are only reports for the operator.
       case "role":
       case "unreadable":
       case "held":
@@ -167,7 +170,7 @@ export class BorderDriver {
       ? Promise.resolve(onFailure)
       : this.#beforeRequest().then(send).then(onAnswer, handleFailure);
     void result.then((input) => {
-      if (input !== undefined) this.#step(input);
+      if (input !== undefined) this.#dispatch(input);
     });
   }
 
@@ -200,7 +203,7 @@ export class BorderDriver {
    */
   get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
     const { isPublishing, keepsSummary, counts } = this.#stateMachine;
-    return { ...counts, doubts: this.#wrongRowCount, examined: this.#view.examined, isPublishing, keepsSummary };
+    return { ...counts, doubts: this.#wrongRowCount, examined: this.#regionReader.examined, isPublishing, keepsSummary };
   }
 
   /**
@@ -223,7 +226,7 @@ export class BorderDriver {
 
   /** Also true if the app's class cannot be computed, for which `classOf` returns `unreadable`. */
   #hasApp(app: string): boolean {
-    return this.#view.classOf(app) !== undefined;
+    return this.#regionReader.classOf(app) !== undefined;
   }
 
   /**
@@ -234,7 +237,7 @@ export class BorderDriver {
     const [first] = rows;
     if (first === undefined || !this.#stateMachine.isPublishing) return false;
     this.#daemon.log.warn({ rows: rows.length, first }, "a router found invalid rows of this region");
-    this.#step({ kind: "doubts", apps: rows.map(({ app }) => app) });
+    this.#dispatch({ kind: "doubts", apps: rows.map(({ app }) => app) });
     return true;
   }
 
@@ -245,7 +248,7 @@ export class BorderDriver {
   confirmWithdrawals(): number {
     const { held } = this.#stateMachine.counts;
     this.#daemon.log.warn({ apps: held }, "an operator confirmed the held withdrawals");
-    this.#step({ kind: "confirm-withdrawals" });
+    this.#dispatch({ kind: "confirm-withdrawals" });
     return held;
   }
 

@@ -46,8 +46,8 @@ export class DatabaseView implements RegionView {
   }
 
   /**
-   * The version of the schema's definition of an app. It is undefined while this agent must not publish for lack of
-   * one.
+   * A number that changes whenever the schema changes what counts as an app. It is undefined while this agent must not
+   * publish, because it has yet to adopt a schema that defines apps.
    */
   get definition(): number | undefined {
     return this.#appReader.definition;
@@ -61,6 +61,7 @@ export class DatabaseView implements RegionView {
     return this.#appReader.unpublishedTables(addressColumn);
   }
 
+  /** The node ids among which majorities are counted: all members that have not left, even if they are down. */
   voters(): readonly string[] {
     return this.#daemon.database.members.voters();
   }
@@ -84,6 +85,7 @@ export class DatabaseView implements RegionView {
     return this.#appReader.allNames();
   }
 
+  /** Whether the app is `serving` or on `standby`. It is `unreadable` if the query fails, and undefined if absent. */
   classOf(app: string): PlacementClass | "unreadable" | undefined {
     this.examined++;
     return this.#appReader.classOf(app);
@@ -102,6 +104,8 @@ export class DatabaseView implements RegionView {
   hasGaps(): boolean {
     const { database, freshness } = this.#daemon;
     if (freshness.staleSinceMs !== undefined) return true;
-    return !database.isComplete || [...database.holdings().values()].some(({ gaps }) => gaps.size > 0);
+    if (!database.isComplete) return true; // Some rows depend on writes that have not arrived.
+    // Each agent numbers its writes. Holding another agent's writes 1 and 3, but not 2, is a gap.
+    return [...database.holdings().values()].some(({ gaps }) => gaps.size > 0);
   }
 }

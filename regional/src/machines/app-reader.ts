@@ -31,36 +31,36 @@ export type LastClass = (app: string) => PlacementClass | undefined;
 export class AppReader {
   readonly #database: ReplicatedDatabase;
   readonly #lastClass: LastClass;
-  readonly #view: ViewDefinition;
-  /** Caches `#source` for the current schema, because it is needed for every changed app. */
-  #cachedSource: { readonly schema: string; readonly source: string | undefined } | undefined;
+  readonly #viewDefinition: ViewDefinition;
+  /** Caches `#viewSql` for the current schema, because it is needed for every changed app. */
+  #cachedViewSql: { readonly schema: string; readonly source: string | undefined } | undefined;
 
   constructor(database: ReplicatedDatabase, lastClass: LastClass = () => undefined) {
     this.#database = database;
     this.#lastClass = lastClass;
-    this.#view = new ViewDefinition(database);
+    this.#viewDefinition = new ViewDefinition(database);
   }
 
   /**
    * The schema's view or the derived query, for use in a FROM clause. Undefined while the schema has no machine tables
    * and no view.
    */
-  get #source(): string | undefined {
+  get #viewSql(): string | undefined {
     const schema = this.#database.schemas.sql;
-    if (this.#cachedSource?.schema !== schema) {
+    if (this.#cachedViewSql?.schema !== schema) {
       const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = ?";
       const hasOwnView = this.#database.read(sql, [PLACEMENT_VIEW]).length > 0;
       const derived = derivedView(this.#database);
-      this.#cachedSource = { schema, source: hasOwnView ? PLACEMENT_VIEW : derived && `(${derived})` };
+      this.#cachedViewSql = { schema, source: hasOwnView ? PLACEMENT_VIEW : derived && `(${derived})` };
     }
-    return this.#cachedSource.source;
+    return this.#cachedViewSql.source;
   }
 
   /** Explains why the schema prevents the region from publishing any app. Undefined if the schema is fine. */
   get schemaFault(): string | undefined {
     if (this.#database.apps.tables().length === 0)
       return `this region publishes no apps, because no table of its schema has the comment \`-- @app COLUMN\`: add it with \`patina schema apply FILE --region ${this.#database.cluster.name}\``;
-    if (this.#readView(`SELECT app, class FROM ${this.#source} LIMIT 0`) !== "unreadable") return undefined;
+    if (this.#readView(`SELECT app, class FROM ${this.#viewSql} LIMIT 0`) !== "unreadable") return undefined;
     return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply FILE --region ${this.#database.cluster.name}\``;
   }
 
@@ -69,16 +69,16 @@ export class AppReader {
    * Undefined if there are none.
    */
   unpublishedTables(addressColumn: string): string | undefined {
-    if (this.#source !== PLACEMENT_VIEW) return undefined;
+    if (this.#viewSql !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
       this.#database.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
-    const unread = this.#database.apps.machineTables().filter((it) => hasAddress(it) && !this.#view.reads(it));
+    const unread = this.#database.apps.machineTables().filter((it) => hasAddress(it) && !this.#viewDefinition.reads(it));
     if (unread.length === 0) return undefined;
     return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply FILE --region ${this.#database.cluster.name}\`, or mark the tables of machines with \`-- @machines\``;
   }
 
   get allAppsQuery(): string {
-    return `SELECT app, class FROM ${this.#source} ORDER BY app`;
+    return `SELECT app, class FROM ${this.#viewSql} ORDER BY app`;
   }
 
   /**
@@ -91,7 +91,7 @@ export class AppReader {
    *   that the other agents have.
    */
   get definition(): number | undefined {
-    const { version } = this.#view;
+    const { version } = this.#viewDefinition;
     if (version !== undefined) return version;
     const hasClusterSchema = this.#database.schemas.unadopted === undefined;
     return hasClusterSchema ? DEFINES_NO_APPS : undefined;
@@ -110,7 +110,7 @@ export class AppReader {
   }
 
   hasMoreAppsThan(count: number): boolean {
-    const beyond = this.#readView(`SELECT 1 FROM ${this.#source} LIMIT 1 OFFSET ?`, [BigInt(count)]);
+    const beyond = this.#readView(`SELECT 1 FROM ${this.#viewSql} LIMIT 1 OFFSET ?`, [BigInt(count)]);
     return beyond !== "unreadable" && beyond.length > 0;
   }
 
@@ -143,7 +143,7 @@ export class AppReader {
   /** Returns undefined if the app is absent, and `unreadable` if the view fails on its rows. */
   classOf(app: string): PlacementClass | "unreadable" | undefined {
     const readClass = (name: SqlValue) =>
-      this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
+      this.#readView(`SELECT class FROM ${this.#viewSql} WHERE app = ? LIMIT 1`, [name]);
     const asText = readClass(app);
     // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
     // converting either.
@@ -155,7 +155,7 @@ export class AppReader {
   }
 
   #readView(sql: string, params: SqlValue[] = []): SqlValue[][] | "unreadable" {
-    if (this.#source === undefined) return [];
+    if (this.#viewSql === undefined) return [];
     try {
       return this.#database.read(sql, params);
     } catch (thrown) {

@@ -127,19 +127,21 @@ export class AppRows {
 
   /** Reads all rows of the app. Returns false if it had to stop at a limit. */
   #tryReadAll(budget: number): boolean {
-    for (const group of this.#groups) {
-      const sql = `${selectAppRows(this.#database, group, this.isShortened)} AND ${group.where}`;
-      const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
-      const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
-      for (const values of this.#database.rows(sql, [this.#app])) {
-        if (!this.#tryAdd(group, values, budget)) return false;
-        if (hasEnoughDestroyed()) break;
-      }
-      if (!hasEnoughDestroyed()) continue;
-      // No more destroyed machines are wanted, so let SQLite skip them while reading the rest of the group.
-      for (const values of this.#database.rows(sql + AND_NOT_DESTROYED, [this.#app]))
-        if (!this.#tryAdd(group, values, budget)) return false;
+    return this.#groups.every((group) => this.#tryReadGroup(group, budget));
+  }
+
+  #tryReadGroup(group: Group, budget: number): boolean {
+    const sql = `${selectAppRows(this.#database, group, this.isShortened)} AND ${group.where}`;
+    const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
+    const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
+    for (const values of this.#database.rows(sql, [this.#app])) {
+      if (!this.#tryAdd(group, values, budget)) return false;
+      if (hasEnoughDestroyed()) break;
     }
+    if (!hasEnoughDestroyed()) return true;
+    // Start the group again, and let SQLite skip its destroyed machines. A row that is read twice replaces itself.
+    for (const values of this.#database.rows(sql + AND_NOT_DESTROYED, [this.#app]))
+      if (!this.#tryAdd(group, values, budget)) return false;
     return true;
   }
 

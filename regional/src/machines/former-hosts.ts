@@ -3,6 +3,8 @@
  * by a new host with the same name, the old host's rows still say `iad-2`, but those machines are probably gone. Such
  * "waiting" machines get no traffic until the new host writes or adopts their rows.
  *
+ * A region also removes a host automatically after a long absence, and then deletes that host's rows.
+ *
  * A host is identified by the node ids that its agent has had. A row's `nodes` are those of the host it came from.
  */
 import { areAutoRemoved, areAllRemoved, holderAt, previousHolder } from "@patina/endpoints";
@@ -110,8 +112,8 @@ export class FormerHosts {
    * that had taken the name by then (`claimants`), so all those hosts must have been removed too.
    */
   #awaitsAutoDeletion(worker: string, { nodes, claimants }: WorkerRow): boolean {
-    const orders = this.#daemon.database.orders.of(worker);
-    return areAutoRemoved(orders, nodes) && areAllRemoved(orders, claimants);
+    const administrativeState = this.#daemon.database.orders.of(worker);
+    return areAutoRemoved(administrativeState, nodes) && areAllRemoved(administrativeState, claimants);
   }
 
   /** Keeps the rows that are existing machines, and looks up their ids and apps. */

@@ -64,7 +64,7 @@ export function listInstances(database: ReplicatedDatabase, app: string, limit: 
     remaining.bytes -= bytes;
     cursor = resumeAfter === undefined ? { group: index + 1, key: GROUP_START } : { group: index, key: resumeAfter };
   }
-  const leftOut = isFull() ? countFrom(database, groups, app, cursor) : 0;
+  const leftOut = isFull() ? countRemaining(database, groups, app, cursor) : 0;
   return { machines, leftOut, next: leftOut === 0 ? undefined : encodeCursor(cursor) };
 }
 
@@ -90,22 +90,24 @@ function readGroup(
   afterKey: readonly SqlValue[],
   room: PageRoom,
 ): GroupPage {
-  const { sql, params } = rowsAfter(database, group, app, afterKey);
+  const { sql, params } = clausesForRowsAfter(database, group, app, afterKey);
   const unsorted = fillPage(group, database.rows(`SELECT * ${sql}`, params), room);
-  if (unsorted.resumeAfter === undefined) return unsorted;
+  const hasReadWholeGroup = unsorted.resumeAfter === undefined;
+  if (hasReadWholeGroup) return unsorted;
+  // The next page resumes after a key, so this page has to be read again in key order.
   // Only the keys are sorted, since the rows may be large. One extra key shows whether any rows remain.
   const keyColumns = group.key.map(quoteName).join();
   const keysSql = `SELECT ${keyColumns} ${sql} ORDER BY ${keyColumns} ${LIMIT}`;
   const keys = database.read(keysSql, [...params, BigInt(room.rows + 1)]);
-  const byKey = selectByKey(group.table, group.key);
+  const rowByKeySql = selectByKey(group.table, group.key);
   function* inOrder(): Iterable<readonly SqlValue[]> {
-    for (const values of keys) yield* database.read(byKey, values);
+    for (const values of keys) yield* database.read(rowByKeySql, values);
   }
   return fillPage(group, inOrder(), room);
 }
 
 /** For example: `FROM "machines" WHERE "app" = ? AND state IS 'started' AND ("id") > (?)`. */
-function rowsAfter(
+function clausesForRowsAfter(
   database: ReplicatedDatabase,
   { table, key, where }: Group,
   app: string,
@@ -138,10 +140,10 @@ function selectByKey(table: string, key: readonly string[]): string {
   return `SELECT * FROM ${quoteName(table)} WHERE (${key.map(quoteName).join()}) = (${key.map(() => "?").join()})`;
 }
 
-function countFrom(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {
+function countRemaining(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {
   return groups.reduce((count, group, index) => {
     if (index < cursor.group) return count;
-    const { sql, params } = rowsAfter(database, group, app, index === cursor.group ? cursor.key : GROUP_START);
+    const { sql, params } = clausesForRowsAfter(database, group, app, index === cursor.group ? cursor.key : GROUP_START);
     return count + Number(database.read(`SELECT count(*) ${sql}`, params)[0]?.[0] ?? 0);
   }, 0);
 }
@@ -157,14 +159,14 @@ export function* scanInstances(database: ReplicatedDatabase, app: string, pageRo
     const keyColumns = database.apps.key(table).map(quoteName).join();
     const fromAppRows = appCondition(database, table);
     const keys = database.read(`SELECT ${keyColumns} ${fromAppRows}`, [app]);
-    const byKey = selectByKey(table, database.apps.key(table));
+    const rowByKeySql = selectByKey(table, database.apps.key(table));
     for (let first = 0; first < keys.length; first += pageRows) {
       // A page is yielded only when another follows. The last page, which may be empty, is yielded after the loops.
       if (page.length > 0) yield page;
       const rows =
         keys.length <= pageRows
           ? database.read(`SELECT * ${fromAppRows}`, [app])
-          : keys.slice(first, first + pageRows).flatMap((key) => database.read(byKey, key));
+          : keys.slice(first, first + pageRows).flatMap((key) => database.read(rowByKeySql, key));
       const columns = database.columns(table);
       page = rows.map((row) => instanceOf(columns, row));
     }

@@ -6,7 +6,7 @@
  * - The worker has an "exclusion", such as a drain, which applies even if the app has no other machines.
  * - The worker is "unconfirmed": it is running, but this agent may lack its latest writes.
  * - The row comes from a former host with the same worker name.
- * - The lease of the machine's registrar has expired, or its health check is failing.
+ * - The process that registered the machine (its registrar) has let its lease expire, or reports a failed check.
  *
  * Drains, shutdowns and removals are read from "orders", the replicated administrative records about each worker.
  */
@@ -92,7 +92,17 @@ export class MachineAvailability {
     const hosts = Object.fromEntries(
       [...workersByColumn].map(([column, workers]) => [column, Object.fromEntries(definedEntries(workers, stateOf))]),
     );
+    const out = this.#otherReasons(machines, allWorkers, exclusions, drained);
+    return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
+  }
 
+  /** Every reason except that a worker is down. A reason that applies to none of the machines is omitted. */
+  #otherReasons(
+    machines: readonly MachineRow[],
+    allWorkers: readonly string[],
+    exclusions: ReadonlyMap<string, Exclusion>,
+    drained: boolean,
+  ): Out {
     // Workers that have been unreachable for so long that their machines no longer count towards the region's capacity.
     const departed = allWorkers.filter(
       (worker) => this.#workers.down.get(worker)?.isLongGone === true && !exclusions.has(worker),
@@ -107,7 +117,7 @@ export class MachineAvailability {
     Object.assign(out, this.#formerHostReasons(machines, allWorkers));
     // Kubernetes pods have no worker, so their leases are stored under `NO_WORKER`.
     Object.assign(out, this.#leases.reasonsToAvoid(machines, [...allWorkers, NO_WORKER]));
-    return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
+    return out;
   }
 
   /** The ids of those machines that a former host has left behind, by worker. */
@@ -126,6 +136,7 @@ export class MachineAvailability {
 
   // Exclusions.
 
+  /** Why none of the worker's machines may be listed, even as a last resort. Undefined if they may be. */
   exclusionOf(worker: string): Exclusion | undefined {
     if (this.isAutoRemoved(worker)) return "removed";
     return this.requestedExclusionOf(worker) ?? this.#workers.down.get(worker)?.exclusion;

@@ -4,8 +4,8 @@
  * lookups. The class also notifies its listeners whenever an app's state may have changed, for example after a write or
  * when a worker goes down.
  *
- * Writes are announced from the start, for a router that switches to this agent later. All other changes are tracked
- * only once the first app has been read.
+ * Most changes are tracked only once the first app has been read. Writes are always announced, because a router that
+ * switches to this agent asks which apps have changed recently.
  */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -39,8 +39,8 @@ const ALL_APPS = undefined;
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
-  /** Notes about machines that move between regions change with time alone. This tracks when. */
-  readonly #moveNotes = new AgingNotes();
+  /** A record of a machine's move between regions ages without any write. This tracks when its app changes so. */
+  readonly #moveDeadlines = new AgingNotes();
   readonly #rowCache: RowCache;
   /** The running workers whose latest writes have not reached this agent. */
   readonly #lateWorkers: LateWorkers;
@@ -80,11 +80,11 @@ export class RegionParts {
   }
 
   #read(app: string): AppReply<RegionPart> {
-    const { daemon, appReader, availability, rules } = this.#inputs;
+    const { daemon, appReader } = this.#inputs;
     const { database } = daemon;
     const { name, generation } = database.cluster;
     const hasSynced = this.hasSynced();
-    this.#moveNotes.watch(database, app);
+    this.#moveDeadlines.watch(database, app);
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
       this.#oversized.forget(app);
@@ -95,6 +95,13 @@ export class RegionParts {
       return { app, part: { generation, class: null, machines: [] } };
     }
 
+    return { app, part: { generation, class: placement.class, ...this.#readMachines(app) } };
+  }
+
+  /** Reads the machines and the details about them, and records for the health warning whether they all fit. */
+  #readMachines(app: string): Omit<RegionPart, "generation" | "class"> {
+    const { daemon, availability, rules } = this.#inputs;
+    const { database } = daemon;
     // An oversized app loses the machines that do not fit into the cache, and then those beyond the list's limit.
     const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.listed(app);
     const unavailable = availability.about(cachedMachines, workerColumns(database));
@@ -115,7 +122,7 @@ export class RegionParts {
     if (leftOut > 0) optionalFields.left_out = leftOut;
     if (isShortened) optionalFields.shortened = true; // The rows lack their long values, to save memory.
     const age = this.#ageFields(cachedMachines);
-    return { app, part: { generation, class: placement.class, machines, ...unavailable, ...optionalFields, ...age } };
+    return { machines, ...unavailable, ...optionalFields, ...age };
   }
 
   /**
@@ -189,7 +196,7 @@ export class RegionParts {
     const workersWithNewLag = this.#lateWorkers.refresh();
     if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
-    for (const app of this.#moveNotes.takeDue()) this.#notify(app);
+    for (const app of this.#moveDeadlines.takeDue()) this.#notify(app);
     // These apps may fit into the cache's memory budget by now, or no longer fit.
     for (const app of this.#rowCache.takeDue()) {
       this.#notify(app);

@@ -1,10 +1,11 @@
 /**
- * Caches the rows of large apps for `RegionParts`. If one of an app's 5000 machines changes, `note` remembers its key,
- * and the next call of `listed` reads only that row from SQLite.
+ * Caches the rows of large apps. If one of an app's 5000 machines changes, `note` remembers its key, and the next call
+ * of `listed` reads only that row from SQLite. Two separate limits apply:
  *
- * Each app has a free allowance of memory. Its bytes beyond that, its "excess", come out of a budget that all apps
- * share. An app that does not fit is "shortened": its rows are served without their long values. A smaller app can
- * displace a larger one from the budget, and `takeDue` reports the apps that should therefore be read again.
+ * - The budget limits what is served. An app's bytes beyond a free allowance, its "excess", come out of a budget that
+ *   all apps share. An app that does not fit is "shortened": its rows are served without their long values. A smaller
+ *   app can displace a larger one from the budget, and `takeDue` reports the apps that should therefore be read again.
+ * - `KEPT_BYTES_MAX` limits only what is cached. An evicted app is served as before, but its next read is slower.
  */
 import type { ChangedRow } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
@@ -28,9 +29,9 @@ const BUDGET_GROWTH_FACTOR = 1.1;
 interface Cached {
   readonly rows: AppRows;
   /** When the app was last read in full. */
-  readonly readMs: number;
-  usedMs: number;
-  /** Whether any row has changed since `readMs`. */
+  readonly fullReadAtMs: number;
+  lastUsedAtMs: number;
+  /** Whether any row has changed since `fullReadAtMs`. */
   hasChanged: boolean;
   /** The rows that have to be read again before the app is next listed. */
   readonly changed: Map<string, Pick<ChangedRow, "table" | "key">>;
@@ -58,14 +59,14 @@ export class RowCache {
     const nowMs = monotonicMs();
     const cached = this.#applyChanges(app) ?? this.#readInFull(app, nowMs);
     const { rows } = cached;
-    cached.usedMs = nowMs;
+    cached.lastUsedAtMs = nowMs;
     this.#budget.setExcess(app, rows.excess);
     while (this.#budget.isOverdrawn) this.#displaceLargest();
     // Reinserting the app makes it the most recently used. A shortened app is always kept, so that `takeDue` can retry
     // it.
     this.#cached.delete(app);
     if (rows.size >= KEPT_ROWS_MIN || rows.isShortened) this.#cached.set(app, cached);
-    const wasReadInFull = cached.readMs === nowMs;
+    const wasReadInFull = cached.fullReadAtMs === nowMs;
     if (wasReadInFull && this.#cached.has(app)) this.#evictDownToLimit();
     return { ...rows.listed, isShortened: rows.isShortened };
   }
@@ -89,9 +90,9 @@ export class RowCache {
     return cached;
   }
 
-  #readInFull(app: string, readMs: number): Cached {
+  #readInFull(app: string, fullReadAtMs: number): Cached {
     const rows = new AppRows(this.#database, app, this.#budget.availableTo(app));
-    return { rows, readMs, usedMs: readMs, hasChanged: false, changed: new Map() };
+    return { rows, fullReadAtMs, lastUsedAtMs: fullReadAtMs, hasChanged: false, changed: new Map() };
   }
 
   #displaceLargest(): void {
@@ -145,7 +146,7 @@ export class RowCache {
     const due = this.#displaced.splice(0);
     for (const [app, cached] of this.#cached) {
       if (!cached.rows.isShortened) {
-        if (nowMs - cached.usedMs > IDLE_MS) this.#cached.delete(app);
+        if (nowMs - cached.lastUsedAtMs > IDLE_MS) this.#cached.delete(app);
       } else if (this.#mayFitNow(app, cached, nowMs)) {
         due.push(app);
         this.#cached.delete(app);
@@ -155,8 +156,8 @@ export class RowCache {
   }
 
   /** Whether a shortened app is worth another attempt with its full rows. */
-  #mayFitNow(app: string, { rows, readMs, hasChanged }: Cached, nowMs: number): boolean {
-    if (nowMs - readMs <= TRY_WHOLE_EVERY_MS) return false;
+  #mayFitNow(app: string, { rows, fullReadAtMs, hasChanged }: Cached, nowMs: number): boolean {
+    if (nowMs - fullReadAtMs <= TRY_WHOLE_EVERY_MS) return false;
     if (hasChanged) return true;
     // `exceededBudget` is set if the app was shortened only because other apps had used up the budget.
     const { exceededBudget } = rows;

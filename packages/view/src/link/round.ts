@@ -1,7 +1,9 @@
 /**
- * Holds the state of one request for apps, and derives each caller's result from the response. The request is called a
- * round, because `Rounds` may send it to several agents in turn until one responds. Callers that ask at the same moment
- * share a round. `Part` is the type of one app's state.
+ * Holds one request to other agents, and splits the response among the callers that share it. For example, if clients
+ * look up `shop` and `blog` at the same moment, a router asks an agent in iad for both apps at once. The request is
+ * called a round, because `Rounds` may send it to several agents (peers) in turn until one responds.
+ *
+ * `Part` is the type of one app's state, and `api` is an agent's address.
  */
 import type { Cancel } from "../clock.js";
 import type { Answer, AppReply, Question } from "../wire/messages.js";
@@ -43,9 +45,9 @@ export class Round<Part> {
   cancelHedge: Cancel | undefined;
   cancelDeadline: Cancel | undefined;
 
-  constructor(ask: number, callers: readonly Caller<Part>[], more?: Omit<Question, "ask" | "apps">) {
+  constructor(requestNumber: number, callers: readonly Caller<Part>[], otherFields?: Omit<Question, "ask" | "apps">) {
     const apps = [...new Set(callers.flatMap(({ app }) => app ?? []))];
-    this.question = { ask, ...(apps.length === 0 ? {} : { apps }), ...more };
+    this.question = { ask: requestNumber, ...(apps.length === 0 ? {} : { apps }), ...otherFields };
     this.callers = callers;
   }
 
@@ -71,18 +73,20 @@ export class Round<Part> {
 export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
   const embeddedReplies = new Map(apps.map((reply) => [reply.app, reply]));
-  const replyOf = (app: string): AppReply<Part> | undefined => {
-    const mirrorEntry = mirror?.get(app);
-    if (embeddedReplies.has(app) || mirrorEntry === undefined) return embeddedReplies.get(app);
-    return mirrorEntry.failure === undefined && mirrorEntry.part
-      ? { app, part: mirrorEntry.part }
-      : { app, failure: mirrorEntry.failure ?? "" };
-  };
+
   return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
     // An `owed` app was too large for the response, or its latest state is still on its way.
-    const reply = owed.includes(app) ? undefined : replyOf(app);
+    const reply = owed.includes(app) ? undefined : (embeddedReplies.get(app) ?? cachedReply(mirror, app));
     const arrivedMs = embeddedReplies.has(app) ? undefined : mirror?.get(app)?.atMs;
     return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
   };
+}
+
+function cachedReply<Part>(mirror: Mirror<Part> | undefined, app: string): AppReply<Part> | undefined {
+  const cached = mirror?.get(app);
+  if (cached === undefined) return undefined;
+  const { part, failure } = cached;
+  if (failure === undefined && part) return { app, part };
+  return { app, failure: failure ?? "" };
 }

@@ -1,8 +1,10 @@
 /**
- * Sends a link's requests, and retries each of them at other agents. One request with all its attempts is a `Round`.
+ * Keeps a lookup from hanging on one slow or dead agent. A link connects to a group of interchangeable agents (peers),
+ * such as those of iad. One of them, the primary, streams the subscribed apps, but any can answer a request. One
+ * request with all its attempts is a `Round`, and `Part` is the type of one app's state.
  *
  * 1. Callers that ask in the same tick are batched into one round.
- * 2. The round goes to the most promising agent, which is normally the link's primary.
+ * 2. The round goes to the most promising agent, which is normally the primary.
  * 3. If that agent is slow, the round also goes to the next one ("hedging"). If it fails, the next is asked at once.
  * 4. The first good response ends the round. If the deadline passes or no agent is left, `onExhausted` is called, and
  *    the link ends the round with `deliver` or `fail`.
@@ -116,23 +118,28 @@ export class Rounds<Part> {
     this.#peers.dropUnlisted();
     this.#running.set(round.question.ask, round);
     // A thread that was blocked runs its timers first. The extra tick lets it read an answer that has already arrived.
-    round.cancelDeadline = clock.after(config.askTimeoutMs, () => clock.after(0, () => this.#giveUp(round)));
+    round.cancelDeadline = clock.after(config.askTimeoutMs, () => clock.after(0, () => this.#reportExhausted(round)));
     this.#askNext(round);
   }
 
   /** Sends the request to one more agent. It gives up if none is left to try, and none may still respond. */
   #askNext(round: Round<Part>): void {
-    const { clock, config, mayHedge } = this.#options;
+    const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
     const hasAttemptsLeft = round.tried.size < config.attemptsMax;
     const untried = hasAttemptsLeft ? this.#peers.inOrder().filter((it) => !round.tried.has(it)) : [];
     const hasCallers = round.callers.length > 0;
     const peer = untried.find((it) => it.mayBeAsked(nowMs, hasCallers, config));
-    if (peer === undefined) {
-      if (round.awaited.size > 0) return;
-      round.reasons.push(...untried.slice(0, config.attemptsMax).map(({ api, failure }) => `${api}: ${failure}`));
-      return this.#giveUp(round);
-    }
+    if (peer !== undefined) return this.#sendAndScheduleHedge(round, peer, nowMs);
+    if (round.awaited.size > 0) return;
+    // The agents that could not be asked are reported with their earlier failures.
+    for (const { api, failure } of untried.slice(0, config.attemptsMax)) round.reasons.push(`${api}: ${failure}`);
+    this.#reportExhausted(round);
+  }
+
+  #sendAndScheduleHedge(round: Round<Part>, peer: Peer<Part>, nowMs: number): void {
+    const { clock, config, mayHedge } = this.#options;
+    const isPing = round.callers.length === 0;
     const hedgeMs = this.#peers.latency.hedgeMs(config);
     // If this agent is already overdue with an earlier request, the next agent is asked without waiting.
     const askNextAfterMs = peer.isOverdue(nowMs, hedgeMs) ? 0 : hedgeMs;
@@ -142,11 +149,11 @@ export class Rounds<Part> {
     peer.ask(round.question, nowMs);
     round.cancelHedge?.();
     // Even with hedging switched off, the link's own pings are hedged, so that it still detects an unresponsive agent.
-    if (hasCallers && mayHedge?.() === false) return;
+    if (!isPing && mayHedge?.() === false) return;
     round.cancelHedge = clock.after(askNextAfterMs, () => this.#askNext(round));
   }
 
-  #giveUp(round: Round<Part>): void {
+  #reportExhausted(round: Round<Part>): void {
     if (this.#running.has(round.question.ask)) this.#onExhausted(round);
   }
 

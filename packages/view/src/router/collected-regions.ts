@@ -1,8 +1,9 @@
 /**
- * Collects one app's state from a router's links while the app's snapshot is being built. Only each link's cache (its
- * mirror) is read. A region ends up in one of three ways:
+ * Collects what each region has told a router about one app, while the router builds its cached result for that app
+ * (the snapshot). Nothing is requested here: the connection (link) to each region caches the app's state (`part`) in
+ * its `mirror`. If `shop` runs in iad and fra, `add` is called for both, and finds each to be one of these:
  *
- * - Awaited: its state (`part`) was requested less than `firstReplyMs` ago, and has not arrived.
+ * - Awaited: its state was requested less than `firstReplyMs` ago, and has not arrived.
  * - Live: it is sending its changes, and the cached state is its answer.
  * - Unreachable: its answer has the reason, and its last known machines for up to `silentKeepMs`.
  */
@@ -50,12 +51,13 @@ export class CollectedRegions {
     this.#options = options;
   }
 
-  /** `ask` names the region, and the generation that its data must have after a restore. */
+  /** `ask` names the region, and its generation: a number that increases when it is restored from a backup. */
   add(ask: Ask, link: RegionLink): void {
-    const { clock, config } = this.#options;
+    const { clock } = this.#options;
     const entry = link.mirror.get(this.#app);
     const nowMs = clock.monotonicMs();
     if (entry === undefined) return;
+    // The state is stale if its changes have stopped arriving, or if it predates the region's last restore.
     const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, entry.part);
 
     const waitUntilMs = this.#waitUntilMs(link, entry, staleReason);
@@ -65,13 +67,20 @@ export class CollectedRegions {
     }
 
     if (staleReason === undefined && entry.part !== undefined) {
-      this.answers.push(answerOf(ask.region, partFor(this.#need, entry.part), agesOf(link, entry, nowMs)));
+      // The answer says how far the region's agent is behind. The link's lag keeps changing, so it is computed later.
+      const agentDelays = agesOf(link, entry, nowMs);
+      this.answers.push(answerOf(ask.region, partFor(this.#need, entry.part), agentDelays));
       this.liveAges.push(regionAgeOf(link.mirror, entry, ask.region));
       return;
     }
 
+    this.#addUnreachable(ask, link, staleReason ?? "no answer", nowMs);
+  }
+
+  #addUnreachable(ask: Ask, link: RegionLink, reason: string, nowMs: number): void {
+    const { config } = this.#options;
     const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
-    const answer = unreachable(ask, staleReason ?? "no answer", link, retention);
+    const answer = unreachable(ask, reason, link, retention);
     this.answers.push(answer);
     // Rebuild the snapshot as soon as the region's last known machines expire.
     if (answer.outcome === "unreachable" && answer.last) this.expireBy(keptUntilMs(ask, link, retention) + 1);

@@ -14,7 +14,7 @@ import type { View } from "../view.js";
 export interface HeldAppsOptions {
   readonly view: View;
   readonly config: ViewConfig;
-  /** Whether the router's map is complete, and has no such app. */
+  /** Whether the name is certain not to be an app, like a typo: the router's index is fully loaded, and lacks it. */
   readonly isUnknown: (app: string) => boolean;
   readonly onChanged: (app: string) => void;
 }
@@ -43,20 +43,20 @@ export class HeldApps {
   readonly #options: HeldAppsOptions;
   readonly #subscriptions = { endpoints: new Map<string, Subscription>(), rows: new Map<string, Subscription>() };
   readonly #unknownNames = new Set<string>();
-  readonly #shares = new WeakMap<object, Share>();
+  readonly #sharesByWorker = new WeakMap<object, Share>();
 
   constructor(options: HeldAppsOptions) {
     this.#options = options;
   }
 
-  /** Keeps the app subscribed until `release`. Throws `too-many`. */
+  /** Subscribes the worker to the app's endpoint columns or its whole rows, until `release`. Throws `too-many`. */
   hold(app: string, need: "endpoints" | "rows", reader: object): void {
-    const share = this.#shares.get(reader) ?? { apps: 0, names: new Set() };
-    this.#shares.set(reader, share);
-    const isFirst = !this.#has(app);
-    const isUnknownName = isFirst && this.#options.isUnknown(app);
+    const share = this.#sharesByWorker.get(reader) ?? { apps: 0, names: new Set() };
+    this.#sharesByWorker.set(reader, share);
+    const isFirstSubscriber = !this.#isSubscribed(app);
+    const isUnknownName = isFirstSubscriber && this.#options.isUnknown(app);
     // The limits apply only to an app that no worker subscribes to yet.
-    if (isFirst) this.#assertWithinQuota(share, isUnknownName);
+    if (isFirstSubscriber) this.#assertWithinQuota(share, isUnknownName);
     const subscription = this.#subscriptions[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
     this.#subscriptions[need].set(app, subscription);
     subscription.readers++;
@@ -66,17 +66,17 @@ export class HeldApps {
   }
 
   release(app: string, need: "endpoints" | "rows", reader: object): void {
-    const share = must(this.#shares.get(reader), "a reader's share");
+    const share = must(this.#sharesByWorker.get(reader), "a reader's share");
     const subscription = must(this.#subscriptions[need].get(app), "a held app");
     share.apps--;
     share.names.delete(app);
     if (--subscription.readers > 0) return;
     subscription.stop();
     this.#subscriptions[need].delete(app);
-    if (!this.#has(app)) this.#unknownNames.delete(app);
+    if (!this.#isSubscribed(app)) this.#unknownNames.delete(app);
   }
 
-  #has(app: string): boolean {
+  #isSubscribed(app: string): boolean {
     return this.#subscriptions.endpoints.has(app) || this.#subscriptions.rows.has(app);
   }
 

@@ -1,11 +1,13 @@
 /**
- * Gets one answer from each region of a `/placement` lookup, for a router's `Resolver`. The lookup's `Plan` has one
- * `Ask` for each region, and its `keptMaxMs` is the greatest age that a cached state may have (0 forbids the cache).
+ * Gets each region's answer when a client asks a router where an app runs (`/placement`). If `shop` runs in iad and
+ * fra, and fra is down, the client should get iad's machines without waiting for fra to time out. For each region:
  *
- * 1. If the link to the region has a recent enough state of the app (`part`), that state is the answer.
+ * 1. If the connection (link) to the region has cached a recent enough state of the app (`part`), that is the answer.
  * 2. If the link is timing out (`isSilent`), the region is reported as unreachable without being asked, provided that
  *    the caller still gets something: another region's answer, or this region's last known machines.
  * 3. Otherwise, the region is asked. If that fails, it is reported as unreachable, with any last known machines.
+ *
+ * A `Plan` describes the whole lookup. An `Ask` names one region and its generation, which each restore increases.
  */
 import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
 import type { Clock } from "../clock.js";
@@ -49,49 +51,51 @@ export class RegionAsker {
       if (answers.length === asks.length) done(answers);
     };
     if (asks.length === 0) return done(answers);
-    const hasOtherRegions = progress === "found" || asks.some(({ region }) => !links.to(region).isSilent);
+    const canOtherRegionAnswer = progress === "found" || asks.some(({ region }) => !links.to(region).isSilent);
     for (const ask of asks) {
-      const answer = this.#answerWithoutAsking(plan, ask, hasOtherRegions);
-      if (answer === undefined) this.#ask(plan, ask, onAnswer, clock.monotonicMs());
+      const answer = this.#answerWithoutAsking(plan, ask, canOtherRegionAnswer);
+      if (answer === undefined) this.#sendRequest(plan, ask, onAnswer, clock.monotonicMs());
       else onAnswer(answer);
     }
   }
 
-  #answerWithoutAsking(plan: Plan, ask: Ask, hasOtherRegions: boolean): RegionAnswer | undefined {
-    const mayUseCache = plan.keptMaxMs > 0;
+  #answerWithoutAsking(plan: Plan, ask: Ask, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
+    const { keptMaxMs: cacheAgeMaxMs } = plan;
+    const mayUseCache = cacheAgeMaxMs > 0;
     const cached = mayUseCache ? this.cachedAnswer(plan, ask) : undefined;
     if (cached !== undefined) return cached;
     const { isSilent, failure = "" } = this.#options.links.to(ask.region);
     if (!isSilent) return undefined;
     // Asking an unresponsive region takes the whole deadline, which is worthwhile only if the caller would otherwise
     // get nothing.
-    const skipped = this.#unreachable(plan, ask, `not asked: ${failure}`);
-    if (hasOtherRegions) return skipped;
+    const skipped = this.#unreachableAnswer(plan, ask, `not asked: ${failure}`);
+    if (canOtherRegionAnswer) return skipped;
     const hasLastKnown = skipped.outcome === "unreachable" && skipped.last !== undefined;
     return mayUseCache && hasLastKnown ? skipped : undefined;
   }
 
   /** The region's cached state, if it has whole rows, is still being updated, and is recent enough for the plan. */
-  cachedAnswer({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
+  cachedAnswer({ app, keptMaxMs: cacheAgeMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
     const entry = link.mirror.get(app);
     const nowMs = this.#options.clock.monotonicMs();
-    if (entry?.part === undefined || entry.part.short === true) return undefined;
+    if (entry?.part === undefined) return undefined;
+    const lacksColumns = entry.part.short === true;
     const predatesRestore = entry.part.generation < generation;
-    if (predatesRestore || link.whyStale(entry, nowMs) !== undefined) return undefined;
+    if (lacksColumns || predatesRestore || link.whyStale(entry, nowMs) !== undefined) return undefined;
     const ageMs = link.mirror.ageMs(entry, nowMs);
-    return ageMs <= keptMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
+    return ageMs <= cacheAgeMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
   }
 
-  #ask(plan: Plan, ask: Ask, onAnswer: (answer: RegionAnswer) => void, beganMs: number): void {
+  #sendRequest(plan: Plan, ask: Ask, onAnswer: (answer: RegionAnswer) => void, beganMs: number): void {
     const { clock, links, onAsked } = this.#options;
     const onResult = (result: AskResult<RegionPart>): void => {
       // `result.api` is the agent that responded. If none did, the result has only a `failure`.
       const response = result.api === undefined ? undefined : result;
-      const isWorthWaiting = response?.isUnsent === true && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS;
+      const awaitsLargeApp = response?.isUnsent === true && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS;
       // `find` returns undefined if the region has left the router's map meanwhile.
-      if (isWorthWaiting && links.find(ask.region) !== undefined) {
-        clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, onAnswer, beganMs));
+      if (awaitsLargeApp && links.find(ask.region) !== undefined) {
+        clock.after(UNSENT_AGAIN_MS, () => this.#sendRequest(plan, ask, onAnswer, beganMs));
         return;
       }
       const nowMs = clock.monotonicMs();
@@ -99,26 +103,27 @@ export class RegionAsker {
       onAsked?.(response?.reply?.part === undefined ? "failed" : answer.outcome, nowMs - beganMs);
       onAnswer(answer);
     };
+    // To read its own write, a client names the agent that made it (`origin`) and its sequence number (`version`).
     const awaitedWrite = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
     links.to(ask.region).ask(plan.app, onResult, awaitedWrite);
   }
 
   #toAnswer(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
-    if (result.api === undefined) return this.#unreachable(plan, ask, result.failure);
+    if (result.api === undefined) return this.#unreachableAnswer(plan, ask, result.failure);
     const { reply, isUnsent, waited, staleMs, arrivedMs = nowMs } = result;
     if (reply?.part === undefined) {
       const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
-      return this.#unreachable(plan, ask, reply?.failure ?? whyNoState);
+      return this.#unreachableAnswer(plan, ask, reply?.failure ?? whyNoState);
     }
     // A state from before the region's last restore does not count as an answer.
     const replacedReason = whyReplaced(ask, reply.part);
-    if (replacedReason !== undefined) return this.#unreachable(plan, ask, replacedReason);
+    if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
     // The region has just responded, so the link adds no age. `staleMs` is how far the responding replica is behind.
     const ages = { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs };
     return answerOf(ask.region, partFor("rows", reply.part), ages, waited);
   }
 
-  #unreachable({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
+  #unreachableAnswer({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
     const { clock, config, links } = this.#options;
     const link = links.find(ask.region);
     if (link === undefined) return { region: ask.region, outcome: "unreachable", reason };

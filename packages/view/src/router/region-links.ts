@@ -1,15 +1,19 @@
 /**
- * Manages a router's links, one to each region in its map, which is its in-memory index of apps and regions. Four times
- * a second, `reconcile` compares the links with the map, and tells the listeners which cached apps to rebuild:
+ * Keeps a router connected to every region. A router learns about a region in two independent ways: the region
+ * publishes heartbeats and its list of apps to the routers' index (`map()`), and the router fetches machines over its
+ * own connection (link) to the region's agents. The index is "reliable" for a region if neither suggests that it lacks
+ * apps.
+ *
+ * A lookup's result can change although no app has: if fra's heartbeats stop, fra is ranked lower. So four times a
+ * second, `reconcile` compares the links with the index, and tells the listeners which cached apps to rebuild:
  *
  * 1. It opens and closes links as regions come and go.
- * 2. If a region's rank has changed, for example because its heartbeats have stopped, it reports that region's apps.
+ * 2. If a region's rank has changed, it reports that region's apps.
  * 3. If the index has become reliable or unreliable for any region, it reports that without naming an app.
  * 4. If a region has come, gone or moved, it reports all apps, because their regions are ordered by distance.
  *
  * Each change is detected by comparing a string of the relevant values (a fingerprint) with the previous one.
  */
-import type { Now } from "@patina/base";
 import {
   gradeOf,
   isPartial,
@@ -27,6 +31,7 @@ import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 import { type Unheard, UnheardRegions } from "./unheard-regions.js";
 
+/** The index in memory: each app's regions (`fib`), each region's last heartbeat, and whether all of it is loaded. */
 export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
   /**
    * This router's replica of the index may lack changes, because it cannot store them or another router's changes are
@@ -48,11 +53,14 @@ export interface RegionLinksOptions {
 
 interface Linked {
   readonly link: RegionLink;
-  /** A fingerprint of the region's generation, agents and freshness. When it changes, the link is tested at once. */
-  agentsKey: string;
+  /** A fingerprint of the region's last restore, agents and freshness. When it changes, the link is tested at once. */
+  agentsFingerprint: string;
   /** A fingerprint of what ranks the region among the others. When it changes, the region's apps are rebuilt. */
-  rank: string;
+  rankFingerprint: string;
 }
+
+type LastHeartbeat = ReturnType<RouterView["regions"]["get"]>;
+type HeartbeatGrade = ReturnType<typeof gradeOf>["grade"];
 
 const CHECK_EVERY_MS = 250;
 
@@ -109,7 +117,7 @@ export class RegionLinks {
 
   /** Returns the link to a region of the map, and creates it if necessary. */
   to(region: string): RegionLink {
-    return (this.#linked.get(region) ?? this.#add(region)).link;
+    return (this.#linked.get(region) ?? this.#openLink(region)).link;
   }
 
   /** Undefined for a region that is not in the map. */
@@ -140,14 +148,20 @@ export class RegionLinks {
     const now = clock.now();
     // `expected` has all regions that may publish to the index, even those that have never sent a heartbeat.
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
-    for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
+    for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#closeLink(region, link);
     const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
-      const { isIndexReliable } = this.#reconcileRegion(region, view, now);
+      const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);
+      const linked = this.#linked.get(region) ?? this.#openLink(region);
+      this.#updateLink(linked, view.regions.get(region), heartbeatGrade);
+      // A region is partial if the index does not have as many of its apps as its heartbeat counts.
+      const isFullyPublished = heartbeatGrade === "fresh" && !isPartial(view, region);
+      // The link distrusts the index if it sees silence or replication lag in the region.
+      const isIndexReliable = isFullyPublished && !linked.link.isIndexUnreliable;
       reliability.push(region, view.regions.has(region), isIndexReliable);
     }
-    this.#noteReliability(reliability.join());
-    this.#noteLocations(view);
+    this.#notifyIfReliabilityChanged(reliability.join());
+    this.#updateLocations(view);
   }
 
   close(): void {
@@ -155,31 +169,23 @@ export class RegionLinks {
     for (const { link } of this.#linked.values()) link.close();
   }
 
-  #reconcileRegion(region: string, view: RouterView, now: Now): { readonly isIndexReliable: boolean } {
-    const state = view.regions.get(region);
-    // The grade says how recent the region's last heartbeat is.
-    const { grade } = gradeOf(state, now, this.#options.config);
-    const linked = this.#linked.get(region) ?? this.#add(region);
+  /** Reacts to a region's last heartbeat. `grade` says how recent that heartbeat is. */
+  #updateLink(linked: Linked, heartbeat: LastHeartbeat, grade: HeartbeatGrade): void {
     const { link } = linked;
-    // A restore gives the region a new generation, and its old machines stay listed for a limited time. The first call
+    // A restore increases the region's generation, and its old machines stay listed for a limited time. The first call
     // with that generation starts this time, so call it now instead of waiting for a lookup. The result is not needed.
-    link.handoverEndMs(state?.generation ?? 0);
+    link.handoverEndMs(heartbeat?.generation ?? 0);
 
-    const agentsKey = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
+    const agentsFingerprint = JSON.stringify([heartbeat?.generation, heartbeat?.apis, grade === "fresh"]);
     // A request without an app only tests the link.
-    if (agentsKey !== linked.agentsKey && state !== undefined) link.ask(undefined, () => undefined);
-    const rank = JSON.stringify([state?.generation, grade, rttRank(link.rttMs)]);
-    if (rank !== linked.rank) this.#invalidateApps(link);
-    linked.agentsKey = agentsKey;
-    linked.rank = rank;
-
-    // The index is reliable if the heartbeat is fresh, the map has as many apps as that heartbeat counts, and the link
-    // shows neither silence nor replication lag in the region.
-    const isFullyPublished = grade === "fresh" && !isPartial(view, region);
-    return { isIndexReliable: isFullyPublished && !link.isIndexUnreliable };
+    if (agentsFingerprint !== linked.agentsFingerprint && heartbeat !== undefined) link.ask(undefined, () => undefined);
+    const rankFingerprint = JSON.stringify([heartbeat?.generation, grade, rttRank(link.rttMs)]);
+    if (rankFingerprint !== linked.rankFingerprint) this.#invalidateApps(link);
+    linked.agentsFingerprint = agentsFingerprint;
+    linked.rankFingerprint = rankFingerprint;
   }
 
-  #noteLocations(view: RouterView): void {
+  #updateLocations(view: RouterView): void {
     const locations = locationsOf(view.regions);
     if (JSON.stringify(locations) === this.#locationsFingerprint) return;
     this.#locationsFingerprint = JSON.stringify(locations);
@@ -199,14 +205,14 @@ export class RegionLinks {
     return hasSteadyLink && !isStale && ageMs >= linkConfig.lostAfterMs;
   }
 
-  #noteReliability(reliability: string): void {
+  #notifyIfReliabilityChanged(reliability: string): void {
     if (reliability === this.#reliabilityFingerprint) return;
     this.#reliabilityFingerprint = reliability;
     this.planVersion++;
     this.#notify(undefined);
   }
 
-  #add(region: string): Linked {
+  #openLink(region: string): Linked {
     const { clock, linkConfig: config, connect, map, switches, onUpdate } = this.#options;
     const link: RegionLink = new Link({
       clock,
@@ -222,13 +228,13 @@ export class RegionLinks {
     });
     link.mirror.onChanged((app) => this.#notify(app));
     link.onStatusChange(() => this.#invalidateApps(link));
-    const linked = { link, agentsKey: "", rank: "" };
+    const linked = { link, agentsFingerprint: "", rankFingerprint: "" };
     this.#linked.set(region, linked);
     for (const listener of this.#regionListeners) listener(region, link);
     return linked;
   }
 
-  #remove(region: string, link: RegionLink): void {
+  #closeLink(region: string, link: RegionLink): void {
     this.#linked.delete(region);
     for (const listener of this.#regionListeners) listener(region, undefined);
     this.#invalidateApps(link);

@@ -10,6 +10,8 @@ import type { FeedSource } from "../feed/source.js";
 import type { RegionLink } from "../sources/region-answers.js";
 import type { AppReply, RegionPart } from "../wire/messages.js";
 
+/** A region's agents report a number that increases with each restore from a backup. A router always sends 0. */
+const ROUTER_GENERATION = 0;
 const NOT_CURRENT = "the router reaches no agent of the region that is current";
 
 /** Undefined while the app's rows are on their way. */
@@ -36,20 +38,27 @@ export function relayedReply(
  * depends on them. `unreached`, the number of regions without a current agent, is therefore at most 1.
  */
 export function relayedStatus(link: RegionLink | undefined, nowMs: number): ReturnType<FeedSource["status"]> {
-  const lagMs = nowMs - (link?.mirror.allCurrentAtMs ?? -Infinity);
+  if (link === undefined) return statusWithoutData();
+  const routerBehindAgentMs = nowMs - link.mirror.allCurrentAtMs;
   // The lag is infinite until the link has confirmed that its cached apps are current.
-  if (link === undefined || !Number.isFinite(lagMs)) return { generation: 0, lag_ms: 0, relays: true, unreached: 1 };
-  const staleMs = link.staleness.msAt(nowMs);
+  if (!Number.isFinite(routerBehindAgentMs)) return statusWithoutData();
+  const agentBehindRegionMs = link.staleness.msAt(nowMs);
+  // Slow apps are listed with their own lags, so that they do not increase `lag_ms` for all others.
+  const slowAppLags = link.mirror
+    .lateApps()
+    .filter(([, currentAtMs]) => Number.isFinite(currentAtMs))
+    .map(([app, currentAtMs]) => [app, nowMs - currentAtMs] as const);
   return {
-    generation: 0,
-    lag_ms: lagMs,
-    // Slow apps are listed with their own lags, so that they do not increase `lag_ms` for all others.
-    late: link.mirror
-      .lateApps()
-      .flatMap(([app, atMs]) => (Number.isFinite(atMs) ? [[app, nowMs - atMs] as const] : [])),
-    relays: true,
-    excluded: link.excluded, // A stale worker learns from this list that it has been removed.
+    generation: ROUTER_GENERATION,
+    lag_ms: routerBehindAgentMs,
+    late: slowAppLags,
+    relays: true, // Confirms that this status is about the worker's region alone.
+    excluded: link.excluded, // A stale worker learns from this list that it has been drained or removed.
     ...(!link.isCurrent && { unreached: 1 }),
-    ...(staleMs > 0 && { stale_ms: staleMs }), // How far the linked agent's own replica may be behind.
+    ...(agentBehindRegionMs > 0 && { stale_ms: agentBehindRegionMs }),
   };
+}
+
+function statusWithoutData(): ReturnType<FeedSource["status"]> {
+  return { generation: ROUTER_GENERATION, lag_ms: 0, relays: true, unreached: 1 };
 }

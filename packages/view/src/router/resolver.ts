@@ -61,7 +61,7 @@ export class Resolver {
       stopWaiting();
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
-    this.#subscribe(plan);
+    this.#subscribeAndRead(plan);
     // The third argument of `askAll` says whether an earlier round of this lookup has found the app.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
       if (plan.fallback.length === 0 || !needsFallback(plan, answers)) return finish(answers);
@@ -72,39 +72,45 @@ export class Resolver {
 
   /** Returns undefined if any region has to be asked, or is known only from the index. */
   fromCache(app: string, options: ResolveOptions): CachedPlacement | undefined {
-    const { clock, links, source } = this.#options;
+    const { clock, source } = this.#options;
     const plan = source.plan(app, options);
     // `keptMaxMs` is the greatest age that a cached state may have, and is 0 if the cache must not be used.
     const mayUseCache = plan.keptMaxMs > 0 && plan.unasked.length === 0;
-    const snapshot = mayUseCache ? this.#subscribe(plan) : undefined;
+    const snapshot = mayUseCache ? this.#subscribeAndRead(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#asker.cachedAnswer(plan, ask) ?? []);
     if (snapshot === undefined || answers.length < plan.asks.length) return undefined;
     const allHaveAppAndAreCurrent = answers.every((answer) => answer.outcome === "here" && answer.isBehind !== true);
     if (!allHaveAppAndAreCurrent) return undefined;
     if (plan.fallback.length > 0 && needsFallback(plan, answers)) return undefined;
     const placement = mergeAnswers(plan, answers, clock.now());
+    const agesAt = this.#agesWhileValid(app, placement, snapshot, plan.keptMaxMs);
+    const isEntirelyFromCache = placement.regions.every((region) => region.source === "kept");
+    return isEntirelyFromCache ? { placement, agesAt } : undefined;
+  }
 
-    // The router has a link to each region, whose `mirror` caches that region's state of the app. The placement stays
-    // valid while the app and its plan are unchanged, and none of these states gets too old.
+  /**
+   * Builds `agesAt`. A placement stays valid until the app changes, the router would choose or order its regions
+   * differently (`planVersion`), or a region's state gets too old in the cache of its link (`mirror`).
+   */
+  #agesWhileValid(app: string, placement: Placement, snapshot: AppSnapshot, maxMs: number): CachedPlacement["agesAt"] {
+    const { links } = this.#options;
     const { planVersion } = links;
     const cached = placement.regions.map(({ region }) => {
       const { mirror } = links.to(region);
       return { mirror, entry: mirror.get(app) };
     });
-    const agesAt = (nowMs: number): number[] | undefined => {
+    return (nowMs) => {
       if (!snapshot.isCurrent(nowMs) || links.planVersion !== planVersion) return undefined;
       const ages = cached.map(({ mirror, entry }) => (entry === undefined ? Infinity : mirror.ageMs(entry, nowMs)));
-      return ages.every((ageMs) => ageMs <= plan.keptMaxMs) ? ages : undefined;
+      return ages.every((ageMs) => ageMs <= maxMs) ? ages : undefined;
     };
-    // The source `kept` marks a region that was read from the cache.
-    return placement.regions.every((it) => it.source === "kept") ? { placement, agesAt } : undefined;
   }
 
   /**
    * Reads the app from the `view`, the router's cache of apps. That also subscribes to it, so that its last known
    * machines remain if a region becomes unreachable. If the view is full, the lookup works without a subscription.
    */
-  #subscribe({ app, asks }: Plan): AppSnapshot | undefined {
+  #subscribeAndRead({ app, asks }: Plan): AppSnapshot | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
     try {
       return this.#options.view.peek(app);

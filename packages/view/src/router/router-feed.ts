@@ -60,6 +60,7 @@ export class RouterFeed implements FeedSource {
     });
   }
 
+  /** `reader` identifies the worker, which may use only its share of the router's subscriptions. */
   hold(app: string, format: AppFormat, reader: object): void {
     this.#heldApps.hold(app, this.#detailFor(format), reader);
     if (format.only !== undefined) this.#options.source.relay(app, format.only);

@@ -1,10 +1,12 @@
 /**
- * Supplies the data for a router's view, its in-memory cache of apps. The view calls `compose` for each new snapshot:
+ * Works out where an app runs, for a router's in-memory cache of apps (its view). The router's index says only that
+ * `shop` is in iad and fra, so the machines have to be fetched over the links to those regions. `compose` does that
+ * each time the view rebuilds its result for the app (the snapshot):
  *
- * 1. Plan the lookup. The index (`fib`) lists the app's regions, which become the plan's `asks`.
+ * 1. Plan the lookup. The regions that the index lists for the app become the plan's `asks`.
  * 2. Subscribe to the app in those regions, and collect the states that have arrived.
  * 3. If the app has no healthy machine there, do the same in the `fallback` regions, where the index may be outdated.
- * 4. Unsubscribe everywhere else, and merge the states into one placement.
+ * 4. Unsubscribe everywhere else, and combine the states into one result, the placement.
  */
 import {
   type Ask,
@@ -48,7 +50,7 @@ export class RouterSource implements ViewSource {
   readonly #appsNeedingFallback = new Set<string>();
   readonly #listeners = new Set<(app: string | undefined) => void>();
   /** The regions whose heartbeats were overdue at the last check, joined for comparison. */
-  #overdue = "";
+  #overdueRegionsText = "";
 
   constructor(options: RouterSourceOptions) {
     this.#options = options;
@@ -65,14 +67,14 @@ export class RouterSource implements ViewSource {
     const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
     const collected = new CollectedRegions(app, need, this.#options);
     if (plan.unasked.length > 0) collected.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
-    for (const ask of plan.asks) this.#collect(app, ask, collected);
+    for (const ask of plan.asks) this.#subscribeAndCollect(app, ask, collected);
 
-    const isServed = !needsFallback(plan, collected.answers);
-    if (isServed) this.#appsNeedingFallback.delete(app);
+    const hasHealthyMachine = !needsFallback(plan, collected.answers);
+    if (hasHealthyMachine) this.#appsNeedingFallback.delete(app);
     else this.#appsNeedingFallback.add(app);
     // A region whose first state is still awaited may have a healthy machine, so the fallback waits for it.
-    const fallback = isServed || collected.awaited.size > 0 ? [] : plan.fallback;
-    for (const ask of fallback) this.#collect(app, ask, collected);
+    const fallback = hasHealthyMachine || collected.awaited.size > 0 ? [] : plan.fallback;
+    for (const ask of fallback) this.#subscribeAndCollect(app, ask, collected);
 
     const neededRegions = [...plan.asks, ...fallback].map(({ region }) => region);
     this.#subscriptions.subscribeIn(app, neededRegions);
@@ -84,7 +86,7 @@ export class RouterSource implements ViewSource {
       placement,
       isPending: collected.awaited.size > 0,
       hasPartialMap: !plan.complete,
-      names: links.view.fib.names.spellingsOf(app),
+      names: this.#regionsByApp.names.spellingsOf(app), // For case-insensitive lookups, such as `Shop` for `shop`.
       expiresAtMs: collected.expiresAtMs,
       ageMs: ageAt(placement.regions, now.monotonicMs, collected.liveAges),
     };
@@ -99,7 +101,7 @@ export class RouterSource implements ViewSource {
     return turnedOff.includes("kept") ? { ...plan, keptMaxMs: 0 } : plan;
   }
 
-  #collect(app: string, ask: Ask, collected: CollectedRegions): void {
+  #subscribeAndCollect(app: string, ask: Ask, collected: CollectedRegions): void {
     const link = this.#options.links.to(ask.region);
     link.follow(app, this.#subscriptions.needingRows.has(app));
     collected.add(ask, link);
@@ -110,6 +112,7 @@ export class RouterSource implements ViewSource {
     const subscriptions = this.#subscriptions;
     if (need === "rows") subscriptions.needingRows.add(app);
     else subscriptions.needingRows.delete(app);
+    // Subscribing again in the same regions applies the new choice between whole rows and endpoint columns.
     if (need !== undefined) return subscriptions.subscribeIn(app, subscriptions.regions(app));
     subscriptions.unsubscribe(app);
     this.#appsNeedingFallback.delete(app);
@@ -142,13 +145,13 @@ export class RouterSource implements ViewSource {
    */
   onRoutes(app: string): void {
     if (this.#subscriptions.has(app)) {
-      const routed = this.#options.links.view.fib.lookup(app).map(({ region }) => region);
+      const routed = this.#regionsByApp.lookup(app).map(({ region }) => region);
       this.#subscriptions.subscribeIn(app, routed);
     }
     for (const name of [app, ...relatedNames(app)]) for (const listener of this.#listeners) listener(name);
   }
 
-  /** Extends an app's subscription to this region, whatever the index says, until `endRelay`. */
+  /** For a worker with a stale replica: subscribes to the app in its region, whatever the index says. */
   relay(app: string, region: string): void {
     this.#subscriptions.relay(app, region);
   }
@@ -158,7 +161,11 @@ export class RouterSource implements ViewSource {
   }
 
   isKnown(app: string): boolean {
-    return this.#options.links.view.fib.lookup(app).length > 0;
+    return this.#regionsByApp.lookup(app).length > 0;
+  }
+
+  get #regionsByApp(): RegionLinks["view"]["fib"] {
+    return this.#options.links.view.fib;
   }
 
   /** Whether the cache has machines of the app from an unreachable region, which could not be fetched again. */
@@ -177,8 +184,8 @@ export class RouterSource implements ViewSource {
   /** Invalidates the apps without a healthy machine, or all apps if the set of overdue regions has changed. */
   #onReliabilityChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
-    const apps = overdue === this.#overdue ? [...this.#appsNeedingFallback] : [...this.#subscriptions.apps()];
-    this.#overdue = overdue;
+    const apps = overdue === this.#overdueRegionsText ? [...this.#appsNeedingFallback] : [...this.#subscriptions.apps()];
+    this.#overdueRegionsText = overdue;
     for (const app of apps) for (const listener of this.#listeners) listener(app);
   }
 }

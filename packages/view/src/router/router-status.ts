@@ -24,13 +24,7 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   }).length;
 
   const workingLinks = allLinks.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
-  // A link's lag is infinite until its cache (the mirror) is first confirmed to be current.
-  const lags = workingLinks
-    .map(([region, { mirror }]) => ({ region, ms: nowMs - mirror.allCurrentAtMs }))
-    .filter(({ ms }) => Number.isFinite(ms));
-  let sharedMs = 0;
-  for (const { ms } of lags) if (ms <= SHARED_LAG_MAX_MS) sharedMs = Math.max(sharedMs, ms);
-  const slow = lags.filter(({ ms }) => ms > sharedMs).map((it) => [it.region, Math.ceil(it.ms - sharedMs)] as const);
+  const { sharedMs, slow } = summariseLags(workingLinks, nowMs);
 
   const problems: { behind?: true; unreached?: number; slow?: typeof slow } = {};
   if (!links.view.complete) problems.behind = true;
@@ -38,6 +32,18 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   if (slow.length > 0) problems.slow = slow;
   // Subscribers use `generation` to reject a region's data from before a restore. A router always sends 0.
   return { generation: 0, lag_ms: sharedMs, late: [...lagsOfLateApps(workingLinks, nowMs)], ...problems };
+}
+
+/** Returns the greatest lag among the fast links, and by how much each slow link exceeds it. */
+function summariseLags(links: readonly [region: string, link: RegionLink][], nowMs: number) {
+  // A link's lag is the time since its cache (the mirror) was last confirmed to be current, or infinite before that.
+  const lags = links
+    .map(([region, { mirror }]) => ({ region, ms: nowMs - mirror.allCurrentAtMs }))
+    .filter(({ ms }) => Number.isFinite(ms));
+  let sharedMs = 0;
+  for (const { ms } of lags) if (ms <= SHARED_LAG_MAX_MS) sharedMs = Math.max(sharedMs, ms);
+  const slow = lags.filter(({ ms }) => ms > sharedMs).map((it) => [it.region, Math.ceil(it.ms - sharedMs)] as const);
+  return { sharedMs, slow };
 }
 
 /** An app whose changes take longer has its own lag, which is the greatest among its regions. */

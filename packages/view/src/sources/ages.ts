@@ -13,11 +13,11 @@ import type { Composed } from "../app-snapshot.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
 /**
- * A function `(nowMs, wanted, withoutLate) => ageMs`.
+ * A function `(nowMs, wanted, linkOnlyRegions) => ageMs`.
  * - `wanted` lists the regions that count, or is undefined for all. An empty list is special: it asks for the age of
  *   all links, without that of any region.
  * - A region's data is also old if it has late workers, whose changes have not all reached the sending agent. A caller
- *   that leaves out those workers lists the region in `withoutLate`, so that only the age of its link counts.
+ *   that leaves out those workers lists the region in `linkOnlyRegions`, so that only the age of its link counts.
  */
 type AgeOf = Composed["ageMs"];
 
@@ -58,21 +58,22 @@ function countsLinkTo(region: string, wanted: readonly string[] | undefined): bo
 }
 
 /**
- * Combines the ages of a snapshot built at `madeMs`. `live` has the age functions of the links that are sending
+ * Combines the ages of a snapshot built at `builtAtMs`. `linkAges` has the age functions of the links that are sending
  * changes.
  */
-export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: readonly AgeOf[]): AgeOf {
+export function ageAt(regions: readonly PlacedRegion[], builtAtMs: number, linkAges: readonly AgeOf[]): AgeOf {
   // A region that is known only from the index has no machines that could be out of date.
   const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
-  const [onlyLinkAge] = live;
-  if (ageing.length === 0 && live.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
-  return (nowMs, wanted, withoutLate) => {
+  // With one link and no old region, there is nothing to combine.
+  const [onlyLinkAge] = linkAges;
+  if (ageing.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
+  return (nowMs, wanted, linkOnlyRegions) => {
     let oldestMs = 0;
     for (const { region, ageMs } of ageing) {
-      const isLeftOut = wanted?.includes(region) === false || withoutLate?.includes(region) === true;
-      if (!isLeftOut) oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - madeMs));
+      const isLeftOut = wanted?.includes(region) === false || linkOnlyRegions?.includes(region) === true;
+      if (!isLeftOut) oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
     }
-    for (const ageOf of live) oldestMs = Math.max(oldestMs, ageOf(nowMs, wanted));
+    for (const ageOf of linkAges) oldestMs = Math.max(oldestMs, ageOf(nowMs, wanted));
     return oldestMs;
   };
 }

@@ -1,7 +1,12 @@
 /**
- * Converts an app's state as a region has sent it over a link (a `RegionPart`) into the `RegionAnswer` from which a
- * placement is merged. The conversion adds up the state's age. For an unreachable region, it also decides how long the
- * last known machines are still served.
+ * Turns what one region has sent about an app (a `RegionPart`, or "part") into its answer in a lookup: `here`,
+ * `not-here` or `unreachable`. The router's connection (link) to the region caches each part in its `mirror`.
+ *
+ * An answer states how far out of date it may be. If fra's agent is 2 s behind its region, and the link lags by 0.3 s,
+ * that age is 2.3 s. If fra stops responding, its last known machines are still served for a limited time.
+ *
+ * A region's generation increases when it is restored from a backup. The lookup's `Ask` has the current generation, so
+ * a part with a lower one predates the restore.
  */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
@@ -104,10 +109,9 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, retentio
   const answer = { region: ask.region, outcome: "unreachable", reason } as const;
   const entry = link.mirror.get(retention.app);
   if (entry?.part === undefined || retention.nowMs > keptUntilMs(ask, link, retention)) return answer;
-  const ageMs = Math.max(
-    link.mirror.ageMs(entry, retention.nowMs),
-    behindMsOf(entry.part, agesOf(link, entry, retention.nowMs)),
-  );
+  const sinceLastConfirmedMs = link.mirror.ageMs(entry, retention.nowMs);
+  const agentBehindRegionMs = behindMsOf(entry.part, agesOf(link, entry, retention.nowMs));
+  const ageMs = Math.max(sinceLastConfirmedMs, agentBehindRegionMs);
   return { ...answer, last: { ...machinesIn(partFor(retention.need, entry.part)), ageMs } };
 }
 

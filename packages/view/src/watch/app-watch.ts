@@ -75,7 +75,7 @@ export class AppWatch {
   readonly #history: EventHistory;
   readonly #config: WatchConfig;
   /** Selects the endpoints that the watchers want. */
-  readonly #question: Question;
+  readonly #endpointQuery: Question;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
   /** Set only while the lookup cannot tell whether the app exists (`unknown`). Lists the regions that it lacks. */
@@ -95,7 +95,7 @@ export class AppWatch {
     this.#config = config;
     // A list normally ends with the endpoints of lost (unreachable) regions. Clients of earlier releases send traffic
     // to every endpoint, so those regions are left out while there is a live one.
-    this.#question = { ...question, omitsLost: true };
+    this.#endpointQuery = { ...question, omitsLost: true };
   }
 
   /** The position after the latest change. */
@@ -103,6 +103,7 @@ export class AppWatch {
     return this.#history.token;
   }
 
+  /** `at` says where the watchers are, which decides the order of the regions. */
   update(state: KnownApp, at: Viewpoint): void {
     const { regions, missing, result } = state.placement;
     const before: PreviousState = {
@@ -115,7 +116,7 @@ export class AppWatch {
     const listInputs = otherListInputs(state, at);
     const isUnchanged = changed.length === 0 && isSameJson(listInputs, this.#listInputs);
     // Without a change, no list is built and no event is recorded. The regions are still stored, for their new ages.
-    const list = isUnchanged ? undefined : callerList(state, this.#question, at);
+    const list = isUnchanged ? undefined : callerList(state, this.#endpointQuery, at);
     this.#regions = inOrder(regions, list === undefined ? before.regionNames : namesOf(list.regions));
     this.#missingWhileUnknown = result === "unknown" ? missing : undefined;
     this.#cachedSnapshot = undefined;
@@ -145,13 +146,19 @@ export class AppWatch {
     if (repeatedChars > this.#config.historyCharsMax) return ["snapshot"];
     if (events.length === 0 && before.listJson !== this.#listJson) return ["snapshot"];
 
-    // Clients append a new region to those that they have, and older clients read `complete` only from a snapshot. A
-    // different order or completeness therefore needs a snapshot.
+    return this.#needsFinalSnapshot(before, changed, gone) ? [...events, "snapshot"] : events;
+  }
+
+  /**
+   * Clients append a new region to those that they have, so only a snapshot can put it before a farther one. Older
+   * clients also read `complete`, which says that the list lacks nothing, only from a snapshot.
+   */
+  #needsFinalSnapshot(before: PreviousState, changed: readonly PlacedRegion[], gone: readonly string[]): boolean {
     const withAppended = new Set([...before.regionNames, ...namesOf(changed)]);
     const orderAtClients = [...withAppended].filter((region) => !gone.includes(region));
     const isReordered = !isSameJson(orderAtClients, [...this.#regions.keys()]);
     const hasCompletenessChanged = before.isComplete !== undefined && before.isComplete !== this.#isComplete;
-    return isReordered || hasCompletenessChanged ? [...events, "snapshot"] : events;
+    return isReordered || hasCompletenessChanged;
   }
 
   /** The events since `token`, or a snapshot. */

@@ -8,20 +8,20 @@ import type { FieldsPatch } from "./messages.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Undefined if the objects are equal. `except` is the field with the rows or regions, which the caller compares. */
+/** Undefined if the objects are equal. Changes to the value of the top-level field `except` are ignored. */
 export function fieldsPatch(before: Fields, after: Fields, except?: string): FieldsPatch | undefined {
   const set: [string, unknown][] = [];
   const within: [string, FieldsPatch][] = [];
-  const valueIn = (fields: Fields, key: string): unknown => (Object.hasOwn(fields, key) ? fields[key] : undefined);
+  const ownValue = (fields: Fields, key: string): unknown => (Object.hasOwn(fields, key) ? fields[key] : undefined);
   for (const [key, value] of Object.entries(after)) {
-    const oldValue = valueIn(before, key);
+    const oldValue = ownValue(before, key);
     if (key === except || value === undefined || value === oldValue) continue;
     if (isFields(value) && isFields(oldValue)) {
       const patch = fieldsPatch(oldValue, value);
       if (patch !== undefined) within.push([key, patch]);
     } else if (JSON.stringify(value) !== JSON.stringify(oldValue)) set.push([key, value]);
   }
-  const drop = Object.keys(before).filter((key) => before[key] !== undefined && valueIn(after, key) === undefined);
+  const drop = Object.keys(before).filter((key) => before[key] !== undefined && ownValue(after, key) === undefined);
   if (set.length + within.length + drop.length === 0) return undefined;
   return { ...(set.length > 0 && { set }), ...(drop.length > 0 && { drop }), ...(within.length > 0 && { within }) };
 }

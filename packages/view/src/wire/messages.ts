@@ -1,8 +1,15 @@
 /**
  * Defines the messages of a link, over which a router subscribes to apps in a region, or a worker subscribes at a
- * router. Each message is one line of JSON. The subscriber sends `LinkRequest`s, and receives each app's state (a
- * "part") followed by patches. Rows are sent either whole, or as "short records" with only the columns that endpoints
- * need. `ops/guide/inside/answers.md#the-link` describes the exchange, and design decision 61 gives the reasons.
+ * router. Each message is one line of JSON. For example, with `>` for what the subscriber sends:
+ *
+ *   > {"follow":"shop"}
+ *   < {"app":"shop","part":{…},"base":true}    the app's state (a "part"), to be kept as the base for patches
+ *   < {"app":"shop","patch":{…}}               a change to that state
+ *   > {"ask":7}                                a ping
+ *   < {"answered":7,"lag_ms":0,…}              the sender's status: no change is waiting to be sent
+ *
+ * Rows are sent either whole, or as "short records" with only the columns that endpoints need.
+ * `ops/guide/inside/answers.md#the-link` describes the exchange, and design decision 61 gives the reasons.
  */
 import type { DownWorkers, Moves, Out } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";
@@ -36,7 +43,7 @@ export type LinkRequest =
 export interface Question {
   readonly ask: number;
   readonly apps?: readonly string[] | undefined;
-  /** `ORIGIN:VERSION` of a write that the agent waits for, at most for `wait_ms`. */
+  /** A write to wait for, at most for `wait_ms`: its writer and sequence number, as `ORIGIN:VERSION`. */
   readonly wait?: string | undefined;
   readonly wait_ms?: number | undefined;
   /** The subscriber has switched from another agent, and wants to know which apps to request first. */
@@ -75,6 +82,7 @@ export interface AppReply<Part> {
 }
 
 export interface AgentStatus {
+  /** Increases when the region is restored from a backup, so that older data can be rejected. Routers send 0. */
   readonly generation: number;
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
@@ -140,17 +148,21 @@ export interface KnownPlace {
 /** An app's state in one region, as an agent of that region sends it. */
 export interface RegionPart {
   readonly generation: number;
-  /** Null if the region does not have the app. */
+  /** Whether the app is serving or on standby. Null if the region does not have the app. */
   readonly class: PlacementClass | null;
   readonly machines: readonly InstanceRow[];
+  /** The machines' workers that are down. */
   readonly hosts?: DownWorkers;
+  /** The machines that are moving to or from another region, so that a subscriber lists each only once. */
   readonly moves?: Moves;
+  /** Other reasons to avoid machines, such as a drain or an expired lease. */
   readonly out?: Out;
   /**
    * The address that each worker's agent advertises, if one of its machines has a different address. Sent only with
    * whole rows.
    */
   readonly nodes?: Readonly<Record<string, string>>;
+  /** The number of machines omitted because the app is too large. */
   readonly left_out?: number;
   /** The app is beyond the region's limits, so its rows lack their long values. */
   readonly shortened?: true;
@@ -168,6 +180,7 @@ export interface FleetPart {
   readonly missing: readonly Missing[];
   /** The router's map is incomplete, so the app may run in further regions. */
   readonly blind?: true;
+  /** Other spellings of the app's name, for case-insensitive lookups. */
   readonly names?: Spellings;
   /** As in a `RegionPart`. */
   readonly short?: true;

@@ -34,14 +34,20 @@ export function hasAge(part: AnyPart): boolean {
   return "regions" in part ? part.regions.some(({ ageMs }) => ageMs > 0) : part.age_ms !== undefined;
 }
 
-/** Reduces a row to `columns`, plus the columns that hold worker names, which are the keys of `hosts`. */
+/**
+ * Reduces a row to `columns`. `hosts` lists the workers that are down under the column that names them, as in
+ * `{ worker: { "iad-2": "dead" } }`. Those columns are kept too, so that a subscriber can match rows to that list.
+ */
 export function shortRecord(row: MachineRow, columns: Columns, hosts: RegionMachines["hosts"] = {}): MachineRow {
   const record: Record<string, unknown> = {};
   for (const name in row) if (columns.has(name.toLowerCase()) || Object.hasOwn(hosts, name)) record[name] = row[name];
   return record;
 }
 
-/** A machine that is moving between regions has a note, which may hold a copy of its row. This reduces those copies. */
+/**
+ * For each machine that is moving between regions, `moves` has a note with the other region, the move's progress, and
+ * sometimes a copy of the machine's row. This reduces those copies to short records.
+ */
 export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">>(region: T, columns: Columns): T {
   if (region.moves === undefined) return region;
   const notes = Object.entries(region.moves).map(([id, note]): [string, Moves[string]] => [

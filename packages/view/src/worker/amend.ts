@@ -28,23 +28,18 @@ export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionP
 /** Applies the worker's own writes and deletions, except to machines that another worker has claimed. */
 function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: LocalKnowledge): RegionPart {
   if (own === undefined) return relayed;
-  const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
+  const locallyWrittenRowsIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
     new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
-  const relayedRows = writtenIn(relayed);
-  const ownRows = writtenIn(own);
-  // The keys of `hosts` are the columns in which a row names its worker.
+  const relayedRows = locallyWrittenRowsIn(relayed);
+  const ownRows = locallyWrittenRowsIn(own);
+  // `hosts` looks like `{ worker: { "iad-2": "dead" } }`. Its keys are the columns in which a row names its worker.
   const workerColumns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
-  // A machine without a relayed row is new, and a machine without an own row is one that the worker has deleted.
   const needsLocalWrite = (id: string): boolean => {
     const relayedRow = relayedRows.get(id);
-    const ownRow = ownRows.get(id);
-    if (relayedRow === undefined) return true;
-    const isClaimedByOther = workerColumns.some((column) => {
-      const ownerInRegion = relayedRow[column];
-      const ownerHere = ownRow?.[column] ?? worker;
-      return Boolean(ownerInRegion) && ownerInRegion !== ownerHere;
-    });
-    return !isClaimedByOther && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
+    if (relayedRow === undefined) return true; // The region has not heard of this machine.
+    const ownRow = ownRows.get(id); // Undefined if this worker has deleted the machine.
+    const isTakenOver = workerColumns.some((column) => isOtherOwner(relayedRow[column], ownRow?.[column] ?? worker));
+    return !isTakenOver && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
   };
   const unreplicated = new Set([...relayedRows.keys(), ...ownRows.keys()].filter(needsLocalWrite));
   if (unreplicated.size === 0) return relayed;
@@ -58,10 +53,11 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
   return { ...relayed, class: own.class === "serving" ? own.class : relayed.class, machines };
 }
 
-/**
- * Removes this worker from those that are down, and uses its own view of its registrars' leases. Its machines stay
- * hidden if either side knows of an exclusion, such as a drain.
- */
+function isOtherOwner(ownerInRegion: unknown, ownerInOwnReplica: unknown): boolean {
+  return Boolean(ownerInRegion) && ownerInRegion !== ownerInOwnReplica;
+}
+
+/** Removes this worker from those that are down, unless either side knows of an exclusion, such as a drain. */
 function withThisWorkerUp(relayed: RegionPart, { worker, own }: LocalKnowledge): RegionPart {
   // `hosts` lists the workers that are down, by column. `out` has the other reasons for which machines are hidden.
   const { hosts = {}, out = {} } = relayed;
@@ -69,15 +65,21 @@ function withThisWorkerUp(relayed: RegionPart, { worker, own }: LocalKnowledge):
   const isExcluded = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
   if (out.drained === true || isExcluded(relayed) || isExcluded(own)) return relayed;
   const otherDownWorkers = Object.entries(hosts).map(([column, down]) => [column, withoutKey(down, worker)] as const);
-  const withWorkerUp = { ...relayed, hosts: Object.fromEntries(otherDownWorkers) };
+  return withOwnLeases({ ...relayed, hosts: Object.fromEntries(otherDownWorkers) }, worker, own);
+}
 
-  // Registrars with an expired lease are listed by a prefix that starts with their worker's name.
+/**
+ * A registrar is a process that registers machines under a lease. `out.registrars` lists those whose lease has expired,
+ * as `WORKER/SOURCE/`. For this worker's registrars, its own list replaces the region's.
+ */
+function withOwnLeases(relayed: RegionPart, worker: string, own: RegionPart | undefined): RegionPart {
+  const { out = {} } = relayed;
   const isOnThisWorker = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
   const expiredInRegion = out.registrars ?? [];
   const expiredHere = (own?.out?.registrars ?? []).filter(isOnThisWorker);
-  if (expiredInRegion.length === 0 && expiredHere.length === 0) return withWorkerUp;
+  if (expiredInRegion.length === 0 && expiredHere.length === 0) return relayed;
   const registrars = [...expiredInRegion.filter((it) => !isOnThisWorker(it)), ...expiredHere];
-  return { ...withWorkerUp, out: { ...out, registrars } };
+  return { ...relayed, out: { ...out, registrars } };
 }
 
 /**

@@ -66,7 +66,7 @@ export class BorrowedRegion {
     this.#options = options;
     options.own.onChanged((app) => {
       const concernsWholeReplica = app === undefined;
-      if (concernsWholeReplica) this.#check();
+      if (concernsWholeReplica) this.#reconcile();
     });
   }
 
@@ -87,7 +87,7 @@ export class BorrowedRegion {
   hold(app: string): void {
     this.#holders.set(app, (this.#holders.get(app) ?? 0) + 1);
     const isCheckScheduled = this.#cancelCheck !== undefined;
-    if (!isCheckScheduled) this.#check(); // This opens the link if the replica has been stale for long enough.
+    if (!isCheckScheduled) this.#reconcile(); // This opens the link if the replica has been stale for long enough.
     if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
     this.#link.follow(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
@@ -123,9 +123,9 @@ export class BorrowedRegion {
     // The region may not know that this worker is running, or what it has written lately, so `amended` adds both.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
-    const keptMs = status === "kept" ? this.#borrowedAgeMs(app, nowMs) : 0;
+    const borrowedStaleMs = status === "kept" ? this.#borrowedAgeMs(app, nowMs) : 0;
     const usesStaleReplica = part !== relayed; // `amended` returns its input if it has nothing to add.
-    const staleMs = Math.max(keptMs, usesStaleReplica ? this.#replicaStaleMs : 0);
+    const staleMs = Math.max(borrowedStaleMs, usesStaleReplica ? this.#replicaStaleMs : 0);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, entry, own.name) };
   }
 
@@ -140,7 +140,12 @@ export class BorrowedRegion {
   }
 
   /** Opens or closes the link, and updates each app's status. It reschedules itself while the replica is stale. */
-  #check(): void {
+  #reconcile(): void {
+    this.#updateLinkAndTimer();
+    this.#updateAllApps();
+  }
+
+  #updateLinkAndTimer(): void {
     const { clock, viewConfig } = this.#options;
     const staleMs = this.#isClosed ? 0 : this.#replicaStaleMs;
     this.#cancelCheck?.();
@@ -149,11 +154,14 @@ export class BorrowedRegion {
       this.#link?.close();
       this.#link = undefined;
     } else {
-      this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#check());
-      if (this.#link === undefined && staleMs >= viewConfig.borrowAfterMs) this.#link = this.#open();
+      this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#reconcile());
+      if (this.#link === undefined && staleMs >= viewConfig.borrowAfterMs) this.#link = this.#openLink();
     }
-    // Subscribe only once a router is current, so that a region with two stale halves adds no subscriptions to the
-    // routers.
+  }
+
+  #updateAllApps(): void {
+    // Subscribe only once a router reaches an agent that is current. If a partition has left both halves of the region
+    // stale, subscriptions would only add load to the routers.
     if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, WHOLE_ROWS);
     const wasExcluded = this.#isExcluded;
     this.#isExcluded = this.#isExcludedNow();
@@ -173,7 +181,7 @@ export class BorrowedRegion {
     return excluded.some((name) => name === this.#options.own.worker || name === WHOLE_REGION);
   }
 
-  #open(): RegionLink {
+  #openLink(): RegionLink {
     const link = createRelayLink(this.#options.own.name, this.#options);
     link.mirror.onChanged((app) => {
       this.#updateStatus(app);
@@ -214,6 +222,7 @@ export class BorrowedRegion {
     return isBetterThanReplica && this.#statuses.has(app) ? "kept" : undefined;
   }
 
+  /** The greater of two delays: this worker's behind the region's agent, and that agent's behind its region. */
   #borrowedAgeMs(app: string, nowMs: number): number {
     const link = this.#link;
     const entry = link?.mirror.get(app);

@@ -1,7 +1,8 @@
 /**
- * Merges a router's new state of an app with the state that a worker already has. A router that has just started may
- * know less than the worker that switches to it. The worker therefore keeps its last known machines in the regions for
- * which the router has none.
+ * Keeps a worker from losing machines when it switches to a router that knows less. Suppose that fra is unreachable,
+ * and the worker still serves fra's last known machines of `shop`. A router that has just started has never seen them,
+ * so its state of `shop` (`next`) lacks them. The worker copies them from the state that it had (`before.part`), and
+ * marks them as stale.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { FleetPart } from "../wire/messages.js";
@@ -39,6 +40,8 @@ function asCarriedOver(
   const wasCarriedOver = previous.ageMaxMs !== undefined;
   if (before.isOfSameAgent && !wasCarriedOver) return undefined;
 
+  // A router lists the regions that it cannot reach as `missing`. If it knows all regions, and mentions this one
+  // nowhere, the app no longer runs there.
   const missingReason = next.missing.find(({ region }) => region === previous.region)?.reason;
   const hasAppLeftRegion = missingReason === undefined && next.blind !== true;
   if (hasAppLeftRegion) return undefined;

@@ -48,6 +48,7 @@ export function otherRegions(
   const staleReason = link.whyStale(entry, nowMs);
   const isLive = staleReason === undefined;
 
+  // Case 1: no usable state.
   // Endpoint lists need only some columns, so the cached state may be unusable for a caller that needs whole rows. That
   // caller waits until `rowsUntilMs`. With nothing to wait for, the deadline is `NOT_AWAITED`, which has always passed.
   const waitMs = 2 * viewConfig.firstReplyMs;
@@ -62,22 +63,25 @@ export function otherRegions(
   }
 
   const isRouterMapComplete = part.blind !== true;
+  // Case 2: a router is sending changes.
   if (isLive) {
     const { regions, expiresAtMs } = withPresentAges(part, entry.atMs, need, nowMs);
     const liveAge = fleetAgeOf(mirror, entry);
     return { regions, missing: part.missing, isWhole: isRouterMapComplete, expiresAtMs, liveAge };
   }
 
-  const silentMs = mirror.ageMs(entry, nowMs);
-  if (silentMs > keepMs) return allMissing(staleReason);
+  // Cases 3 and 4: the changes have stopped. The app may have spread since, so "all others" are missing in both.
+  const sinceConfirmedMs = mirror.ageMs(entry, nowMs);
+  if (sinceConfirmedMs > keepMs) return allMissing(staleReason);
   const lastKnown = withPresentAges(part, entry.atMs, need, nowMs);
   const regions = lastKnown.regions.map((region): PlacedRegion => {
     if (!hasRows(region)) return region;
-    const regionsExtraLagMs = mirror.slowerMs(region.region);
-    const ageMs = Math.max(silentMs + regionsExtraLagMs, region.ageMs);
+    // If the router's own link to this region was slow, the region's data is older by that much.
+    const extraLagMs = mirror.slowerMs(region.region);
+    const ageMs = Math.max(sinceConfirmedMs + extraLagMs, region.ageMs);
     return { ...region, grade: "stale", source: "kept", ageMs, note: staleReason };
   });
-  const expiresAtMs = Math.min(lastKnown.expiresAtMs, whenTooOld(silentMs, keepMs, nowMs));
+  const expiresAtMs = Math.min(lastKnown.expiresAtMs, whenTooOld(sinceConfirmedMs, keepMs, nowMs));
   return { ...allMissing(staleReason), regions, expiresAtMs, expectsNoOtherRegion: isRouterMapComplete };
 }
 

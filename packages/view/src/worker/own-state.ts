@@ -14,6 +14,7 @@ import type { OwnRegion } from "./own-region.js";
  * What the worker's own region contributes. If `failure` is set, the region may have more machines than `here` lists.
  */
 export interface OwnRegionState {
+  /** The region's entry in the lookup result, with its machines. Undefined if the app was not found here. */
   readonly here?: PlacedRegion | undefined;
   readonly failure?: string;
   /** The app has just been requested from a router, and callers should wait for it. */
@@ -28,12 +29,12 @@ const CATCHING_UP_NOTE = "this agent has not caught up with its region";
 /** `need` says whether the caller needs whole rows, and must therefore be told if they were shortened. */
 export function ownRegionState(replica: OwnRegion, borrowed: BorrowedRegion, app: string, need: Need): OwnRegionState {
   if (borrowed.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
-  const reply = replica.replyOf(app);
-  const borrowedState = borrowed.replacementFor(app, reply.part);
-  const { part, staleMs } = borrowedState ?? { part: reply.part, staleMs: replica.staleMs?.() ?? 0 };
-  if (part === undefined) return { failure: reply.failure ?? "" };
+  const fromReplica = replica.replyOf(app);
+  const fromRouter = borrowed.replacementFor(app, fromReplica.part);
+  const { part, staleMs } = fromRouter ?? { part: fromReplica.part, staleMs: replica.staleMs?.() ?? 0 };
+  if (part === undefined) return { failure: fromReplica.failure ?? "" };
   const here = placedHere(replica.name, partFor(need, part), staleMs);
-  const liveAge = borrowedState?.ageMs;
+  const liveAge = fromRouter?.ageMs;
   return staleMs > 0 ? { here, liveAge, failure: STALE_REPLICA_NOTE } : { here, liveAge };
 }
 
@@ -45,7 +46,8 @@ export function placedHere(region: string, part: RegionPart, staleMs: number): P
   if (part.class === null) return undefined;
   const { machines: instances, ...more } = machinesIn(part);
   const ageMs = Math.max(part.age_ms ?? 0, staleMs);
+  const contents = { source: "region" as const, instances, ...more };
+  if (ageMs === 0) return { region, class: part.class, grade: "live", ageMs, ...contents };
   const note = staleMs > 0 ? STALE_REPLICA_NOTE : CATCHING_UP_NOTE;
-  const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note } as const);
-  return { region, class: part.class, ...age, source: "region", instances, ...more };
+  return { region, class: part.class, grade: "stale", ageMs, note, ...contents };
 }

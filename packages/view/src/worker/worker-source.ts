@@ -8,7 +8,7 @@
  * When the replica or the router reports a change, the source notifies the view, which then composes the app again.
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
-import { AS_MINORITY, isWhole, joinSpellings, type Location, nearestFirst, type PlacedRegion } from "@patina/placement";
+import { AS_MINORITY, joinSpellings, type Location, nearestFirst, type PlacedRegion } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
@@ -20,6 +20,7 @@ import { ageAt } from "../sources/ages.js";
 import { BorrowedRegion, CHECK_EVERY_MS } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";
 import { carryOver } from "./carry-over.js";
+import { combineRegions } from "./combine-regions.js";
 import { allMissing, otherRegions, type OtherRegions } from "./other-regions.js";
 import { ownRegionState, type OwnRegionState } from "./own-state.js";
 
@@ -88,18 +89,19 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * Returns the fields that mark the worker's own region as lost or as a minority, while the worker is cut off from
-   * most of it. An empty result leaves the region unmarked.
+   * Decides how a worker that reaches less than half of its region marks that region in lookups:
+   * - `lost`: clients should prefer other regions.
+   * - `minority`: the routers tell the worker which hosts are running (a "roll call"), so its lists are still valid.
+   * - No mark, which is also the result for a worker that is not cut off.
    */
   ownContact(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
     // If a router reaches a current agent, the region is intact, and usually only this host's gossip port is blocked.
     if (this.borrowed.isCurrent && own.reachesNoPeer?.() !== true) return {};
-    // The routers' roll call tells the worker which hosts are running, so the region keeps its rank.
     if (!this.borrowed.isCurrent && own.hasRollCall?.() === true) return AS_MINORITY;
     // If no router is reachable either, it is more likely that the worker is isolated than that the region is lost.
     if (!hearsRouter) return {};
-    return clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
+    return clock.monotonicMs() >= this.#ownRegionLostAtMs ? { contact: "lost" } : {};
   }
 
   /** Explains why a worker that knows no router cannot answer for other regions. */
@@ -110,7 +112,7 @@ export class WorkerSource implements ViewSource {
   }
 
   /** When a worker that is cut off starts to treat its own region as lost. Infinity while it is not cut off. */
-  get #lostAtMs(): number {
+  get #ownRegionLostAtMs(): number {
     const { own, linkConfig } = this.#options;
     return (own.cutOffSinceMs?.() ?? Infinity) + linkConfig.lostAfterMs;
   }
@@ -171,20 +173,8 @@ export class WorkerSource implements ViewSource {
     // A `liveAge` computes how far a connection to a router lags. It is set only for data that is arriving that way.
     const { here, failure, isPending: isOwnPending = false, liveAge: ownLiveAge } = this.own(app, need);
     const hearsRouter = others.liveAge !== undefined;
-    const lostAtMs = hearsRouter ? this.#lostAtMs : Infinity;
-    const contactFields = this.ownContact(hearsRouter);
-    const unsorted = here === undefined ? [...others.regions] : [{ ...here, ...contactFields }, ...others.regions];
-    const reported = nearestFirst(unsorted, own.name, (region) => this.regions.get(region));
-    // A machine that moves between regions has a row in both for a while. Without a router, the absence of one of these
-    // regions does not prove that the machine is gone, so the copy in the other stays listed.
-    const regions = hearsRouter ? reported : reported.map(withTrustedCopies);
-
-    const missing = [...others.missing];
-    if (failure !== undefined) missing.unshift({ region: own.name, reason: failure });
-    const knowsWhereAppMayRun = others.isWhole === true;
-    const complete = knowsWhereAppMayRun && missing.length === 0 && regions.every(isWhole);
-    const resultIfEmpty = complete ? "absent" : "unknown";
-    const result = regions.length > 0 ? "found" : resultIfEmpty;
+    const lostAtMs = hearsRouter ? this.#ownRegionLostAtMs : Infinity;
+    const regions = this.#listRegions(here, others.regions, hearsRouter);
 
     // An app that runs only in this region does not age with the link to the router.
     const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
@@ -195,9 +185,9 @@ export class WorkerSource implements ViewSource {
     if (isOwnPending) expiresAtMs = Math.min(expiresAtMs, nowMs + CHECK_EVERY_MS);
     if (nowMs < lostAtMs) expiresAtMs = Math.min(expiresAtMs, lostAtMs);
     return {
-      placement: { app, result, complete, regions, missing },
+      placement: combineRegions(app, regions, { name: own.name, failure }, others),
       isPending: isOwnPending || others.isPending === true,
-      hasPartialMap: !knowsWhereAppMayRun,
+      hasPartialMap: others.isWhole !== true, // The app may run in regions that this worker does not know about.
       expectsNoOtherRegion: others.expectsNoOtherRegion,
       names: joinSpellings(own.spellingsOf(app), entry?.part?.names),
       expiresAtMs,
@@ -216,6 +206,16 @@ export class WorkerSource implements ViewSource {
   close(): void {
     this.link.close();
     this.borrowed.close();
+  }
+
+  /** The regions that have the app, with the nearest first. `here` is the own region, if it is among them. */
+  #listRegions(here: PlacedRegion | undefined, others: readonly PlacedRegion[], hearsRouter: boolean) {
+    const contactFields = this.ownContact(hearsRouter);
+    const unsorted = here === undefined ? [...others] : [{ ...here, ...contactFields }, ...others];
+    const sorted = nearestFirst(unsorted, this.#options.own.name, (region) => this.regions.get(region));
+    // A machine that moves between regions has a row in both for a while. Without a router, the absence of one of these
+    // regions does not prove that the machine is gone, so the copy in the other stays listed.
+    return hearsRouter ? sorted : sorted.map(withTrustedCopies);
   }
 
   #otherRegions(entry: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {

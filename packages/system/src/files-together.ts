@@ -70,8 +70,8 @@ class Swap {
       for (const { name, text, secret } of files)
         writeInPlaceOf(join(this.#dir, name), this.#swapPath("new", name), text, { secret });
       // Steps 3 and 4.
-      for (const { name } of files) this.#link(this.#throughCurrent(name), join(this.#dir, name));
-      this.#link("new", this.#swapPath("current"));
+      for (const { name } of files) this.#replaceWithLink(this.#throughCurrent(name), join(this.#dir, name));
+      this.#replaceWithLink("new", this.#swapPath("current"));
       return true;
     } finally {
       this.dismantle();
@@ -119,20 +119,22 @@ class Swap {
     else removeDurably(path); // The file did not exist before, and step 4 has not happened.
   }
 
-  /** `savedTarget` is the target of the link's copy in `old`. */
+  /** Puts back a link such as `member.key → /vault/key`. `savedTarget` is the target of the link's copy in `old`. */
   #restoreOperatorLink(name: string, savedTarget: string): void {
     const hasSwitched = linkTextOf(this.#swapPath("current")) === "new";
     if (hasSwitched) {
-      // Writing to the copied link updates the operator's file, which gets the new file's owner and mode as they are.
+      // `/vault/key` still has the old content, so update it through the saved link. It copies its owner and mode from
+      // `newFile`, which got the right ones in step 2. `secret: false` leaves that mode as it is.
       const newFile = this.#swapPath("current", name);
-      writeInPlaceOf(newFile, this.#swapPath("old", name), readFileSync(newFile, "utf8"), { secret: false });
+      const savedLink = this.#swapPath("old", name);
+      writeInPlaceOf(newFile, savedLink, readFileSync(newFile, "utf8"), { secret: false });
     }
     const originalTarget = isAbsolute(savedTarget) ? savedTarget : savedTarget.slice(UP.length);
-    this.#link(originalTarget, join(this.#dir, name));
+    this.#replaceWithLink(originalTarget, join(this.#dir, name));
   }
 
   /** Atomically replaces `path` with a symbolic link to `target`. */
-  #link(target: string, path: string): void {
+  #replaceWithLink(target: string, path: string): void {
     const temporaryLink = this.#swapPath("link");
     removeDurably(temporaryLink);
     symlinkSync(target, temporaryLink);

@@ -38,15 +38,17 @@ export function hostAuthorities(): SecureContext {
 /** Returns the host's CAs as PEM, for a client that needs its own TLS context because it presents a certificate. */
 export function hostCertificates(): string[] {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
-  const files = [
-    ...(extra ? [extra] : []),
-    ...(bundle ? [bundle] : BUNDLES),
-    ...(dirs ? dirs.split(delimiter) : DIRECTORIES).flatMap(filesIn),
-  ];
-  // Most certificates are in several files, with different line breaks.
-  const certificates = [...rootCertificates, ...files.flatMap(certificatesIn)];
-  const distinct = new Map(certificates.map((pem) => [pem.replaceAll(/\s/g, ""), pem]));
-  return [...distinct.values()];
+  const extraFiles = extra ? [extra] : [];
+  const bundleFiles = bundle ? [bundle] : BUNDLES;
+  const directories = dirs ? dirs.split(delimiter) : DIRECTORIES;
+  const files = [...extraFiles, ...bundleFiles, ...directories.flatMap(filesIn)];
+  return withoutDuplicates([...rootCertificates, ...files.flatMap(certificatesIn)]);
+}
+
+/** Most certificates are in several files, with different line breaks, so whitespace is ignored. */
+function withoutDuplicates(certificates: readonly string[]): string[] {
+  const byContent = new Map(certificates.map((pem) => [pem.replaceAll(/\s/g, ""), pem]));
+  return [...byContent.values()];
 }
 
 function filesIn(dir: string): string[] {

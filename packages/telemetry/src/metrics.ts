@@ -21,6 +21,7 @@ export interface MetricsSources extends ReplicaSources {
 
 export class AgentMetrics {
   readonly registry = new Registry();
+  /** Records an HTTP request that the agent has answered. */
   readonly onAnswered = watchRequests(this.registry);
   // A `Tally` is a counter with one label that is cheap enough for frequent events.
   readonly #inputs = new Tally(
@@ -63,12 +64,12 @@ export class AgentMetrics {
     "patina_divergence_total",
     "Peers with the same versions but different rows. Must stay 0.",
   );
-  readonly #fenced = this.#counter(
+  readonly #writesByFormerOwners = this.#counter(
     "patina_fenced_writes_total",
     "Writes rejected because the row had a new owner, by writer: self or other.",
     "writer",
   );
-  readonly #refused = this.#counter(
+  readonly #refusedPeerTraffic = this.#counter(
     "patina_refused_total",
     "Datagrams and streams that no member of this cluster can have sent or opened, by transport and reason.",
     "transport",
@@ -79,7 +80,7 @@ export class AgentMetrics {
     "HTTP requests refused because of their sender, by code.",
     "code",
   );
-  readonly #doubtful = this.#counter(
+  readonly #rowsClaimedTwice = this.#counter(
     "patina_doubtful_rows_total",
     "Rows that two workers claimed at the same time, since the start.",
   );
@@ -104,8 +105,8 @@ export class AgentMetrics {
     addProcessGauges(this.registry);
     // Start these series at 0, so that they exist before their first event.
     this.#divergence.inc(0);
-    this.#doubtful.inc(0);
-    for (const writer of ["self", "other"]) this.#fenced.inc({ writer }, 0);
+    this.#rowsClaimedTwice.inc(0);
+    for (const writer of ["self", "other"]) this.#writesByFormerOwners.inc({ writer }, 0);
   }
 
   /** Counts one step of the replication state machine: an input, and the actions (effects) that it has caused. */
@@ -113,7 +114,7 @@ export class AgentMetrics {
     this.#inputs.add(input.kind);
     if (input.kind === "refused") {
       const { transport, reason, times } = input;
-      this.#refused.inc({ transport, reason }, times);
+      this.#refusedPeerTraffic.inc({ transport, reason }, times);
     }
     for (const effect of effects) {
       this.#effects.add(effect.kind);
@@ -158,7 +159,11 @@ export class AgentMetrics {
     });
   }
 
-  /** `severities` lists every possible finding, and `found` returns the current ones. */
+  /**
+   * Exports the agent's health warnings, which the metrics call both "faults" and "findings". `severities` lists every
+   * possible warning, and `found` returns the active ones. The first gauge has a 0 or 1 for every warning, and the
+   * second has only the active warnings, with their severity.
+   */
   watchFindings(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",
@@ -184,11 +189,11 @@ export class AgentMetrics {
   #onEvent(event: AgentEvent): void {
     this.#events.add(event.kind);
     if (event.kind === "refused" && event.code !== undefined) {
-      this.#refused.inc({ transport: "stream", reason: event.code });
+      this.#refusedPeerTraffic.inc({ transport: "stream", reason: event.code });
     }
     if (event.kind === "divergence") this.#divergence.inc();
-    if (event.kind === "fenced") this.#fenced.inc({ writer: event.isOurs ? "self" : "other" });
-    if (event.kind === "doubtful") this.#doubtful.inc();
+    if (event.kind === "fenced") this.#writesByFormerOwners.inc({ writer: event.isOurs ? "self" : "other" });
+    if (event.kind === "doubtful") this.#rowsClaimedTwice.inc();
     if (event.kind === "changed") this.#rows.add(event.source, event.rows.length);
   }
 

@@ -47,8 +47,9 @@ export interface Composed {
   /** When the snapshot has to be rebuilt even if nothing changes, for example because a wait times out. */
   readonly expiresAtMs: number;
   /**
-   * How far out of date the data may be now, in all regions or in the given ones. Late workers, whose changes have not
-   * all reached the sending agent, are ignored in the regions in `withoutLate`.
+   * How far out of date the data may be now, in all regions or in the given ones. A worker is "late" if its changes
+   * have not all reached the agent that sends its region's data. One worker that is 30 s late makes its region 30 s
+   * old, unless the region is listed in `withoutLate`.
    */
   readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
 }
@@ -101,9 +102,9 @@ export class AppSnapshot implements Composed {
   readonly #owner: SnapshotOwner;
   readonly #rules: EndpointRules;
   /** The source's function for the age of its data, which takes the same arguments as `ageMs`. */
-  #ageMs: Composed["ageMs"];
+  #sourceAgeMs: Composed["ageMs"];
   /** Set once the app has changed, to the time up to which this snapshot includes every change. */
-  #currentAtMs: number | undefined;
+  #completeUntilMs: number | undefined;
 
   constructor(composed: Composed, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
     this.#owner = owner;
@@ -114,7 +115,7 @@ export class AppSnapshot implements Composed {
     this.expectsNoOtherRegion = composed.expectsNoOtherRegion;
     this.names = composed.names;
     this.expiresAtMs = composed.expiresAtMs;
-    this.#ageMs = composed.ageMs;
+    this.#sourceAgeMs = composed.ageMs;
     this.madeMs = madeMs;
   }
 
@@ -123,8 +124,10 @@ export class AppSnapshot implements Composed {
    * `withoutLate`, the delay of late workers is left out.
    */
   ageMs(nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]): number {
-    const ageMs = this.#ageMs(nowMs, regions, withoutLate);
-    return this.#currentAtMs === undefined ? ageMs : Math.max(ageMs, Math.ceil(nowMs - this.#currentAtMs));
+    const sourceAgeMs = this.#sourceAgeMs(nowMs, regions, withoutLate);
+    if (this.#completeUntilMs === undefined) return sourceAgeMs;
+    const outdatedForMs = Math.ceil(nowMs - this.#completeUntilMs);
+    return Math.max(sourceAgeMs, outdatedForMs);
   }
 
   /**
@@ -148,8 +151,10 @@ export class AppSnapshot implements Composed {
    * Call it when the app has changed, but this snapshot will still be served for a moment. Its age grows from then on.
    */
   beginAgeing(nowMs: number): void {
-    // An empty list of regions gives only the age of the links over which the data arrives.
-    this.#currentAtMs ??= nowMs - this.#ageMs(nowMs, []);
+    if (this.#completeUntilMs !== undefined) return;
+    // An empty list of regions gives only the delay of the connections over which the data arrives.
+    const connectionDelayMs = this.#sourceAgeMs(nowMs, []);
+    this.#completeUntilMs = nowMs - connectionDelayMs;
   }
 
   /** Computes the endpoint list. This evaluates every machine, so it is done on demand rather than for each change. */
@@ -198,8 +203,8 @@ export class AppSnapshot implements Composed {
     const differsInColumns = patchOf(this.placement, later.placement, columns) !== undefined;
     if (differsInColumns) return false;
     this.placement = later.placement;
-    this.#ageMs = later.ageMs;
-    this.#currentAtMs = undefined;
+    this.#sourceAgeMs = later.ageMs;
+    this.#completeUntilMs = undefined;
     return true;
   }
 }

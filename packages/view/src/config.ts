@@ -2,6 +2,9 @@
  * The timeouts and limits of links and views. A link is the connection over which a router subscribes to apps in a
  * region, or a worker subscribes at a router. It reads from one agent, its primary, and switches to another if that
  * agent fails. A view is an agent's in-memory cache of the apps that it subscribes to.
+ *
+ * Workers are the hosts that run an app's instances (machines). Routers are the global agents that index which regions
+ * run each app. An agent is "stale" if its replica of its cluster's database may lack recent changes.
  */
 
 export interface LinkConfig {
@@ -47,8 +50,8 @@ export interface LinkConfig {
    */
   readonly compareEveryMs: number;
   /**
-   * How long the machines from before a restore stay listed. The index may learn of a restored region before the link
-   * reaches it.
+   * After a region is restored from a backup, how long its previously cached machines stay listed. A router may learn
+   * of the restore from its index before its link has fetched the restored machines.
    */
   readonly handoverMs: number;
   /**
@@ -93,9 +96,9 @@ export const routerLinkConfig: LinkConfig = {
   pingEveryMs: 500,
   idlePingEveryMs: undefined,
   askTimeoutMs: 1500,
-  // This is long enough for every router to notice a dead region, so its death does not make all workers switch
-  // routers. It is short enough for a worker to leave a router with a broken link before that router declares the
-  // region lost.
+  // Workers prefer the router that reaches the most regions. When a region dies, all routers must have time to notice,
+  // or all workers would switch to one that has not noticed yet. But when only one router's connection breaks, its
+  // workers must leave before it declares the region lost, so this is less than `lostAfterMs`.
   compareEveryMs: 6000,
 };
 

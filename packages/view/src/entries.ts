@@ -40,19 +40,19 @@ export class Entries {
   /** Watched entries whose snapshots can expire, at which point their listeners have to be notified. */
   readonly #expiring = new Set<Entry>();
   #cancelSweep: Cancel | undefined;
-  #size = 0;
+  #appCount = 0;
   #sweeps = 0;
 
   constructor(options: ViewOptions) {
     this.#options = options;
     options.source.onChanged((app, kind) =>
-      app === undefined ? this.#invalidateUnknown() : this.#onChanged(app, kind),
+      app === undefined ? this.#onIndexReliabilityChanged() : this.#onChanged(app, kind),
     );
   }
 
   /** The number of subscribed apps, including unknown names. */
   get size(): number {
-    return this.#size;
+    return this.#appCount;
   }
 
   /** The highest need for which the app has an entry, or undefined if it is not subscribed. */
@@ -69,7 +69,7 @@ export class Entries {
     const entry = new Entry(app, need, clock.monotonicMs(), this.#refresh);
     this.#entries[need].set(app, entry);
     source.want(app, this.highestNeed(app));
-    this.#classify(entry, source.isKnown(app));
+    this.#updateTrackingSets(entry, source.isKnown(app));
     this.#cancelSweep ??= clock.after(SWEEP_EVERY_MS, () => this.#sweep());
     return entry;
   }
@@ -77,7 +77,7 @@ export class Entries {
   buildSnapshot(entry: Entry): AppSnapshot {
     const { clock, source } = this.#options;
     const snapshot = entry.compose(source, clock.monotonicMs());
-    this.#classify(entry, snapshot.placement.regions.length > 0 || source.isKnown(entry.app));
+    this.#updateTrackingSets(entry, snapshot.placement.regions.length > 0 || source.isKnown(entry.app));
     return snapshot;
   }
 
@@ -87,12 +87,12 @@ export class Entries {
     const uniqueListener = (): void => listener();
     entry.listeners ??= new Set();
     entry.listeners.add(uniqueListener);
-    this.#classify(entry, entry.isKnown);
+    this.#updateTrackingSets(entry, entry.isKnown);
     return () => {
       entry.listeners?.delete(uniqueListener);
       if (entry.listeners?.size === 0) entry.listeners = undefined;
       entry.askedMs = this.#options.clock.monotonicMs();
-      this.#classify(entry, entry.isKnown);
+      this.#updateTrackingSets(entry, entry.isKnown);
     };
   }
 
@@ -100,43 +100,45 @@ export class Entries {
     this.#cancelSweep?.();
   }
 
-  /** Validates a new app's name, and counts the app in `#size`. A full view drops unknown names first. */
+  /** Validates a new app's name, and counts the app in `#appCount`. A full view drops unknown names first. */
   #admitNewApp(app: string): void {
     const { config } = this.#options;
     const problem = appNameProblem(app);
     if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
     if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
-    if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
+    if (this.#appCount >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
     // This may take one round per level of detail, because an app counts until its last entry has been dropped.
-    for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--)
+    for (let left = NEEDS.length; left > 0 && this.#appCount >= config.appsMax; left--)
       this.#dropOldest(this.#allEntries());
-    if (this.#size >= config.appsMax)
+    if (this.#appCount >= config.appsMax)
       throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });
-    this.#size++;
+    this.#appCount++;
   }
 
   /** Adds the entry to `#unknown` and `#expiring`, or removes it, according to its present state. */
-  #classify(entry: Entry, isKnown: boolean): void {
+  #updateTrackingSets(entry: Entry, isKnown: boolean): void {
     entry.isKnown = isKnown;
-    if (isKnown || entry.listeners !== undefined) this.#unknown.delete(entry);
-    else this.#unknown.add(entry);
-    if (entry.listeners !== undefined && entry.snapshot?.expiresAtMs !== Infinity) this.#expiring.add(entry);
+    const isWatched = entry.listeners !== undefined;
+    const mayExpire = entry.snapshot?.expiresAtMs !== Infinity;
+    if (!isKnown && !isWatched) this.#unknown.add(entry);
+    else this.#unknown.delete(entry);
+    if (isWatched && mayExpire) this.#expiring.add(entry);
     else this.#expiring.delete(entry);
   }
 
   #onChanged(app: string, kind?: AppChangeKind): void {
     for (const need of NEEDS) {
       const entry = this.#entries[need].get(app);
-      if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
+      if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#updateTrackingSets(entry, true);
       entry?.invalidate(this.#options.clock.monotonicMs(), kind);
     }
   }
 
   /**
-   * Runs when the source reports a change without an app, which means that its map of apps has become more or less
-   * reliable. That affects the entries for which the map has listed no region, or possibly not all regions.
+   * Runs when the source's index of which regions run each app has become more or less reliable. That can change the
+   * answer for any app that was found in no region, or was looked up while the index was incomplete (`hasPartialMap`).
    */
-  #invalidateUnknown(): void {
+  #onIndexReliabilityChanged(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#allEntries()) {
       const { isKnown, snapshot } = entry;
@@ -154,7 +156,7 @@ export class Entries {
     if (source.machines > config.machinesMax) this.#dropOldest(this.#allEntries());
     this.#sweeps++;
     if (this.#sweeps % IDLE_EVERY_SWEEPS === 0) this.#dropIdle(nowMs);
-    this.#cancelSweep = this.#size === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());
+    this.#cancelSweep = this.#appCount === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());
   }
 
   #dropIdle(nowMs: number): void {
@@ -180,7 +182,7 @@ export class Entries {
     this.#entries[need].delete(app);
     this.#unknown.delete(entry);
     const remainingNeed = this.highestNeed(app);
-    if (remainingNeed === undefined) this.#size--;
+    if (remainingNeed === undefined) this.#appCount--;
     this.#options.source.want(app, remainingNeed);
   }
 

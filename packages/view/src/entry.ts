@@ -51,14 +51,14 @@ export class Entry implements SnapshotOwner {
   /** A snapshot is pending while clients should wait for some region's data, and is ready otherwise. */
   #wasEverReady = false;
   #dependents: SnapshotOwner["dependents"] | undefined;
-  readonly #refresh: (entry: Entry) => void;
+  readonly #requestCompose: (entry: Entry) => void;
 
-  /** `refresh` has to call `compose`. */
+  /** The entry does not keep the data source, so it asks the view through `refresh` to call `compose` with it. */
   constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;
     this.askedMs = nowMs;
-    this.#refresh = refresh;
+    this.#requestCompose = refresh;
   }
 
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
@@ -70,7 +70,7 @@ export class Entry implements SnapshotOwner {
 
   /** Called by `snapshot.recheck`. It leads to `compose`, which renews the outdated snapshot if that is possible. */
   tryToRenew(snapshot: AppSnapshot): void {
-    if (this.#outdated === snapshot) this.#refresh(this);
+    if (this.#outdated === snapshot) this.#requestCompose(this);
   }
 
   /** Caches that were built from the snapshot. Unlike `listeners`, they do not keep the entry from being dropped. */
@@ -99,15 +99,16 @@ export class Entry implements SnapshotOwner {
   /** Builds the app's current snapshot, or reuses the outdated one if no relevant column has changed. */
   compose(source: ViewSource, nowMs: number): AppSnapshot {
     const composed = source.compose(this.app, this.need);
-    // Cached responses also depend on the regions' locations, so the old snapshot is reusable only if those are the
-    // same.
-    const outdated = this.#regions === source.regions ? this.#outdated : undefined;
+    // Cached responses also depend on the regions' locations. `source.regions` is the same object until they change.
+    const hasSameRegions = this.#regions === source.regions;
+    const renewable = hasSameRegions ? this.#outdated : undefined;
     this.#regions = source.regions;
-    const present = this.#withoutNeedlessWait(composed, source);
+    const latest = this.#withoutNeedlessWait(composed, source);
     this.#outdated = undefined;
-    this.#wasEverReady ||= !present.isPending;
-    const isRenewed = outdated?.renew(present, source.columns) === true;
-    this.snapshot = isRenewed ? outdated : new AppSnapshot(present, this, source.rules, nowMs);
+    if (!latest.isPending) this.#wasEverReady = true;
+
+    if (renewable?.renew(latest, source.columns) === true) this.snapshot = renewable;
+    else this.snapshot = new AppSnapshot(latest, this, source.rules, nowMs);
     return this.snapshot;
   }
 
@@ -119,8 +120,8 @@ export class Entry implements SnapshotOwner {
   }
 
   invalidate(nowMs: number, kind: AppChangeKind = "content"): void {
-    // A change of the kind `age` leaves the machines as they are, so dependents may keep serving their copies after it.
-    // They must therefore hear of the next change too, although the snapshot is already invalid by then.
+    // Dependent caches hear of every change, even if the snapshot is already invalid. They may have kept their copies
+    // after the previous change, if that affected only the data's `age` and no machine.
     for (const dependent of this.#dependents ?? []) dependent(kind);
     const { snapshot } = this;
     if (snapshot === undefined) return;

@@ -88,7 +88,8 @@ export class MemberTls {
 
   /**
    * Whether a currently trusted CA has signed this certificate directly. It is used to close open streams when their CA
-   * is removed. A certificate from an intermediate CA gives false, and the new handshake then checks its whole chain.
+   * is removed. A valid certificate from an intermediate CA also gives false. That only costs a reconnection, whose
+   * handshake checks the whole chain.
    */
   isTrusted(certificate: X509Certificate): boolean {
     return this.#authorities.some((it) => certificate.checkIssued(it) && certificate.verify(it.publicKey));
@@ -96,7 +97,7 @@ export class MemberTls {
 
   /** The options of a listener. After `replace`, they have to be passed to `setSecureContext`. */
   serverOptions(): ServerOptions {
-    return { ...this.#context(), requestCert: true, rejectUnauthorized: true };
+    return { ...this.#tlsOptions(), requestCert: true, rejectUnauthorized: true };
   }
 
   /** Identifies the member at the other end. The handshake must be complete, so that the chain has been verified. */
@@ -107,7 +108,7 @@ export class MemberTls {
 
   /** Opens a connection. If the peer is not the expected member, the socket fails before any data is sent. */
   dial({ host, port, node }: Dial): TLSSocket {
-    this.#dialContext ??= createSecureContext(this.#context());
+    this.#dialContext ??= createSecureContext(this.#tlsOptions());
     return connect({
       secureContext: this.#dialContext,
       host,
@@ -121,7 +122,7 @@ export class MemberTls {
     });
   }
 
-  #context(): SecureContextOptions {
+  #tlsOptions(): SecureContextOptions {
     const { ca, certificate, key } = this.#credentials;
     return { ca, cert: certificate, key, minVersion: "TLSv1.3", secureOptions: constants.SSL_OP_NO_TICKET };
   }
@@ -147,16 +148,16 @@ export function refusalOf(thrown: NodeJS.ErrnoException, socket: TLSSocket): Str
   if (code.endsWith("CERT_NOT_YET_VALID")) return "not-yet-valid";
   if (code === "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE") return "no-certificate";
   if (code === "ERR_SSL_UNSUPPORTED_PROTOCOL") return "old-tls";
-  return isUnverified(socket) ? "untrusted" : "handshake-failed";
+  return hasFailedVerification(socket) ? "untrusted" : "handshake-failed";
 }
 
 /** Classifies a failed outgoing handshake. Returns undefined unless this end rejected the peer's certificate. */
 export function dialRefusalOf(thrown: Error, socket: TLSSocket | undefined): StreamRefusal | undefined {
   if (thrown instanceof RefusedError) return thrown.refused;
-  return socket !== undefined && isUnverified(socket) ? refusalOf(thrown, socket) : undefined;
+  return socket !== undefined && hasFailedVerification(socket) ? refusalOf(thrown, socket) : undefined;
 }
 
-function isUnverified({ authorizationError }: TLSSocket): boolean {
+function hasFailedVerification({ authorizationError }: TLSSocket): boolean {
   // Node's types say `Error`, but it is the verifier's error code, or null without an error.
   return authorizationError !== undefined && authorizationError !== null;
 }

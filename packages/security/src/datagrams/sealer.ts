@@ -131,13 +131,18 @@ export class Sealer {
     const { node: self, boot: ownBoot, bootAheadMs } = this.#options;
     if (header.clusterTag !== this.#clusterTag) return "foreign-cluster";
     if (this.#revoked.has(node)) return "revoked";
-    if (boot > wallMs + bootAheadMs) return "boot-ahead";
+    const latestPlausibleBoot = wallMs + bootAheadMs;
+    if (boot > latestPlausibleBoot) return "boot-ahead";
     if (node === self && boot === ownBoot) return "reflected";
+
+    // The remaining checks look for a replay, by comparing the datagram with what is remembered of its sender.
     if (sender === undefined) return undefined;
-    // A later start replaces the remembered one. So does any start if the remembered boot lies in the future, because
-    // it was accepted while this clock was ahead. Otherwise it would block the sender's next, lower boot number.
-    const replacesRememberedBoot = boot > sender.boot || sender.boot > wallMs + bootAheadMs;
-    if (replacesRememberedBoot) return undefined;
+    const hasSenderRestarted = boot > sender.boot;
+    if (hasSenderRestarted) return undefined;
+    // Suppose that we accepted a boot of 13:00 while our clock was fast, and the clock has been corrected to 12:00.
+    // That boot must be ignored, or the sender's restart at 12:05 would look like a replay.
+    const isRememberedBootInFuture = sender.boot > latestPlausibleBoot;
+    if (isRememberedBootInFuture) return undefined;
     if (boot < sender.boot) return "replayed";
     return sender.window.isFresh(counter) ? undefined : "replayed";
   }

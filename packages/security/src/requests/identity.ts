@@ -59,16 +59,23 @@ export function portOfUrl({ port, protocol }: URL): number {
   return protocol === "https:" || protocol === "wss:" ? 443 : 80;
 }
 
+type VerifiedIdentity = CertificateOwner & {
+  /** The target that the header names. */
+  readonly host: string;
+  /** The result may be cached until this time, when either the header or the certificate expires. */
+  readonly untilMs: number;
+};
+
 /**
- * Verifies a header from `signIdentity`. `untilMs` in the result says until when the result may be cached, and
- * `host` is the target that the header names.
+ * Verifies a header from `signIdentity`: first its certificate, against the CAs that `authoritiesOf` supplies, and then
+ * its signature, its target and its age.
  */
 export async function verifyIdentity(
   authorization: string,
   isMeantForThisAgent: (addressee: Addressee, signer: CertificateOwner) => boolean,
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
-): Promise<(CertificateOwner & { readonly host: string; readonly untilMs: number }) | { readonly refused: string }> {
+): Promise<VerifiedIdentity | { readonly refused: string }> {
   if (authorization.length > TOKEN_CHARS_MAX) return { refused: "its credential is too long" };
   const token = authorization.slice(SCHEME.length);
   try {
@@ -76,15 +83,15 @@ export async function verifyIdentity(
     const owner = verifyCertificate(leaf, authoritiesOf, nowMs);
     if ("refused" in owner) return owner;
     const { payload } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });
-    const { host, port, at } = JSON.parse(new TextDecoder().decode(payload)) as Record<string, unknown>;
+    const { host, port, at: signedAtMs } = JSON.parse(new TextDecoder().decode(payload)) as Record<string, unknown>;
     const signedPort = typeof port === "number" ? port : undefined;
     if (typeof host !== "string" || !isMeantForThisAgent({ host, port: signedPort }, owner))
       return { refused: "its credential is for another host" };
-    const isRecent = typeof at === "number" && Math.abs(nowMs - at) <= VALID_MS;
+    const isRecent = typeof signedAtMs === "number" && Math.abs(nowMs - signedAtMs) <= VALID_MS;
     if (!isRecent) {
       return { refused: `its credential was not made within ${VALID_MS / 1000} s of now: is a clock wrong?` };
     }
-    return { ...owner, host, untilMs: Math.min(at + VALID_MS, owner.expiresMs) };
+    return { ...owner, host, untilMs: Math.min(signedAtMs + VALID_MS, owner.expiresMs) };
   } catch (thrown) {
     return { refused: `its credential is invalid: ${messageOf(thrown)}` };
   }

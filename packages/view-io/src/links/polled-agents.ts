@@ -31,7 +31,10 @@ interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "out" | "left
   readonly synced?: true;
 }
 
-/** The optional fields that a part copies unchanged from an HTTP response. */
+/**
+ * The optional fields that a part copies unchanged from an HTTP response: the workers that are down, the machines that
+ * are moving, what is out of service, and the number of machines that a limit has cut off.
+ */
 const COPIED_FIELDS = ["hosts", "moves", "out", "left_out"] as const;
 
 /** A part's `class` is null if the region lacks the app. Its `generation` changes when the region is restored. */
@@ -93,7 +96,8 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
       const regions = listed.regions.map(({ region, location }) =>
         location === undefined ? { region } : { region, location },
       );
-      return { generation: 0, regions, ...(isReady ? {} : { behind: true }) };
+      const status = { generation: 0, regions }; // Subscribers compare only the generations of regions.
+      return isReady ? status : { ...status, behind: true };
     },
     async read(app, { without: excludedRegion }) {
       const { regions, missing, complete } = await client.call(API.getPlacement, { path: { app } });
@@ -101,13 +105,8 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
       // A router is `blind` if its map of apps to regions is incomplete. The route does not report that, so it is
       // inferred if neither a missing region nor omitted machines explain an incomplete placement.
       const hasPartialMap = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
-      return {
-        part: {
-          regions: regions.filter(isOther),
-          missing: missing.filter(isOther),
-          ...(hasPartialMap ? { blind: true } : {}),
-        },
-      };
+      const part = { regions: regions.filter(isOther), missing: missing.filter(isOther) };
+      return { part: hasPartialMap ? { ...part, blind: true } : part };
     },
   };
 }

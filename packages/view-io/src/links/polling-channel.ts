@@ -23,6 +23,7 @@ export interface PolledAgent<Part> {
   all?(signal: AbortSignal): AsyncIterable<LinkReply<Part> | undefined>;
 }
 
+/** `wait` names a write that the agent should have received before it replies, and `wait_ms` limits that wait. */
 export interface PolledQuestion extends Pick<Question, "wait" | "wait_ms"> {
   /** The subscriber's own region, which is left out of the result. */
   readonly without?: string | undefined;
@@ -63,7 +64,7 @@ export class PollingChannel<Part> implements Channel {
   #omittedRegion: string | undefined;
   #isClosed = false;
   readonly #idleTimer = setTimeout(
-    () => this.#end("polling has stopped, so that a WebSocket can be tried again"),
+    () => this.#closeAndReport("polling has stopped, so that a WebSocket can be tried again"),
     UNUSED_MAX_MS,
   ).unref();
 
@@ -92,10 +93,10 @@ export class PollingChannel<Part> implements Channel {
   }
 
   #closeOnError(work: Promise<unknown>): void {
-    work.catch((thrown: unknown) => this.#end(messageOf(thrown)));
+    work.catch((thrown: unknown) => this.#closeAndReport(messageOf(thrown)));
   }
 
-  #end(reason: string): void {
+  #closeAndReport(reason: string): void {
     if (this.#isClosed) return;
     this.close();
     this.#events.onClosed(reason);
@@ -147,7 +148,8 @@ export class PollingChannel<Part> implements Channel {
     const readMs = monotonicMs();
     if (before === undefined) return;
     const { reply } = await this.#read(app, {});
-    if (this.#polledApps.get(app) !== before) return; // It was dropped meanwhile.
+    const wasDroppedOrReplacedMeanwhile = this.#polledApps.get(app) !== before;
+    if (wasDroppedOrReplacedMeanwhile) return;
     const text = JSON.stringify(reply);
     // Reinserting the app moves it to the end of the polling order.
     this.#polledApps.delete(app);

@@ -29,13 +29,21 @@ export class SharedWatch {
   /** From the first call until the next `update`, the list's age grows with the clock. */
   markOutdated(nowMs: number): void {
     if (this.#completeUntilMs !== undefined) return;
-    this.#completeUntilMs = nowMs - (this.ageMs(nowMs) ?? 0);
+    // If the list is 200 ms old now, it has every change up to 200 ms ago, and gains no more until `update`.
+    const ageMs = this.ageMs(nowMs) ?? 0;
+    this.#completeUntilMs = nowMs - ageMs;
   }
 
-  update(snapshot: AppSnapshot, viewpoint: Viewpoint, nowMs: () => number): void {
-    const { placement, hasPartialMap, expectsNoOtherRegion, madeMs } = snapshot;
-    // Each region's age dates from when the snapshot was made, so the time since then is added.
-    const regions = placement.regions.map((region) => aged(region, nowMs() - madeMs));
+  /**
+   * Appends the events that lead to the app's state in `snapshot`. `viewpoint` has this agent's region and the rules
+   * for turning machines into endpoints.
+   */
+  update(snapshot: AppSnapshot, viewpoint: Viewpoint, readClockMs: () => number): void {
+    const { placement, madeMs: snapshotTakenAtMs } = snapshot;
+    // `placement` has the app's machines by region, with ages as of the snapshot. Add the time that has passed since.
+    const regions = placement.regions.map((region) => aged(region, readClockMs() - snapshotTakenAtMs));
+    // These two flags tell the history whether the app may run in regions that the snapshot lacks.
+    const { hasPartialMap, expectsNoOtherRegion } = snapshot;
     this.history.update({ placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion }, viewpoint);
     this.#snapshot = snapshot;
     this.#completeUntilMs = undefined;

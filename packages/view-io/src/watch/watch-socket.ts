@@ -29,7 +29,8 @@ type WatchRequest = z.infer<typeof watchRequest>;
 const request = z.union([watchRequest, z.strictObject({ unwatch: z.string().min(1).max(255) })]);
 
 export function watchSocket(watches: Watches): SocketHandler {
-  const serve: SocketHandler = (socket, caller, share) => void new WatchSocket(watches, socket, caller, share);
+  const serve: SocketHandler = (socket, caller, quotaKey) => void new WatchSocket(watches, socket, caller, quotaKey);
+  // Connecting needs the permission `discover`. `checksApps` declares that the handler checks access to each app.
   return Object.assign(serve, { need: { right: "discover", checksApps: true } as const });
 }
 
@@ -44,15 +45,15 @@ class WatchSocket {
   readonly #socket: ApiSocket;
   readonly #caller: Caller | undefined;
   /** The name under which this client's watches count towards the agent's limits. */
-  readonly #share: string;
+  readonly #quotaKey: string;
   readonly #watchedApps = new Map<string, Following>();
   /** All watches that have not ended, including those of apps that the client no longer watches. */
   #unfinishedWatches = 0;
   /** The watches send one after the other, so that only one of them can overfill the socket. */
   #lastSend: Promise<unknown> = Promise.resolve();
 
-  constructor(watches: Watches, socket: ApiSocket, caller: Caller | undefined, share: string) {
-    this.#share = share;
+  constructor(watches: Watches, socket: ApiSocket, caller: Caller | undefined, quotaKey: string) {
+    this.#quotaKey = quotaKey;
     this.#caller = caller;
     this.#watches = watches;
     this.#socket = socket;
@@ -66,7 +67,7 @@ class WatchSocket {
       if ("unwatch" in wanted) this.#unwatch(wanted.unwatch);
       else this.#watch(wanted);
     } catch (thrown) {
-      this.#refuse({ error: problemOf(asAppError(thrown)) });
+      this.#sendErrorOrDisconnect({ error: problemOf(asAppError(thrown)) });
     }
   }
 
@@ -82,7 +83,7 @@ class WatchSocket {
     this.#watchedApps.set(app, following);
     this.#unfinishedWatches++;
     void this.#streamEvents(wanted, following)
-      .catch((thrown: unknown) => this.#refuse({ app, error: problemOf(asAppError(thrown)) }))
+      .catch((thrown: unknown) => this.#sendErrorOrDisconnect({ app, error: problemOf(asAppError(thrown)) }))
       .finally(() => {
         this.#unfinishedWatches--;
         if (this.#watchedApps.get(app) === following) this.#watchedApps.delete(app);
@@ -96,7 +97,7 @@ class WatchSocket {
 
   async #streamEvents({ watch: app, from, query }: WatchRequest, following: Following): Promise<void> {
     if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
-    const watcher = await this.#watches.open(app, from, this.#share, watchQuestion(new URLSearchParams(query)));
+    const watcher = await this.#watches.open(app, from, this.#quotaKey, watchQuestion(new URLSearchParams(query)));
     if (this.#watchedApps.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
     // Inserts the app's name as the first field of the event's JSON, without parsing it.
@@ -105,7 +106,7 @@ class WatchSocket {
       while (await watcher.ready()) await this.#sendInTurn(() => watcher.take().map(withAppName));
     } catch (thrown) {
       watcher.close();
-      // `#refuse` would end the other watches too, if one of them has just filled the socket.
+      // Wait for room, because another watch may just have filled the socket. That is no reason to disconnect.
       await this.#sendInTurn(() => [JSON.stringify({ app, error: problemOf(asAppError(thrown)) })]);
     }
   }
@@ -123,7 +124,7 @@ class WatchSocket {
   }
 
   /** Sends an error, or disconnects a client that has stopped reading. */
-  #refuse(document: unknown): void {
+  #sendErrorOrDisconnect(document: unknown): void {
     if (this.#socket.waitingBytes > BUFFERED_BYTES_MAX) this.#socket.end();
     else this.#socket.send(JSON.stringify(document));
   }

@@ -18,13 +18,13 @@ import { systemClock } from "../system-clock.js";
 import { SharedWatch } from "./shared-watch.js";
 import { OpenWatcher, type Watcher } from "./watcher.js";
 
+/** At any of the first three limits, a caller that already has its fair share gets `too-many`. */
 export const defaultWatchLimits = {
-  /**
-   * The limits on distinct watches (one per app and question), on questions per app, and on connected watchers. At a
-   * limit, a caller that already has its fair share gets `too-many`.
-   */
+  /** The most watches in total. An app that is watched with three different sets of filters counts three times. */
   appsMax: 2000,
+  /** The most watches of one app. */
   questionsPerAppMax: 64,
+  /** The most connected clients, over all watches. */
   watchersMax: 10_000,
   /**
    * The total size of all histories, which is divided equally. A watcher that has missed more than its history holds
@@ -95,7 +95,7 @@ export class Watches {
     try {
       await settled(this.#options.view, app); // Waits for the app's initial state.
       this.#checkOpen();
-      this.#update(entry);
+      this.#updateWatch(entry);
       watcher.begin(from);
       return watcher;
     } catch (thrown) {
@@ -107,7 +107,7 @@ export class Watches {
   close(): void {
     this.#isClosed = true;
     this.#appsToUpdate.clear();
-    for (const entry of this.#allWatches) this.#end(entry);
+    for (const entry of this.#allWatches) this.#endWatch(entry);
   }
 
   #checkOpen(): void {
@@ -125,14 +125,14 @@ export class Watches {
     const { watchersMax } = this.#limits;
     const limitText = `${watchersMax} watches are open`;
     const watcherToEvict =
-      this.#watchers.size < watchersMax ? undefined : chooseFairly(this.#watchers, caller, limitText);
+      this.#watchers.size < watchersMax ? undefined : chooseVictimOrThrow(this.#watchers, caller, limitText);
 
     const questionJson = JSON.stringify(question);
     let entry = this.#byApp.get(app)?.watchesByQuestion.get(questionJson);
     if (entry === undefined) {
       const eviction = this.#chooseWatchToEvict(app, caller);
       entry = this.#createWatch(app, questionJson, question);
-      if (eviction !== undefined) this.#end(eviction.entry, limitError(eviction.limitText));
+      if (eviction !== undefined) this.#endWatch(eviction.entry, limitError(eviction.limitText));
     }
     // Check the limit again, because evicting a watch has also ended its watchers.
     if (this.#watchers.size >= watchersMax) watcherToEvict?.end(limitError(limitText));
@@ -146,12 +146,12 @@ export class Watches {
     if (watchedApp !== undefined && watchedApp.watchesByQuestion.size >= questionsPerAppMax) {
       const limitText = `${questionsPerAppMax} different lists of ${app} are watched`;
       const lingering = [...this.#lingering.keys()].find((entry) => entry.watchedApp === watchedApp);
-      return { entry: lingering ?? chooseFairly(watchedApp.shares, caller, limitText), limitText };
+      return { entry: lingering ?? chooseVictimOrThrow(watchedApp.shares, caller, limitText), limitText };
     }
     if (this.#allWatches.size < appsMax) return undefined;
     const limitText = `${appsMax} apps are watched`;
     const [lingering] = this.#lingering.keys();
-    return { entry: lingering ?? chooseFairly(this.#watchShares, caller, limitText), limitText };
+    return { entry: lingering ?? chooseVictimOrThrow(this.#watchShares, caller, limitText), limitText };
   }
 
   #createWatch(app: string, questionJson: string, question: WatchQuestion): WatchEntry {
@@ -197,13 +197,13 @@ export class Watches {
     const endMs = monotonicMs() + TURN_MS;
     for (const entry of [...outdated]) {
       outdated.delete(entry);
-      this.#update(entry);
+      this.#updateWatch(entry);
       if (outdated.size > 0 && monotonicMs() >= endMs) return this.#appsToUpdate.add(app);
     }
   }
 
   /** An exception ends only this watch, and its clients can reconnect. */
-  #update(entry: WatchEntry): void {
+  #updateWatch(entry: WatchEntry): void {
     if (!this.#allWatches.has(entry)) return;
     const { watch } = entry;
     const { view, rules, ownRegion } = this.#options;
@@ -214,7 +214,7 @@ export class Watches {
       this.#trimHistory(watch);
       for (const watcher of watch.watchers) watcher.wake();
     } catch (thrown) {
-      this.#end(entry, asAppError(thrown));
+      this.#endWatch(entry, asAppError(thrown));
     }
   }
 
@@ -229,7 +229,7 @@ export class Watches {
     this.#watchShares.release(entry, caller);
     watchedApp.shares.release(entry, caller);
     if (watch.watchers.size > 0) return;
-    const endTimer = setTimeout(() => this.#end(entry), LINGER_MS);
+    const endTimer = setTimeout(() => this.#endWatch(entry), LINGER_MS);
     this.#lingering.set(entry, endTimer);
   }
 
@@ -238,7 +238,7 @@ export class Watches {
     this.#lingering.delete(entry);
   }
 
-  #end(entry: WatchEntry, error?: AppError): void {
+  #endWatch(entry: WatchEntry, error?: AppError): void {
     const { watch, watchedApp, questionJson } = entry;
     this.#allWatches.delete(entry);
     watchedApp.watchesByQuestion.delete(questionJson);
@@ -253,7 +253,7 @@ export class Watches {
 }
 
 /** Returns an item of the caller that has the most. Throws `too-many` if `caller` already has its fair share. */
-function chooseFairly<Item>(shares: FairShares<Item>, caller: string, what: string): Item {
+function chooseVictimOrThrow<Item>(shares: FairShares<Item>, caller: string, what: string): Item {
   const loser = shares.itemToEvictFor(caller);
   if (loser === undefined) throw limitError(what);
   return loser;

@@ -214,10 +214,11 @@ export class Catalog {
 
   #checkRegion({ reader, listing, sizes }: Region): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // The lists depend on whether the region is lost or returning (its `contact`), so a change invalidates them.
+    // `contact` says whether the region is live, unreachable or only just back. The cached lists were built with the
+    // reader's copy of that value, so they are invalid once the link reports a different one.
     if (reader.contact !== reader.link.contact) {
       reader.contact = reader.link.contact;
-      for (const app of sizes.keys()) this.#noteChange(app, "present");
+      for (const app of sizes.keys()) this.#publishChange(app, "present");
     }
     listing.update(nowMs);
   }
@@ -237,7 +238,7 @@ export class Catalog {
     sizes.set(app, machines.instances.length);
     if (machines.leftOut === undefined) truncatedApps.delete(app);
     else truncatedApps.add(app);
-    this.#noteChange(app, "present");
+    this.#publishChange(app, "present");
     if (this.#machineCount > machinesMax) listing.refuse(clock.monotonicMs());
   }
 
@@ -248,11 +249,11 @@ export class Catalog {
     sizes.delete(app);
     truncatedApps.delete(app);
     const runsElsewhere = [...this.#regions.values()].some((other) => other.sizes.has(app));
-    this.#noteChange(app, runsElsewhere ? "present" : "gone");
+    this.#publishChange(app, runsElsewhere ? "present" : "gone");
   }
 
   /** Gives the app a new version, which discards its cached list, and notifies the listeners. */
-  #noteChange(app: string, presence: "present" | "gone"): void {
+  #publishChange(app: string, presence: "present" | "gone"): void {
     const isThere = presence === "present";
     this.#version = Math.max(this.#version + 1, Math.floor(this.#options.clock.now().wallMs));
     if (isThere !== this.#apps.has(app)) this.#names.set(app, isThere);

@@ -17,7 +17,7 @@ export type RegionStatus = "loading" | "unknown" | "known" | "lost";
 
 /**
  * The pause before retrying a region that was too large, and will probably send all its machines in vain again. It is a
- * multiple of the last load's duration, so that a slow connection stays free for the index.
+ * multiple of the last load's duration, so that a slow connection stays free for updates to the routers' app index.
  */
 const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as const;
 
@@ -29,7 +29,7 @@ export class RegionListing {
   /** `arriving` exists so that the apps that have arrived are listed while large ones are still loading. */
   #state: RegionStatus | "arriving" = "loading";
   /** When the region's machines were requested. Undefined once they have arrived. */
-  #requestedMs: number | undefined;
+  #loadStartedAtMs: number | undefined;
   /** Set if the region was rejected for its size. It is not requested again before this time. */
   #retryAtMs: number | undefined;
   #wasEverRefused = false;
@@ -37,7 +37,7 @@ export class RegionListing {
   constructor(link: RegionLink, nowMs: number, keepMs: number, onListedChange: () => void) {
     this.#link = link;
     this.#addedMs = nowMs;
-    this.#requestedMs = nowMs;
+    this.#loadStartedAtMs = nowMs;
     this.#keepMs = keepMs;
     this.#onListedChange = onListedChange;
   }
@@ -59,22 +59,29 @@ export class RegionListing {
     const link = this.#link;
     if (this.#retryAtMs !== undefined) {
       if (nowMs < this.#retryAtMs) return;
-      this.#requestedMs = nowMs;
+      this.#loadStartedAtMs = nowMs;
       this.#retryAtMs = undefined;
     }
     link.followAll(true);
     const unconfirmedForMs = nowMs - Math.max(this.#addedMs, link.mirror.currentAtMs);
     const isLost = link.failure !== undefined && unconfirmedForMs > this.#keepMs;
     const hasEveryApp = link.mirror.isWhole;
-    if (isLost && hasEveryApp) {
-      // Subscribe anew, so that the region has to send everything again.
-      link.followAll(false);
-      link.followAll(true);
+    if (isLost) {
+      if (hasEveryApp) this.#requestEveryAppAgain();
+      this.#setState("lost");
+    } else if (hasEveryApp) {
+      this.#setState("known");
+    } else {
+      this.#updateWhileAppsAreMissing();
     }
-    if (isLost) this.#setState("lost");
-    else if (hasEveryApp) this.#setState("known");
-    else this.#updateWhileAppsAreMissing();
-    if (this.#state === "known") this.#requestedMs = undefined;
+    // Check the state again: listing the region may have exceeded the catalog's limit, and made it call `refuse`.
+    if (this.#state === "known") this.#loadStartedAtMs = undefined;
+  }
+
+  /** Subscribing anew clears `mirror.isWhole`, so a lost region is `known` only after it has sent everything again. */
+  #requestEveryAppAgain(): void {
+    this.#link.followAll(false);
+    this.#link.followAll(true);
   }
 
   #updateWhileAppsAreMissing(): void {
@@ -88,10 +95,12 @@ export class RegionListing {
 
   refuse(nowMs: number): void {
     const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
-    const loadMs = nowMs - (this.#requestedMs ?? nowMs);
+    const loadMs = nowMs - (this.#loadStartedAtMs ?? nowMs);
     this.#wasEverRefused = true;
     this.#retryAtMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * loadMs));
-    this.#setState(nowMs - this.#addedMs > this.#keepMs ? "lost" : "unknown");
+    // As in `update`, a region cannot be lost during its first `keepMs` in the catalog.
+    const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;
+    this.#setState(isNewRegion ? "unknown" : "lost");
     this.#link.followAll(false);
   }
 

@@ -1,14 +1,19 @@
 /**
- * Reads one region's apps, and their ages, for the catalog of all apps. An app's state (its "part") comes from the
- * cache (`mirror`) of the link to that region. A worker whose own replica is stale reads some apps through a router
- * instead, and these "borrowed" states take precedence.
+ * Reads one region's apps for the catalog, which lists all apps for the Consul API and Prometheus. It also says how far
+ * out of date they may be. An app's state in the region (its "part") comes from one of two places:
+ *
+ * - Normally, an agent of the region pushes it over a connection (`link`), which caches it in `link.mirror`.
+ * - If this worker's replica of its own region has fallen behind, for example because its disk is full, it fetches some
+ *   apps through a router instead. These "borrowed" states take precedence.
  */
 import type { RegionMachines } from "@patina/endpoints";
 import type { Clock } from "../clock.js";
 import { machinesIn, type RegionLink } from "../sources/region-answers.js";
+import type { MirrorEntry } from "../link/mirror.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
 
+/** `leftOut` counts the machines that were omitted because the app has too many. */
 export type AppInRegion = RegionMachines & { readonly leftOut?: number };
 
 /** The pause between the requests of `whenCurrent`. */
@@ -17,7 +22,10 @@ const ASK_AGAIN_MS = 5;
 export class RegionReader {
   readonly name: string;
   readonly link: RegionLink;
-  /** Whether the region was lost or returning when the catalog's lists were built. */
+  /**
+   * Whether the region is unreachable (`lost`), has only just come back (`returning`), or is live (undefined). The
+   * catalog copies this from the link, and discards its cached lists whenever it does.
+   */
   contact: RegionLink["contact"];
   readonly #borrowed: BorrowedRegion | undefined;
   readonly #clock: Clock;
@@ -48,8 +56,7 @@ export class RegionReader {
 
   /** How far out of date this app, or any app, may be. The result is at least `minMs`. */
   ageMs(app: string | undefined, minMs: number): number {
-    const { mirror, failure, staleness } = this.link;
-    const entry = app === undefined ? undefined : mirror.get(app);
+    const entry = app === undefined ? undefined : this.link.mirror.get(app);
     const nowMs = this.#clock.monotonicMs();
     const borrowed = app === undefined ? undefined : this.#borrowed?.replacementFor(app, entry?.part);
     if (borrowed !== undefined) {
@@ -59,15 +66,27 @@ export class RegionReader {
       return Math.max(minMs, borrowed.staleMs, ageWhenSentMs, ageThroughRouterMs);
     }
 
-    // Find the last time at which the cache had all of the app's changes. On a working link that is now, unless this
-    // app's updates have stopped (`staleSinceMs`), or the sender has reported them as delayed (`lateSinceMs`).
-    const linkCurrentAtMs = failure === undefined ? nowMs : mirror.currentAtMs;
-    const appCurrentAtMs = entry?.staleSinceMs ?? entry?.lateSinceMs ?? linkCurrentAtMs;
-    // The sending agent may itself be behind its region, either for this app or with its whole replica. It reports
-    // the app's lag as `age_ms`, which has kept growing since the state arrived at `atMs`.
-    const appBehindMs = entry?.part?.age_ms === undefined ? 0 : entry.part.age_ms + nowMs - entry.atMs;
-    const replicaBehindMs = staleness.msAt(nowMs);
-    return Math.ceil(Math.max(minMs, nowMs - appCurrentAtMs, appBehindMs, replicaBehindMs));
+    // A change travels from its worker to the sending agent, and from there to this cache. Either step can lag.
+    return Math.ceil(Math.max(minMs, this.#senderLagMs(entry, nowMs), this.#cacheLagMs(entry, nowMs)));
+  }
+
+  /** How far the sending agent is behind its region, with its whole replica or for this app alone. */
+  #senderLagMs(entry: MirrorEntry<RegionPart> | undefined, nowMs: number): number {
+    const replicaLagMs = this.link.staleness.msAt(nowMs);
+    if (entry?.part?.age_ms === undefined) return Math.max(0, replicaLagMs);
+    const appLagOnArrivalMs = entry.part.age_ms;
+    const arrivedAtMs = entry.atMs;
+    return Math.max(appLagOnArrivalMs + nowMs - arrivedAtMs, replicaLagMs);
+  }
+
+  /** How far this cache is behind the sending agent. */
+  #cacheLagMs(entry: MirrorEntry<RegionPart> | undefined, nowMs: number): number {
+    const updatesStoppedAtMs = entry?.staleSinceMs;
+    if (updatesStoppedAtMs !== undefined) return nowMs - updatesStoppedAtMs;
+    const updatesDelayedSinceMs = entry?.lateSinceMs;
+    if (updatesDelayedSinceMs !== undefined) return nowMs - updatesDelayedSinceMs;
+    const isLinkWorking = this.link.failure === undefined;
+    return isLinkWorking ? 0 : nowMs - this.link.mirror.currentAtMs;
   }
 
   /** Pings the region until it confirms that the app's changes up to `sinceMs` have arrived, or `withinMs` is over. */

@@ -1,11 +1,11 @@
 /**
- * Builds the response to an `ask` request, in which a subscriber (another agent) asks for the current state of some
- * apps. Each app is delivered in one of three ways:
+ * Another agent (the subscriber) can ask this one for the current state of some apps, as in
+ * `{ ask: 7, apps: ["shop"] }`. This file decides how each of those apps reaches it:
  *
- * - If the subscriber follows the app, the pending update in its outbox is sent ahead of the response.
+ * - If it already subscribes to the app, any update in its send queue (`outbox`) goes out ahead of the response.
  * - Otherwise, the app's state is embedded in the response.
- * - If the state is too large, not ready, or still being transferred, the response lists the app as `owed`. It then has
- *   to arrive through a subscription.
+ * - If the state is too large, not ready, or still being sent in pieces, the response lists the app as `owed`. The app
+ *   then has to arrive through a subscription.
  */
 import { messageOf } from "@patina/base";
 import { machineCount } from "../wire/parts.js";
@@ -13,12 +13,15 @@ import type { Outbox } from "./outbox.js";
 import type { AppFormat, FeedSource } from "./source.js";
 import { inFormat } from "./topic-messages.js";
 
-/** Limits the apps embedded in a response, because it is a single line that no update can overtake. */
+/**
+ * A response is one line of JSON, and blocks all other updates while it is being sent, so its size is limited.
+ * `machines` and `appChars` apply to each app, and `chars` to all apps together.
+ */
 const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
-/** A subscriber of 0.2.0 does not know `owed`, so it has higher limits, and gets a failure beyond them. */
+/** A subscriber that runs Patina 0.2.0 does not know `owed`, so it has higher limits, and beyond them gets an error. */
 const LEGACY_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
 
-/** `replies` has the JSON of each embedded app. */
+/** Sends the apps' queued updates. Returns the JSON of each app to embed (`replies`), and the names of those owed. */
 export function gatherReplies(
   apps: readonly string[],
   format: AppFormat,
@@ -28,14 +31,17 @@ export function gatherReplies(
   const limits = format.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
   const replies: string[] = [];
   const owed: string[] = [];
-  let chars = 0;
+  let serialisedChars = 0; // Includes apps that then turn out to be too long to embed.
   for (const app of apps) {
     const delivery: "sent" | "in-transfer" | "unfollowed" = outbox.flush(app);
     if (delivery === "sent") continue;
-    const mayEmbed = delivery === "unfollowed" && chars < limits.chars;
-    const text = mayEmbed ? serialiseApp(source, app, format, limits.machines) : undefined;
-    chars += text?.length ?? 0;
-    if (text !== undefined && text.length <= limits.appChars) replies.push(text);
+    const isSubscribed = delivery !== "unfollowed";
+    const mayEmbed = !isSubscribed && serialisedChars < limits.chars;
+    const json = mayEmbed ? serialiseApp(source, app, format, limits.machines) : undefined;
+    serialisedChars += json?.length ?? 0;
+
+    const fits = json !== undefined && json.length <= limits.appChars;
+    if (fits) replies.push(json);
     else if (format.isLegacy) replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
     else owed.push(app);
   }
@@ -47,7 +53,7 @@ function serialiseApp(source: FeedSource, app: string, format: AppFormat, machin
   try {
     const reply = source.replyOf(app, format);
     if (reply === undefined) return undefined;
-    if (reply.part === undefined) return JSON.stringify(reply);
+    if (reply.part === undefined) return JSON.stringify(reply); // The reply is a failure.
     if (machineCount(reply.part) > machinesMax) return undefined;
     return JSON.stringify({ app, part: inFormat(reply.part, format) });
   } catch (thrown) {

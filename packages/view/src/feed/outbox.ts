@@ -133,6 +133,7 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   #canSend(): boolean {
+    // There are two limits: on the data that is not yet acknowledged, and on the data queued in the connection.
     return this.pacedOutput.hasRoomForUpdate && !this.#context.output.isFull();
   }
 
@@ -180,6 +181,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#context.turns.ask(this, "bulk");
   }
 
+  /** A subscriber in this process needs no JSON, and shares the rows with the sender. */
   #passAsObject(app: string, subscription: Subscription, topic: Topic<TopicReader>): void {
     const version = topic.versionToSend(subscription.deliveredVersion, subscription.mustSend);
     if (version === undefined) return;
@@ -193,11 +195,15 @@ export class Outbox implements TopicReader, TurnTaker {
     if (finished === undefined) return;
     const { app, version, isEarlier, changedMs } = finished;
     const subscription = this.subscriptions.get(app);
-    if (subscription !== undefined && isEarlier) {
-      // The pieces held an outdated version, so the subscriber is still waiting for the patch to the present one.
-      subscription.deliveredVersion = version;
-      subscription.mustSend = true;
-    } else if (subscription !== undefined) this.subscriptions.noteDelivered(app, subscription, version);
+    if (subscription !== undefined) {
+      if (isEarlier) {
+        // The pieces came from a cache and held an outdated state, so the subscriber is still waiting for a patch.
+        subscription.deliveredVersion = version;
+        subscription.mustSend = true;
+      } else {
+        this.subscriptions.noteDelivered(app, subscription, version);
+      }
+    }
     if (changedMs !== undefined) this.#sendApp(app, changedMs);
   }
 

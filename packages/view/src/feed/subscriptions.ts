@@ -34,12 +34,12 @@ export interface Subscription {
   mustSend: boolean;
 }
 
-/** An app of this size keeps its topic even without patches, because the topic measures the app's rate limit. */
+/** An app of this size always keeps its topic, which measures the cost of its updates so that they can be throttled. */
 const KEPT_MACHINES_MIN = 200;
 
 export class Subscriptions {
   readonly #context: SubscriptionContext;
-  readonly #reader: TopicReader;
+  readonly #subscriber: TopicReader;
   readonly #output: PacedOutput;
   /** The long messages that are being sent in pieces. */
   readonly #transfers: Transfers;
@@ -49,13 +49,13 @@ export class Subscriptions {
 
   constructor(context: SubscriptionContext, reader: TopicReader, output: PacedOutput, transfers: Transfers) {
     this.#context = context;
-    this.#reader = reader;
+    this.#subscriber = reader;
     this.#output = output;
     this.#transfers = transfers;
   }
 
   get isListing(): boolean {
-    return this.#context.topics.listers.has(this.#reader);
+    return this.#context.topics.listers.has(this.#subscriber);
   }
 
   isNamed(app: string): boolean {
@@ -82,20 +82,20 @@ export class Subscriptions {
     if (isNewlyNamed && this.#namedCount >= appsMax)
       return this.#refuse(app, `${appsMax} apps are followed on this connection`);
     const subscription = this.getOrAdd(app);
-    if (isNewlyNamed) this.#countNamed(subscription, 1);
+    if (isNewlyNamed) this.#adjustNamedCounts(subscription, 1);
     subscription.kind = kind;
     subscription.mustSend = true;
-    this.#reader.mayBegin(app);
+    this.#subscriber.mayBegin(app);
   }
 
   setListing(isListing: boolean): void {
     const { listers } = this.#context.topics;
     if (isListing === this.isListing) return;
-    if (isListing) listers.add(this.#reader);
-    else listers.delete(this.#reader);
+    if (isListing) listers.add(this.#subscriber);
+    else listers.delete(this.#subscriber);
     for (const [app, subscription] of this.#byApp) {
       // A subscriber to all apps always gets whole rows, so this app changes its format and has to be sent again.
-      if (subscription.kind === "records") this.#reader.mayBegin(app);
+      if (subscription.kind === "records") this.#subscriber.mayBegin(app);
       if (subscription.kind === "listed") this.#remove(app, subscription);
     }
   }
@@ -109,10 +109,10 @@ export class Subscriptions {
     if (former?.format.key === format.key) return former;
     try {
       // A router has to subscribe to the app itself on this subscriber's behalf, which can throw `too-many`.
-      options.source.hold?.(app, format, this.#reader);
+      options.source.hold?.(app, format, this.#subscriber);
       this.#resetSubscriberCopy(app, subscription);
       this.#leaveTopic(subscription);
-      const topic = topics.join(app, format, this.#reader);
+      const topic = topics.join(app, format, this.#subscriber);
       // A topic's `followers` counts only the subscribers that have named its app.
       if (kind !== "listed") {
         topic.followers++;
@@ -128,7 +128,10 @@ export class Subscriptions {
     }
   }
 
-  /** Records that the subscriber has this version. A `listed` app is then tracked only if it needs its topic. */
+  /**
+   * Records that the subscriber has this version. A subscription to all apps must not keep every app in memory, so a
+   * small app that the subscriber has not named is then forgotten. Its next change adds it again, and sends it whole.
+   */
   noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
     subscription.deliveredVersion = version;
     subscription.mustSend = false;
@@ -139,7 +142,7 @@ export class Subscriptions {
   drop(app: string): void {
     const subscription = this.#byApp.get(app);
     if (subscription === undefined || subscription.kind === "listed") return;
-    this.#countNamed(subscription, -1);
+    this.#adjustNamedCounts(subscription, -1);
     subscription.kind = "listed";
     // A subscriber to all apps still gets the app, so its base for patches or its partial message remains useful.
     const hasUsefulState = subscription.deliveredVersion?.isBase === true || this.#transfers.byApp.has(app);
@@ -149,13 +152,13 @@ export class Subscriptions {
   /** Leaves all topics without telling the subscriber. */
   clear(): void {
     for (const subscription of this.#byApp.values()) {
-      if (subscription.kind !== "listed") this.#countNamed(subscription, -1);
+      if (subscription.kind !== "listed") this.#adjustNamedCounts(subscription, -1);
       this.#leaveTopic(subscription);
     }
     this.#byApp.clear();
   }
 
-  #countNamed({ topic }: Subscription, by: 1 | -1): void {
+  #adjustNamedCounts({ topic }: Subscription, by: 1 | -1): void {
     this.#namedCount += by;
     if (topic !== undefined) topic.followers += by;
   }
@@ -176,8 +179,8 @@ export class Subscriptions {
 
   #leaveTopic({ topic }: Subscription): void {
     if (topic === undefined) return;
-    this.#context.topics.leave(topic, this.#reader);
-    this.#context.options.source.release?.(topic.app, topic.format, this.#reader);
+    this.#context.topics.leave(topic, this.#subscriber);
+    this.#context.options.source.release?.(topic.app, topic.format, this.#subscriber);
   }
 
   #refuse(app: string, failure: string): void {

@@ -1,6 +1,6 @@
 /**
- * Serialises one app in one format (a topic) for a feed's subscribers, and caches each message that another subscriber
- * could use. A message is either the whole state (`part`), or a `patch` from an earlier version.
+ * Many agents may subscribe to the same app in the same format (a "topic"). This class serialises each message once for
+ * all of them. A message has either the app's whole state, in the field `part`, or a `patch` from an earlier version.
  *
  * A long whole state stays cached even after the app has changed. If 100 workers subscribe to a large, busy app within
  * ten seconds, they can share the pieces of one version, and each then gets a patch to the present version.
@@ -11,7 +11,7 @@ import { legacyPart, shortPart } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
 import type { AppFormat } from "./source.js";
 
-/** A message: either one line, or the lines that carry the pieces of a long message, without the closing line. */
+/** One line of JSON, or for a long message one line per piece. The caller adds the line that ends the pieces. */
 type Text = string | readonly string[];
 
 /** One version of the app's state, which differs from the previous version. */
@@ -76,18 +76,28 @@ export class TopicMessages {
    * can follow is reused for `PIECES_KEEP_MS`, and any other message only until the app changes.
    */
   wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
-    const pieces = this.#sharedLongState;
-    if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.version !== present };
+    const canBePatched = present.isBase;
+    const shared = this.#sharedLongState;
+    if (shared !== undefined && canBePatched) return { ...shared, isEarlier: shared.version !== present };
+
     const { part, failure } = present.reply;
-    const fields = { part: part && inFormat(part, this.#format), failure, base: present.isBase || undefined };
-    const update = { text: this.#presentState ?? this.#serialise(fields), version: present, isEarlier: false };
-    if (subscriberCount < 2) return update;
+    const fields = { part: part && inFormat(part, this.#format), failure, base: canBePatched ? true : undefined };
+    const text = this.#presentState ?? this.#serialise(fields);
+    const update = { text, version: present, isEarlier: false };
+    if (subscriberCount > 1) this.#cacheWholeState(update);
+    return update;
+  }
+
+  #cacheWholeState(update: OutgoingUpdate): void {
     const isInPieces = typeof update.text !== "string";
-    if (isInPieces && present.isBase) {
+    // An outdated state is useful only if a patch can bring it up to date.
+    const shouldOutliveChanges = isInPieces && update.version.isBase;
+    if (shouldOutliveChanges) {
       this.#sharedLongState = update;
       this.#clock.after(PIECES_KEEP_MS, () => (this.#sharedLongState = undefined));
-    } else this.#presentState = update.text;
-    return update;
+    } else {
+      this.#presentState = update.text;
+    }
   }
 
   /** Equal states give an empty patch, because the subscriber still expects a reply. */

@@ -1,6 +1,6 @@
 /**
- * A topic is one app in one format, shared by all of a feed's subscribers ("readers") that want it in that format. It
- * reads the app once per change, however many subscribers there are.
+ * An agent's feed pushes apps to subscribing agents ("readers"). If 1,000 workers subscribe to the endpoints of `shop`,
+ * each change should still be read and serialised only once. They therefore share a topic: one app in one format.
  *
  * 1. After a change, the feed calls `read`. The source replies with the app's state (`part`) or with a `failure`.
  * 2. If subscribers would see a difference, the reply becomes the topic's present version.
@@ -30,11 +30,11 @@ export class Topic<Reader> {
   followers = 0;
   /** The time spent reading and serialising since `Topics` last reset it. It determines the app's rate limit. */
   workedMs = 0;
-  /** The source was still waiting for the app when it was last read. */
+  /** The last read gave nothing, because this agent was itself waiting for the app, as a router waits for a region. */
   isWithheld = false;
   readonly #options: FeedOptions;
   #present: AppVersion | undefined;
-  #readMs = -Infinity;
+  #lastReadAtMs = -Infinity;
   readonly #messages: TopicMessages;
 
   constructor(app: string, format: AppFormat, options: FeedOptions) {
@@ -57,13 +57,13 @@ export class Topic<Reader> {
   /** Reads the app again, and creates a new version only if subscribers would see a difference. */
   read(): void {
     const { clock } = this.#options;
-    this.#readMs = clock.monotonicMs();
+    this.#lastReadAtMs = clock.monotonicMs();
     try {
-      this.#take(this.#options.source.replyOf(this.app, this.format));
+      this.#storeReply(this.#options.source.replyOf(this.app, this.format));
     } catch (thrown) {
-      this.#fail(thrown);
+      this.#storeFailure(thrown);
     }
-    this.workedMs += clock.monotonicMs() - this.#readMs;
+    this.workedMs += clock.monotonicMs() - this.#lastReadAtMs;
   }
 
   /** Whether the app's whole state will probably have to be split into several messages. */
@@ -89,7 +89,7 @@ export class Topic<Reader> {
         return this.#messages.patch(delivered, present, this.readers.size);
       return this.#messages.wholeState(present, this.readers.size);
     } catch (thrown) {
-      const failed = this.#fail(thrown);
+      const failed = this.#storeFailure(thrown);
       return { text: JSON.stringify(failed.reply), version: failed, isEarlier: false };
     } finally {
       this.workedMs += clock.monotonicMs() - beganMs;
@@ -99,13 +99,13 @@ export class Topic<Reader> {
   #readIfNeeded(): void {
     if (this.#present === undefined) return this.read();
     const { part } = this.#present.reply;
-    // A failure, or a state that includes an age, is valid only at the moment of its reading, and must be read again.
+    // A failure, or a state that says "this data is 500 ms old", is true only at the moment when it is read.
     const isMomentary = part === undefined || hasAge(part);
-    if (isMomentary && this.#options.clock.monotonicMs() > this.#readMs) this.read();
+    if (isMomentary && this.#options.clock.monotonicMs() > this.#lastReadAtMs) this.read();
   }
 
   /** Makes the source's reply the present version. `reply` is undefined while the source is waiting for the app. */
-  #take(reply: AppReply<AnyPart> | undefined): void {
+  #storeReply(reply: AppReply<AnyPart> | undefined): void {
     this.isWithheld = reply === undefined;
     if (reply === undefined) return;
     const before = this.#present;
@@ -116,7 +116,8 @@ export class Topic<Reader> {
     const isSameState = part !== undefined && partBefore !== undefined && !patch;
     const isSameFailure = part === undefined && before?.reply.failure === reply.failure;
     if (before !== undefined && (isSameState || isSameFailure)) {
-      // The new rows replace the equal old ones, so that the next comparison finds the same objects.
+      // The version stays. It adopts the source's latest row objects, so that the next comparison can recognise
+      // unchanged rows by their identity.
       before.reply = reply;
       return;
     }
@@ -131,7 +132,7 @@ export class Topic<Reader> {
     return machineCount(part) >= machinesMin;
   }
 
-  #fail(thrown: unknown): AppVersion {
+  #storeFailure(thrown: unknown): AppVersion {
     return this.#setPresent({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
   }
 

@@ -72,7 +72,8 @@ export class Topics {
     const topics = this.#byApp.get(app) ?? [];
     const topic =
       topics.find((it) => it.format.key === format.key) ?? new Topic<TopicReader>(app, format, this.#options);
-    if (topic.readers.size === 0) this.#byApp.set(app, [...topics, topic]);
+    const isNewTopic = topic.readers.size === 0;
+    if (isNewTopic) this.#byApp.set(app, [...topics, topic]);
     topic.readers.add(reader);
     return topic;
   }
@@ -89,13 +90,18 @@ export class Topics {
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
     // On a router, an app's initial state arrives as a change, and must not wait for a pause.
+    // Its subscribers are therefore told at once, and only updates go through the backlog.
     for (const topic of topics) {
       if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
     }
     const needsUpdate = this.listers.size > 0 || topics.some(hasInitialState);
     if (!needsUpdate) return;
-    if (!this.#coolingDown.has(app)) this.#backlog.add(app);
-    else this.#coolingDown.set(app, this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs());
+    if (this.#coolingDown.has(app)) {
+      const firstChangeMs = this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs();
+      this.#coolingDown.set(app, firstChangeMs);
+    } else {
+      this.#backlog.add(app);
+    }
   }
 
   changedAll(): void {
@@ -123,12 +129,16 @@ export class Topics {
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
-    // `read` sets `isWithheld` if the source is still waiting for the app's new state.
+    this.#updateWithheld(app, topics, sinceMs);
+    for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
+    this.#startCooldown(app, topics, workMs);
+  }
+
+  /** A topic `isWithheld` if reading it gave no new state, for example because a router still waits for a region. */
+  #updateWithheld(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
     const keepsEarlierState = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
     if (!keepsEarlierState) this.#withheld.delete(app);
     else if (!this.#withheld.has(app)) this.#withheld.set(app, sinceMs);
-    for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
-    this.#startCooldown(app, topics, workMs);
   }
 
   #startCooldown(app: string, topics: readonly Topic<TopicReader>[], workMs: number): void {

@@ -1,10 +1,12 @@
 /**
- * The long messages ("transfers") that a feed is sending to one subscriber, at most one for each app. They are sent in
- * pieces, round robin, so that a large app does not delay the others.
+ * When an agent pushes apps to a subscribing agent, one message about an app with 10,000 machines could hold up the
+ * connection. Such a message is therefore sent in pieces, as a "transfer". This class holds one subscriber's transfers,
+ * at most one for each app, and sends their pieces round robin.
  *
- * A message holds one version of an app's state, and can be outdated in two ways. The app may change during the
- * transfer, or the feed may have reused pieces that it had cached for an earlier version. Either way the transfer runs
- * to its end, and its `changedMs` then tells the feed to send the missing changes.
+ * A transfer runs to its end even if its content is outdated. The caller, `Outbox`, then sees that `changedMs` is set,
+ * and sends the missing changes as a patch. The content can be outdated in two ways:
+ * - The app changes during the transfer. `Outbox` then sets `changedMs`.
+ * - The pieces were cached for another subscriber before the app's last change. `start` then sets `changedMs`.
  */
 import type { PacedOutput } from "./paced-output.js";
 import type { AppVersion, OutgoingUpdate } from "./topic-messages.js";
@@ -13,12 +15,13 @@ interface Transfer {
   readonly app: string;
   readonly pieces: readonly string[];
   sentCount: number;
+  /** The state of the app that the subscriber has once all pieces have arrived. */
   readonly version: AppVersion;
   /** The pieces were cached for an earlier version of the app, so a patch has to follow them. */
   readonly isEarlier: boolean;
-  /** The time of the oldest change that the message contains. */
+  /** Since when the subscriber has been waiting for this update. */
   readonly sinceMs: number;
-  /** The time of the oldest change that the message lacks, if any. The feed sets it when the app changes. */
+  /** Since when the subscriber has been waiting for changes that the pieces lack. Undefined if they lack none. */
   changedMs: number | undefined;
 }
 
@@ -32,6 +35,7 @@ export class Transfers {
   }
 
   start(app: string, pieces: readonly string[], { version, isEarlier }: OutgoingUpdate, sinceMs: number): void {
+    // Outdated pieces do not end the subscriber's wait, so the patch that follows them inherits its start time.
     const changedMs = isEarlier ? sinceMs : undefined;
     this.byApp.set(app, { app, pieces, sentCount: 0, version, isEarlier, sinceMs, changedMs });
   }
@@ -47,7 +51,8 @@ export class Transfers {
       this.byApp.set(app, transfer);
       return undefined;
     }
-    // `base` tells the subscriber not to serve this older version, but only to apply the next patch to it.
+    // An empty piece ends the message. With `state`, the subscriber serves the content to its clients. With `base`, it
+    // only stores the outdated content, and applies the next patch to it.
     this.#output.send(JSON.stringify({ piece: app, text: "", end: isEarlier ? "base" : "state" }));
     return transfer;
   }

@@ -8,6 +8,9 @@
  *
  * If nothing else shows that the region was in trouble, this router may itself have been isolated. The outage is then
  * excused, and the region skips `returning`. A second outage within `returnAfterMs` is not excused.
+ *
+ * For example, if fra loses power, it is lost after 10 s, and live again a minute after it answers. If only this
+ * router's cable was pulled, fra is live with its first answer.
  */
 import type { Contact } from "@patina/endpoints";
 import type { LinkConfig } from "../config.js";
@@ -15,11 +18,13 @@ import type { LinkConfig } from "../config.js";
 export class ContactWatch {
   readonly #config: Pick<LinkConfig, "lostAfterMs" | "returnAfterMs">;
   #verdict: Contact | undefined;
+  /** When the present outage began. Undefined while there is contact. */
   #unheardSinceMs: number | undefined;
+  /** When the present unbroken contact began. Undefined during an outage. */
   #heardSinceMs: number | undefined;
   #wasEverHeard = false;
   /** The region must pass through `returning`. An outage that is not excused sets this until the region is live. */
-  #needsProbation = false;
+  #mustProveStable = false;
   /** When the last excused outage ended. */
   #excusedOutageEndMs = -Infinity;
   #isMinority = false;
@@ -47,20 +52,20 @@ export class ContactWatch {
     this.#isMinority = isMinority;
     this.#unheardSinceMs = undefined;
     this.#heardSinceMs ??= nowMs;
-    const endsExcusedOutage = this.#verdict === "lost" && !this.#needsProbation;
+    const endsExcusedOutage = this.#verdict === "lost" && !this.#mustProveStable;
     if (endsExcusedOutage) this.#excusedOutageEndMs = nowMs;
 
     const isContactStable = this.heardForMs(nowMs) >= this.#config.returnAfterMs;
     // A region that answers for the first time has not flapped, so it is live at once.
-    if (isContactStable || !this.#wasEverHeard) this.#needsProbation = false;
-    this.#verdict = this.#needsProbation ? "returning" : undefined;
+    if (isContactStable || !this.#wasEverHeard) this.#mustProveStable = false;
+    this.#verdict = this.#mustProveStable ? "returning" : undefined;
     this.#wasEverHeard = true;
   }
 
   /**
-   * `noticedAfterMs` is how long the link needed to notice the failure. Earlier time does not count, because this
-   * process may have been paused. `isRegionAtFault` says whether anything other than this link shows that the region is
-   * in trouble.
+   * The outage counts from `noticedAfterMs` ago, which is how long the link needed to notice it. It does not count from
+   * the last contact, because this process may have been paused since then. `isRegionAtFault` says whether anything
+   * other than this link shows that the region is in trouble.
    */
   noteNoContact(nowMs: number, noticedAfterMs: number, isRegionAtFault: () => boolean): void {
     this.#heardSinceMs = undefined;
@@ -68,7 +73,8 @@ export class ContactWatch {
     if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs) return;
     this.#verdict = "lost";
     // An outage that soon follows an excused one is attributed to the region, even without other evidence.
-    const followsExcusedOutage = this.#unheardSinceMs - this.#excusedOutageEndMs < this.#config.returnAfterMs;
-    this.#needsProbation ||= followsExcusedOutage || isRegionAtFault();
+    const betweenOutagesMs = this.#unheardSinceMs - this.#excusedOutageEndMs;
+    const followsExcusedOutage = betweenOutagesMs < this.#config.returnAfterMs;
+    this.#mustProveStable ||= followsExcusedOutage || isRegionAtFault();
   }
 }

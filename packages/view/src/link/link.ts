@@ -3,8 +3,8 @@
  * other end. One peer, the primary, sends the subscribed apps, which the link caches in its `mirror`. `Part` is the
  * type of one app's state.
  *
- * `Pinger` and callers start requests, and `Rounds` tries each request at one peer after another. This file reacts to
- * the outcomes. It judges health only by them, so a failure that one caller runs into spares all later callers.
+ * `Pinger` and callers start requests. A "round" is one request, tried at one peer after another. This file judges the
+ * peers' health only by the outcomes of rounds, so a failure that one caller runs into spares all later callers.
  *
  *   no primary ──an agent responds──► primary ──closed, or unresponsive while another responds──► the next primary
  *        └──a request gets no response at all──► failed, until any agent responds
@@ -42,7 +42,7 @@ export class Link<Part> {
   /** How far the primary says that its replica lags behind its own cluster. */
   readonly staleness = new Staleness();
   /** Decides whether the region is lost. Only a router's link to a region has it. */
-  readonly #contact: ContactWatch | undefined;
+  readonly #contactWatch: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
   #outage: Outage | undefined;
   /**
@@ -55,7 +55,7 @@ export class Link<Part> {
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
-    this.#contact = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
+    this.#contactWatch = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
     const tellAll = (request: LinkRequest): void =>
       [this.#primary, this.#formerPrimary].forEach((it) => it?.send(request));
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
@@ -94,17 +94,17 @@ export class Link<Part> {
 
   /** Whether the region is `lost` or `returning`. Undefined while it counts as live. */
   get contact(): Contact | undefined {
-    return this.#contact?.verdict;
+    return this.#contactWatch?.verdict;
   }
 
   /** How long contact with the region has been unbroken. */
   get heardForMs(): number {
-    return this.#contact?.heardForMs(this.#options.clock.monotonicMs()) ?? 0;
+    return this.#contactWatch?.heardForMs(this.#options.clock.monotonicMs()) ?? 0;
   }
 
   /** The region is live, but only a minority of its agents is left. */
   get isMinority(): boolean {
-    return this.#contact?.isMinority === true;
+    return this.#contactWatch?.isMinority === true;
   }
 
   /** The primary has not caught up with its cluster, and no other agent responds. */
@@ -169,8 +169,8 @@ export class Link<Part> {
   }
 
   /**
-   * After a restore, the time until which data from earlier generations may still be served. The first call with a new
-   * generation starts this period.
+   * A region's `generation` is a number that rises when the region is restored from a backup. Returns the time until
+   * which data from before the restore may still be served. The first call with a new generation starts this period.
    */
   handoverEndMs(generation: number): number {
     const { clock, config } = this.#options;
@@ -237,6 +237,7 @@ export class Link<Part> {
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
     const request = peer.takeAnswered(answer.answered);
     if (request === undefined) return;
+    // Reject an agent that still has the data from before its region was restored.
     const wanted = this.#options.generation?.() ?? 0;
     if (answer.generation < wanted) {
       return this.#failPeer(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
@@ -294,20 +295,21 @@ export class Link<Part> {
 
   /** Returns whether the region's contact state has changed. */
   #updateContact(): boolean {
-    const { contact, isMinority } = this;
+    const { contact: contactBefore, isMinority: wasMinority } = this;
     const { clock, config } = this.#options;
     // An agent speaks for its region if it has the region's rows, and knows which members are running.
     if (this.#outage === undefined && this.#primary?.speaksForRegion === true) {
-      // Only an agent that reaches less than half of its region needs the routers' roll call to know that.
+      // `hasRollCall` means that the agent relies on the routers to tell it which members are running. It does that
+      // only if it reaches less than half of its region itself.
       const isPrimaryInMinority = this.#primary.hasRollCall;
-      this.#contact?.noteContact(clock.monotonicMs(), isPrimaryInMinority);
+      this.#contactWatch?.noteContact(clock.monotonicMs(), isPrimaryInMinority);
     } else {
       const noticedAfterMs = this.isSilent ? config.failAfterMs : 0;
       // If an agent responds but cannot speak for its region, the trouble is there and not at this router.
       const isRegionAtFault = (): boolean => this.#outage === undefined || this.#options.isRegionSilent?.() === true;
-      this.#contact?.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
+      this.#contactWatch?.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
     }
-    return this.contact !== contact || this.isMinority !== isMinority;
+    return this.contact !== contactBefore || this.isMinority !== wasMinority;
   }
 
   #setPrimary(peer: Peer<Part> | undefined): void {

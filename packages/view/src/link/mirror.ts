@@ -56,13 +56,13 @@ export class Mirror<Part> {
   readonly #entries = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
-  #send: ((request: LinkRequest) => void) | undefined;
+  #sendToPrimary: ((request: LinkRequest) => void) | undefined;
   readonly #resumption: Resumption;
   readonly #retries = new AppRetries((app) => this.#sendFollow(app));
   /** The apps that the last response listed as late, and whose entries therefore have `lateSinceMs`. */
   #reportedLate: readonly string[] = [];
   /** On a worker, how much further behind than `currentAtMs` each slow region is. */
-  #slowerMs: ReadonlyMap<string, number> | undefined;
+  #extraLagMsByRegion: ReadonlyMap<string, number> | undefined;
   #followsAllApps = false;
   /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
@@ -117,13 +117,18 @@ export class Mirror<Part> {
    * have their own lag, and `slow` lists each region that lags by more than `lag_ms`, with the excess.
    */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
-    this.currentAtMs = Math.max(this.currentAtMs, sentMs - lagMs);
-    // `currentAtMs` never goes back, so it may be later than this response implies. The slow regions' delays are
-    // relative to the response, and must include that difference.
-    const aheadMs = this.currentAtMs - (sentMs - lagMs);
-    this.#slowerMs = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + aheadMs)]));
+    const confirmedAtMs = sentMs - lagMs;
+    this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
+    // The response measures a slow region from `confirmedAtMs`, but the mirror measures it from `currentAtMs`. If these
+    // are 980 and 990, a region that is reported as 100 ms behind is stored as 110 ms behind.
+    const aheadMs = this.currentAtMs - confirmedAtMs;
+    this.#extraLagMsByRegion = slow && new Map(slow.map(([region, excessMs]) => [region, Math.ceil(excessMs + aheadMs)]));
+    this.#replaceLateApps(sentMs, late);
+  }
+
+  /** Sets `lateSinceMs` for each late app, and clears it for the apps that are no longer late. */
+  #replaceLateApps(sentMs: number, late: NonNullable<AgentStatus["late"]>): void {
     if (this.#reportedLate.length + late.length === 0) return;
-    // Set the time of each late app, and clear it for the apps that are no longer late.
     const lags = new Map(late);
     for (const app of [...this.#reportedLate, ...lags.keys()]) {
       const entry = this.#entries.get(app);
@@ -148,7 +153,7 @@ export class Mirror<Part> {
 
   /** What to add to `ageMs` for this region. */
   slowerMs(region: string): number {
-    return this.#slowerMs?.get(region) ?? 0;
+    return this.#extraLagMsByRegion?.get(region) ?? 0;
   }
 
   onChanged(listener: (app: string) => void): void {
@@ -196,14 +201,14 @@ export class Mirror<Part> {
     if (isAll === this.#followsAllApps) return;
     this.#followsAllApps = isAll;
     this.isWhole = false;
-    if (isAll) this.#send?.({ all: true });
+    if (isAll) this.#sendToPrimary?.({ all: true });
     else this.#options.tellAll({ all: false });
     for (const [app, entry] of this.#entries) this.#forgetUnlessWanted(app, entry);
   }
 
   /** Starts requesting all subscribed apps from a new primary. */
   attach(send: (request: LinkRequest) => void): void {
-    this.#send = send;
+    this.#sendToPrimary = send;
     this.#resumption.start();
     if (this.#followsAllApps) send({ all: true });
   }
@@ -225,7 +230,7 @@ export class Mirror<Part> {
   /** Call it when the link loses its primary. All parts are kept, and start to age. */
   detach(): void {
     this.#resumption.interrupt(this.currentAtMs);
-    this.#send = undefined;
+    this.#sendToPrimary = undefined;
     for (const entry of this.#entries.values())
       if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
   }
@@ -279,8 +284,9 @@ export class Mirror<Part> {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
     for (const [app, entry] of this.#entries) {
-      // Keep the apps that are subscribed by name, and those for which the primary has sent a state or a failure.
-      if (entry.isFollowed || entry.staleSinceMs === undefined || entry.failure !== undefined) continue;
+      // `detach` has marked every cached state as stale, and only a state from the new primary clears that mark.
+      const hasPrimaryReplied = entry.staleSinceMs === undefined || entry.failure !== undefined;
+      if (entry.isFollowed || hasPrimaryReplied) continue;
       this.#setPart(entry, undefined);
       this.#entries.delete(app);
       this.notify(app);
@@ -311,13 +317,15 @@ export class Mirror<Part> {
   }
 
   #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
-    if (entry.isFollowed || (this.#followsAllApps && this.#sizeOf(entry.part) !== undefined)) return;
+    if (entry.isFollowed) return;
+    const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
+    if (belongsInListOfAllApps) return;
     this.#setPart(entry, undefined);
     this.#entries.delete(app);
   }
 
   #sendFollow(app: string): void {
     const wantsRows = this.#entries.get(app)?.rowsSinceMs !== undefined;
-    this.#send?.(wantsRows ? { follow: app, rows: true } : { follow: app });
+    this.#sendToPrimary?.(wantsRows ? { follow: app, rows: true } : { follow: app });
   }
 }

@@ -1,6 +1,8 @@
 /**
- * One agent at the other end of a link. A `Peer` holds the connection to that agent, its unanswered requests, its last
+ * A router can subscribe to a region's apps at several of its workers, and a worker can subscribe at several routers.
+ * A `Peer` is one of these possible senders. It holds the connection to that agent, its unanswered requests, its last
  * failure, and the health that it last reported. `Link` compares its peers to choose the one from which it reads apps.
+ * For example, a router leaves iad-1 for iad-2 if iad-1 keeps reporting that it is cut off from most of its region.
  */
 import { messageOf } from "@patina/base";
 import type { LinkConfig } from "../config.js";
@@ -14,15 +16,19 @@ export interface PeerEvents<Part> {
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
+/** Ranks an unlisted agent behind a healthy one, but ahead of any agent that reports a problem. */
+const UNLISTED_FLAWS = 0.5;
+
+/** `Part` is the type of one app's state. */
 export class Peer<Part> {
   /** The address of the agent's API. */
   readonly api: string;
   /** When each unanswered request was sent, with the oldest first. */
-  readonly #sentMs = new Map<number, number>();
+  readonly #sentMsByRequest = new Map<number, number>();
   #channel: Channel | undefined;
   /** A connection's first response includes the handshakes, so its round-trip time is not typical. */
   #hasAnswered = false;
-  #failures = 0;
+  #failuresInARow = 0;
   #closedMs = -Infinity;
   /** When the last byte arrived from the agent. */
   heardMs = -Infinity;
@@ -38,11 +44,11 @@ export class Peer<Part> {
    * half of its region. This field and the next four come from the agent's last response.
    */
   unreached = 0;
-  /** Although the worker is in a minority, the routers tell it which hosts are running. */
+  /** The worker reaches less than half of its region, but learns from the routers which hosts are running. */
   hasRollCall = false;
   /** The agent's replica is complete only up to some time in the past, and may lack any member's later changes. */
   isStale = false;
-  /** Some member of the agent's region is late or stale, so the index may be outdated. */
+  /** Some member of the agent's region lags in replication, so the routers' index of its apps may be outdated. */
   isUneven = false;
   /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;
@@ -59,14 +65,11 @@ export class Peer<Part> {
     return this.#channel !== undefined;
   }
 
-  /**
-   * The number of problems that the agent has. A link prefers the agent with fewer. Being unlisted counts as half a
-   * problem, and only if there is no other.
-   */
+  /** The number of problems that the agent has. A link prefers the agent with fewer. */
   get flaws(): number {
-    const reported = this.unreached + Number(this.isStale);
-    if (reported) return reported;
-    return this.isUnlisted ? 0.5 : 0;
+    const reportedProblems = this.unreached + (this.isStale ? 1 : 0);
+    if (reportedProblems) return reportedProblems;
+    return this.isUnlisted ? UNLISTED_FLAWS : 0;
   }
 
   /**
@@ -74,12 +77,13 @@ export class Peer<Part> {
    * tell which members are running.
    */
   get speaksForRegion(): boolean {
-    return !this.isBehind && (this.unreached === 0 || this.hasRollCall);
+    const knowsWhoIsRunning = this.unreached === 0 || this.hasRollCall;
+    return !this.isBehind && knowsWhoIsRunning;
   }
 
   /** How long the oldest unanswered request has been waiting. */
   unansweredForMs(nowMs: number): number {
-    const [oldestMs = nowMs] = this.#sentMs.values();
+    const [oldestMs = nowMs] = this.#sentMsByRequest.values();
     return nowMs - oldestMs;
   }
 
@@ -90,7 +94,7 @@ export class Peer<Part> {
 
   /** Whether the agent is connected, or may be dialled again. `isUrgent` means that a client is waiting. */
   mayBeAsked(nowMs: number, isUrgent: boolean, { redialMinMs, redialMaxMs }: LinkConfig): boolean {
-    const pauseMs = isUrgent ? redialMinMs : Math.min(redialMaxMs, redialMinMs * 2 ** this.#failures);
+    const pauseMs = isUrgent ? redialMinMs : Math.min(redialMaxMs, redialMinMs * 2 ** this.#failuresInARow);
     return this.isOpen || nowMs - this.#closedMs >= pauseMs;
   }
 
@@ -114,8 +118,9 @@ export class Peer<Part> {
     } catch (thrown) {
       return events.onClosed(this, `it sent an invalid reply: ${messageOf(thrown)}`);
     }
-    if (reply === undefined) return;
-    if ("whole" in reply) this.isLoading = false;
+    if (reply === undefined) return; // For example, the message was only one piece of a long reply.
+    const hasSentAllApps = "whole" in reply;
+    if (hasSentAllApps) this.isLoading = false;
     events.onReply(this, reply);
   }
 
@@ -125,41 +130,43 @@ export class Peer<Part> {
   }
 
   ask(question: Question, nowMs: number): void {
-    this.#sentMs.set(question.ask, nowMs);
+    this.#sentMsByRequest.set(question.ask, nowMs);
     this.send(question);
   }
 
-  /** Notes that a request was answered. Returns undefined if no such request is outstanding. */
+  /**
+   * Notes that request number `ask` was answered. Returns undefined if no such request is outstanding. `isTypical` says
+   * whether its duration is a usable sample of the round-trip time.
+   */
   takeAnswered(ask: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
-    const sentMs = this.#sentMs.get(ask);
+    const sentMs = this.#sentMsByRequest.get(ask);
     if (sentMs === undefined) return undefined;
     const isTypical = this.#hasAnswered;
-    this.#sentMs.delete(ask);
+    this.#sentMsByRequest.delete(ask);
     this.#hasAnswered = true;
     return { sentMs, isTypical };
   }
 
-  noteStatus(
-    { behind, unreached = 0, stale_ms: staleMs, uneven, excluded, witnessed }: AgentStatus,
-    nowMs: number,
-  ): void {
-    this.isBehind = behind === true;
-    this.isStale = staleMs !== undefined;
-    this.isUneven = uneven === true;
+  /** Stores the health that the agent has reported in a response. */
+  noteStatus(status: AgentStatus, nowMs: number): void {
+    const { unreached = 0 } = status;
+    this.isBehind = status.behind === true;
+    this.isStale = status.stale_ms !== undefined;
+    this.isUneven = status.uneven === true;
     this.unreached = unreached;
-    this.excluded = excluded ?? this.excluded;
-    this.hasRollCall = witnessed === true;
+    this.excluded = status.excluded ?? this.excluded;
+    this.hasRollCall = status.witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     if (this.isBehind) return;
     // A response from an agent that has caught up ends the backoff. If the agent has flaws, it still goes to the end of
     // the order, so that the link tries another agent next.
-    this.#failures = 0;
+    this.#failuresInARow = 0;
     this.failedMs = this.flaws === 0 ? -Infinity : nowMs;
   }
 
   fail(reason: string, nowMs: number): void {
     this.close();
-    this.#failures++;
+    this.#failuresInARow++;
     this.failure = reason;
     this.failedMs = nowMs;
     this.#closedMs = nowMs;
@@ -170,6 +177,6 @@ export class Peer<Part> {
     this.#channel = undefined;
     this.#hasAnswered = false;
     this.isLoading = false;
-    this.#sentMs.clear();
+    this.#sentMsByRequest.clear();
   }
 }

@@ -20,6 +20,7 @@ export class Peers<Part> {
   readonly #byAddress = new Map<string, Peer<Part>>();
   readonly #connect: Connect<Part> = (api, events) => {
     const channel = this.#options.connect(api, events);
+    // The first message names the columns that this end needs, so that the agent can leave out the others.
     channel.send({ columns: [...this.#options.columns] });
     return channel;
   };
@@ -37,9 +38,13 @@ export class Peers<Part> {
       this.#byAddress.set(api, peer);
       return peer;
     });
-    const priority = (peer: Peer<Part>): number => Number(peer === this.primary);
-    // Two agents that have never failed both have -Infinity, and `|| 0` turns the resulting NaN into a tie.
-    return peers.sort((a, b) => priority(b) - priority(a) || Math.sign(a.failedMs - b.failedMs) || 0);
+    return peers.sort((a, b) => {
+      if (a === b) return 0;
+      if (a === this.primary) return -1;
+      if (b === this.primary) return 1;
+      if (a.failedMs === b.failedMs) return 0;
+      return a.failedMs < b.failedMs ? -1 : 1;
+    });
   }
 
   /**
@@ -78,11 +83,12 @@ export class Peers<Part> {
     const { primary } = this;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
-    // An idle link asks nothing for seconds, which is not the primary's fault. Of the silence before the oldest
-    // unanswered request, at most one ping interval therefore counts, as on a busy link.
     const sinceLastByteMs = nowMs - primary.heardMs;
-    const silentMs = Math.min(sinceLastByteMs, primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs);
-    return silentMs <= patienceMs;
+    if (sinceLastByteMs <= patienceMs) return true;
+    // An idle link asks nothing for seconds, which is not the primary's fault. So count only the silence that a busy
+    // link would have seen: one ping interval, plus the time for which a request has been waiting.
+    const silenceIfBusyMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
+    return silenceIfBusyMs <= patienceMs;
   }
 
   /** Drops the agents that their cluster no longer lists, because they may be isolated from it. */

@@ -1,15 +1,16 @@
 /**
- * Requests a link's subscribed apps again after the link has switched to another agent. Only `inFlightMax` apps are
- * requested at a time, so that a client's first lookup can overtake the rest. With 2,000 apps and a limit of 500, the
- * first 500 are requested at once, and each arrival releases one more.
+ * An agent caches apps by subscribing to them at another agent, over a connection called a link. If that sender fails,
+ * the link switches to another sender, and this class requests all subscribed apps again. It limits the requests in
+ * flight, so that a client that looks up a new app does not wait behind them all. With 2,000 apps and a limit of 500,
+ * 500 are requested at once, and each arrival releases one more.
  *
  * Until the apps have arrived, their cached states may be out of date. The link reports that to clients as an age,
  * which it counts from `interruptedAtMs`.
  */
 
 /**
- * If at most this many apps have yet to arrive from a new agent, they are probably large. They get their own age, and
- * do not increase the age of the others.
+ * If at most this many apps have yet to arrive, these "stragglers" are probably large. The link then reports their ages
+ * one by one, instead of reporting its whole cache as old. It finds that out through `hasOnlyStragglers`.
  */
 const STRAGGLERS_MAX = 16;
 
@@ -19,7 +20,7 @@ export class Resumption {
   /** When the apps that have yet to arrive were last known to be current. Undefined once all have arrived. */
   interruptedAtMs: number | undefined;
   #queue: string[] = [];
-  #hasAgent = false;
+  #hasSender = false;
   readonly #inFlightMax: number;
   readonly #entries: ReadonlyMap<string, { readonly isFollowed: boolean }>;
   readonly #sendRequest: (app: string) => void;
@@ -40,21 +41,24 @@ export class Resumption {
   }
 
   get hasOnlyStragglers(): boolean {
-    const hasRequestedAll = this.#hasAgent && !this.hasQueuedApps;
+    const hasRequestedAll = this.#hasSender && !this.hasQueuedApps;
     return hasRequestedAll && this.inFlight.size <= STRAGGLERS_MAX;
   }
 
-  /** Call it when the link loses its agent. If the last switch is still unfinished, its earlier time stays. */
+  /**
+   * Call it when the link loses its sender, which had sent all changes up to `currentAtMs`. If some apps have not
+   * arrived since the previous switch, they are older than that, so the earlier time stays.
+   */
   interrupt(currentAtMs: number): void {
     this.interruptedAtMs ??= currentAtMs;
-    this.#hasAgent = false;
+    this.#hasSender = false;
     this.#queue = [];
     this.inFlight.clear();
   }
 
-  /** Call it when the link has a new agent. */
+  /** Call it when the link has a new sender. */
   start(): void {
-    this.#hasAgent = true;
+    this.#hasSender = true;
     this.#queue = [...this.#entries].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
     this.#requestMore();
   }
@@ -73,7 +77,8 @@ export class Resumption {
     while (this.inFlight.size < this.#inFlightMax) {
       const app = this.#queue.pop();
       if (app === undefined) break;
-      if (this.#entries.get(app)?.isFollowed === true) this.#request(app);
+      const isStillSubscribed = this.#entries.get(app)?.isFollowed === true;
+      if (isStillSubscribed) this.#request(app);
     }
     if (this.inFlight.size === 0) this.interruptedAtMs = undefined;
   }

@@ -1,7 +1,12 @@
 /**
- * Responds to the two requests with which a peer fetches data from this replica. A `want` frame asks for specific
- * versions (transactions), and a `piece-want` frame asks for the next piece of a snapshot of all rows. If this replica
- * has purged tombstones that the peer may need (forgotten deletions), it announces that before the response.
+ * Serves a peer that is catching up, for example after a restart. The peer can make two requests:
+ *
+ * - `answer`: specific versions, such as "writer A's 5 to 9". Each writer (origin) numbers its transactions, and those
+ *   are its versions. A long response is read in steps, between which other work runs. Until then it is a draft.
+ * - `piece`: the next piece of a snapshot of all rows.
+ *
+ * A deleted row leaves a marker (tombstone), which is eventually purged. If version 7's tombstone has been purged, the
+ * response cannot include that deletion, so it begins by warning the peer of the purge.
  */
 import type { Heads, NodeId, Now, OriginId } from "@patina/base";
 import type { OriginRanges } from "@patina/gossip";
@@ -27,18 +32,25 @@ export class RequestResponder {
   }
 
   /**
-   * Responds to a request for versions. A long response is read in several steps but sent as one, because each further
-   * response would cost the peer two round trips. Until then it is a _draft_, and each peer has at most one. After an
-   * error, the peer gets no response, which is safer than a partial one.
+   * Responds to a request for versions. All steps are sent together, because each further response would cost the peer
+   * two round trips. If the steps run out, the response says that it is incomplete. After a database error, nothing is
+   * sent, which is safer than a response that breaks off.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const database = this.#database;
     const { gossip } = this.#config;
-    // A response omits overwritten rows, and lists the versions that may have overwritten them. That list is taken at
-    // the last step. Only in a complete replica does it never shrink, so that it also covers the earlier steps.
-    const mayKeepDraft = !this.#drafts.has(from) && database.isComplete;
-    const steps = mayKeepDraft ? gossip.repairStepsMax : 1;
+    const steps = this.#allowedSteps(from);
     return catchDatabaseErrors(() => this.#readStep(from, new ResponseDraft(database, gossip, wants, steps)));
+  }
+
+  #allowedSteps(peer: NodeId): number {
+    // Only one draft is kept for each peer, so a second request must be answered at once.
+    if (this.#drafts.has(peer)) return 1;
+    // If version 9 has overwritten a row of version 5, the response omits that row, and says "you also need 9". This
+    // list of dependencies is read at the last step, and must cover the earlier steps too. While this replica is itself
+    // waiting for dependencies, the list could shrink between steps.
+    const isWaitingForDependencies = !this.#database.isComplete;
+    return isWaitingForDependencies ? 1 : this.#config.gossip.repairStepsMax;
   }
 
   /** Performs the next step of one draft. Drafts take turns. */
@@ -62,7 +74,9 @@ export class RequestResponder {
     }
     const response = draft.frames();
     const { deletions } = this.#database;
-    const purged = forgottenAmong(draft.wants, deletions.forgotten());
+    const lastPurgedByWriter = deletions.forgotten();
+    const purged = purgesAffecting(draft.wants, lastPurgedByWriter);
+    // `horizon` is the latest timestamp of any purged tombstone.
     const announcement = purged.size === 0 ? [] : purgeFrames(purged, deletions.horizon);
     return [...announcement, ...response].map((frame) => ({ kind: "frame", to, frame }));
   }
@@ -79,15 +93,15 @@ export class RequestResponder {
 }
 
 /**
- * `forgotten` has each writer's (origin's) latest version with a purged tombstone. Returns the entries for which the
- * peer wants that version or an earlier one.
+ * Keeps the writers whose purged tombstones may be among the wanted versions. A purge up to version 7 affects a request
+ * for 5 to 9, but not one for 8 to 9.
  */
-function forgottenAmong(wants: readonly OriginRanges[], forgotten: Heads): Heads {
-  const heads = new Map<OriginId, number>();
+function purgesAffecting(wants: readonly OriginRanges[], lastPurgedByWriter: Heads): Heads {
+  const affecting = new Map<OriginId, number>();
   for (const { origin, versions } of wants) {
-    const version = forgotten.get(origin) ?? 0;
+    const lastPurged = lastPurgedByWriter.get(origin) ?? 0;
     const lowestWanted = versions.spans[0]?.[0];
-    if (lowestWanted !== undefined && lowestWanted <= version) heads.set(origin, version);
+    if (lowestWanted !== undefined && lowestWanted <= lastPurged) affecting.set(origin, lastPurged);
   }
-  return heads;
+  return affecting;
 }

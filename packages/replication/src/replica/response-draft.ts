@@ -7,7 +7,7 @@
  * of them, the rebuilt version 5 has only the other. The response then lists its dependencies, so that the peer knows
  * that it also needs version 9.
  */
-import { type Change, type EmptyVersions, must, type Range, Ranges } from "@patina/base";
+import { type Change, type EmptyVersions, type Range, Ranges } from "@patina/base";
 import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
 import type { DatabasePort } from "../ports.js";
 
@@ -20,6 +20,7 @@ export class ResponseDraft {
   /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
   readonly #frames: Frame[] = [];
+  /** The versions whose rows have all been overwritten, so that only their numbers are sent. */
   readonly #empties: EmptyVersions[] = [];
   #bytesLeft: number;
   #stepsLeft: number;
@@ -57,27 +58,27 @@ export class ResponseDraft {
   readStep(): boolean {
     // This step's budget of database lookups, which `extract` counts down.
     const lookups = { left: this.#config.repairLookupsMax };
-    const mayRead = (): boolean => this.#bytesLeft > 0 && lookups.left > 0;
-    while (mayRead()) {
+    const hasBudgetLeft = (): boolean => this.#bytesLeft > 0 && lookups.left > 0;
+    while (hasBudgetLeft()) {
       const next = this.#unread.pop();
       if (next === undefined) break;
       const { origin, versions } = next;
       const { changes, empty } = this.#database.extract(origin, versions, this.#bytesLeft, lookups);
       this.#add(changes, { origin, versions: empty });
-      const rest = versions
-        .subtract(empty)
-        .subtract(Ranges.from(changes.map(({ version }): Range => [version, version])));
-      if (rest.isEmpty) continue;
-      // If the read did not stop at a limit, this replica does not hold the remaining versions.
-      if (mayRead()) this.#lacksVersions = true;
-      else this.#unread.push({ origin, versions: rest });
+      const withRows = Ranges.from(changes.map(({ version }): Range => [version, version]));
+      const notReturned = versions.subtract(empty).subtract(withRows);
+      if (notReturned.isEmpty) continue;
+      const stoppedAtLimit = !hasBudgetLeft();
+      if (stoppedAtLimit) this.#unread.push({ origin, versions: notReturned });
+      else this.#lacksVersions = true; // This replica does not hold them.
     }
-    return --this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
+    this.#stepsLeft--;
+    return this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
   }
 
   /**
    * Returns the frames of the response. The dependencies are each writer's latest version that may have overwritten a
-   * row. They only grow while the replica is complete, so reading them once at the end also covers the earlier steps.
+   * row. Reading them once at the end is enough: `RequestResponder` allows several steps only if they cannot shrink.
    */
   frames(): Frame[] {
     const dependencyFrames: Frame[] = this.#isExact
@@ -91,7 +92,7 @@ export class ResponseDraft {
   /** Adds what was read to the response. Empty versions are those whose rows have all been overwritten. */
   #add(changes: readonly Change[], { origin, versions: empty }: EmptyVersions): void {
     const { frameBytesMax, spansMax } = this.#config;
-    for (const versions of partsOf(empty, spansMax)) this.#empties.push({ origin, versions });
+    for (const versions of splitBySpans(empty, spansMax)) this.#empties.push({ origin, versions });
     for (const batch of packChanges(changes, frameBytesMax)) this.#frames.push({ kind: "changes", changes: batch });
     for (const { body } of changes) this.#bytesLeft -= body.length;
     // A change has its `chain` hash only if it is exactly as it was committed.
@@ -99,11 +100,14 @@ export class ResponseDraft {
   }
 }
 
-/** Splits versions into parts that the decoder accepts. After many overwrites, each version may be its own span. */
-function partsOf(versions: Ranges, spansMax: number): Ranges[] {
+/** The decoder limits the spans in a set of versions. With a limit of 2, `1-3,5,8` becomes `1-3,5` and `8`. */
+function splitBySpans(versions: Ranges, spansMax: number): Ranges[] {
   const parts: Ranges[] = [];
-  for (let rest = versions; !rest.isEmpty; rest = rest.subtract(must(parts.at(-1), "a part"))) {
-    parts.push(rest.takeSpans(spansMax));
+  let rest = versions;
+  while (!rest.isEmpty) {
+    const part = rest.takeSpans(spansMax);
+    parts.push(part);
+    rest = rest.subtract(part);
   }
   return parts;
 }

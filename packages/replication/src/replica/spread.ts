@@ -1,8 +1,13 @@
 /**
- * Spreads changes through the cluster quickly. It pushes this member's changes, relays those of others, and announces
- * heads, which are the latest version numbers of each writer (origin). It also requests versions that a peer has
- * announced but that have not arrived. All this only reduces latency, because the periodic comparison in
- * `reconciliation.ts` delivers every change anyway.
+ * Gets a write to the other members quickly. Each writer (origin) numbers its transactions (versions), and its latest
+ * number is its head. Suppose that member A commits its version 8:
+ *
+ *   push       A sends the change to the others (`pushOwn`, `onFlush`), in a large cluster through relays (`relay`).
+ *   announce   If the push was skipped or may get lost, members tell their peers "A is at 8" (`onHeadsDue`).
+ *   pull       A member that hears this and has only 7 waits briefly (`onHeads`), then asks for 8 (`onPullDue`).
+ *
+ * All this only reduces latency, because the periodic comparison in `reconciliation.ts` delivers every change anyway.
+ * Methods return effects for the caller to perform. A `wake` effect sets the timer for `onFlush` or an `on…Due` method.
  */
 import {
   type Change,
@@ -44,9 +49,12 @@ export interface GapRequest {
 export class Spread {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig["gossip"];
+  /** Collects this member's changes into batches. */
   readonly #broadcast: Broadcast;
+  /** Detects frequent commits. They are batched for longer, because each frame wakes every other member. */
   readonly #commits: BusyDetector;
   readonly #rateLimit: RateLimit;
+  /** Remembers which heads are to be announced, and which announced versions are to be pulled. */
   readonly #heads: HeadGossip;
   readonly #relayedVersions: SeenCache;
   #isOverLimit = false;
@@ -68,20 +76,23 @@ export class Spread {
     if (changes.length === 0) return [];
     const bytes = changes.reduce((sum, { change }) => sum + changeBytes(change), 0);
     const isWithinLimit = this.#rateLimit.spend(bytes, now);
-    const effects: ReplicaEffect[] = [];
-    const wasWithinLimit = !this.#isOverLimit;
-    if (isWithinLimit !== wasWithinLimit) {
-      this.#isOverLimit = !isWithinLimit;
-      effects.push(event({ kind: "over-budget", isOver: !isWithinLimit }));
-    }
-    if (!isWithinLimit || this.announcesHeads) effects.push(...this.#scheduleAnnouncement(this.#database.origin));
-    if (!isWithinLimit) return effects;
+    const limitEvents = this.#setOverLimit(!isWithinLimit);
+    if (!isWithinLimit) return [...limitEvents, ...this.#scheduleAnnouncement(this.#database.origin)];
+
+    const announcementTimer = this.announcesHeads ? this.#scheduleAnnouncement(this.#database.origin) : [];
     // Deletions are sent first, because a proxy may still be sending traffic to the deleted machine.
     const isUrgent = changes.some(({ rows }) => rows.some(({ kind }) => kind === "delete"));
     const committed = changes.map(({ change }) => change);
     const isBusy = this.#commits.onArrival(now);
     const step = this.#broadcast.offer(committed, isUrgent, isBusy);
-    return [...effects, ...this.#push(step)];
+    return [...limitEvents, ...announcementTimer, ...this.#push(step)];
+  }
+
+  /** Returns an event only if the state has changed. */
+  #setOverLimit(isOver: boolean): ReplicaEffect[] {
+    if (isOver === this.#isOverLimit) return [];
+    this.#isOverLimit = isOver;
+    return [event({ kind: "over-budget", isOver })];
   }
 
   /** Schedules the announcement of new heads after other members' changes were applied. */
@@ -141,7 +152,9 @@ export class Spread {
 
   /** Queues the origin's new head for announcement, and sets the timer unless it is already running. */
   #scheduleAnnouncement(origin: OriginId): ReplicaEffect[] {
-    return this.#heads.noteAdvanced(origin, origin === this.#database.origin) ? [this.#wakeForHeads()] : [];
+    const isOwn = origin === this.#database.origin;
+    const needsTimer = this.#heads.noteAdvanced(origin, isOwn);
+    return needsTimer ? [this.#wakeForHeads()] : [];
   }
 
   #wakeForHeads(): ReplicaEffect {

@@ -1,7 +1,7 @@
 /**
  * Keeps a database that was restored from an old copy of its disk from reusing version numbers. A database numbers its
- * transactions as versions, under an id called its origin. An old copy would issue some numbers again with different
- * content, and no member could tell the two apart.
+ * transactions as versions, under an id called its origin. If a disk image is taken at version 7 and restored after
+ * version 9, the database would issue a second version 8, which no member could tell from the first.
  *
  * After a restart, local writes therefore wait until the other members confirm that they hold no later version of this
  * origin. If a member holds more or does not respond in time, the database takes a new origin id (`renew`), which is
@@ -38,9 +38,7 @@ export class StaleDiskCheck {
   #startedMs: number | undefined;
   /** When the database last took a new id. Undefined if it has kept its id. */
   #renewedMs: number | undefined;
-  /**
-   * The nodes that need not confirm. A node that was evicted later may have received versions that this disk has lost.
-   */
+  /** The nodes that had already been removed from the cluster when this process started. */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
   #hasForked = false;
   readonly #confirmations: PeerConfirmations;
@@ -62,8 +60,9 @@ export class StaleDiskCheck {
   }
 
   /**
-   * Replaces an origin id that was renewed but never used, because the disk may have been copied before its first
-   * write. An unused id costs the other members nothing, so it is not worth confirming. Throws `store-failed`.
+   * Closes a loophole at startup. If an earlier run took a new id and this disk shows no write under it, nobody is
+   * asked to confirm. Yet the disk may have been copied just before the first write. Taking another id is safe, and an
+   * unused id costs the other members nothing. Throws `store-failed`.
    */
   replaceUnusedId(): void {
     const node = originNode(this.#database.origin);
@@ -76,12 +75,12 @@ export class StaleDiskCheck {
    * Takes a new id at startup if the database has moved, or the checkpoints suggest an old copy. Throws `store-failed`.
    */
   renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
-    const { hasMoved, storeDoubt } = this.#database.lineage;
+    const { hasMoved, storeDoubt: checkpointVerdict } = this.#database.lineage;
     if (hasMoved) return this.renew("moved", now);
-    // `old-copy` means that the checkpoints have later versions of this origin than the database has.
-    if (storeDoubt === "old-copy") return this.renew("old-copy", now);
+    const isBehindOwnCheckpoints = checkpointVerdict === "old-copy";
+    if (isBehindOwnCheckpoints) return this.renew("old-copy", now);
     // An unreachable object store matters only if no member is going to check this database either.
-    const isStoreUnreachable = storeDoubt === "unconfirmed";
+    const isStoreUnreachable = checkpointVerdict === "unconfirmed";
     const waitsForMembers = !this.#mayWrite;
     return isStoreUnreachable && !waitsForMembers ? this.renew("unconfirmed", now) : [];
   }
@@ -96,7 +95,7 @@ export class StaleDiskCheck {
     return !this.#mayWrite || this.#deferred.length > 0;
   }
 
-  /** The nodes that may hold versions which this database has lost. */
+  /** The members, and nodes evicted since the start. Any of them may have received versions that this disk has lost. */
   nodesThatMustConfirm(): NodeId[] {
     const { members } = this.#database;
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
@@ -119,14 +118,15 @@ export class StaleDiskCheck {
   }
 
   /**
-   * Handles a peer's report of its versions, which counts as its confirmation. If the peer was asked for missing
-   * versions (`isAsked`), the confirmation waits for `onAnswered`. In both cases, a report with a later version of this
-   * origin causes a new id, after which confirmations no longer matter.
+   * Handles a peer's report of the versions that it holds. The peer counts as having confirmed at once or, if we are
+   * fetching missing versions from it, in `onAnswered`.
    */
-  onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
-    if (isAsked) this.#confirmations.awaitResponse(peer);
+  onHoldings(peer: NodeId, theirs: HoldingLookup, isFetchingFromPeer: boolean, now: Now): ReplicaEffect[] {
+    if (isFetchingFromPeer) this.#confirmations.awaitResponse(peer);
     else this.#confirmations.confirm(peer, now);
-    return this.onOwnVersion(theirs.get(this.#database.origin)?.head ?? 0, now);
+    // Confirming before this check is harmless: if the check fails, we take a new id, and confirmations are ignored.
+    const ourLastVersionAtPeer = theirs.get(this.#database.origin)?.head ?? 0;
+    return this.onOwnVersion(ourLastVersionAtPeer, now);
   }
 
   /** The peer has finished the answer to our first request. */
@@ -152,17 +152,17 @@ export class StaleDiskCheck {
     if (version <= this.#lastIssuedVersion || version === VERSION_MAX) return [];
     // If nothing has been written since the start, no number has been reused yet. Otherwise, the histories have forked.
     const hasWrittenSinceStart = this.#lastIssuedVersion !== this.#lastVersionAtStart;
-    return hasWrittenSinceStart ? this.#onFork(version, now) : this.renew("old-copy", now);
+    return hasWrittenSinceStart ? this.#recordForkAndRenew(version, now) : this.renew("old-copy", now);
   }
 
-  /** Compares a peer's hash of this origin's history with the local one. Different hashes reveal a fork. */
+  /** A link has a peer's hash (`chain`) of one origin's history up to a version. If ours differs, that is a fork. */
   onLinks(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
     const link = links.find(({ origin }) => origin === this.#database.origin);
     if (link === undefined) return [];
     if (link.version > this.#lastIssuedVersion) return this.onOwnVersion(link.version, now);
     const localHash = this.#database.chains.own(link.version);
     const historiesDiffer = localHash !== undefined && localHash !== link.chain;
-    return historiesDiffer ? this.#onFork(link.version, now) : [];
+    return historiesDiffer ? this.#recordForkAndRenew(link.version, now) : [];
   }
 
   /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
@@ -171,7 +171,8 @@ export class StaleDiskCheck {
     this.#startedMs ??= now.monotonicMs;
     if (this.#renewedMs !== undefined) {
       // A new id needs no confirmation. Writes wait only for the database to catch up, and not for ever.
-      this.#mayWrite = this.#isCaughtUp || now.monotonicMs - this.#renewedMs >= this.#config.aloneAfterMs;
+      const hasTimedOut = now.monotonicMs - this.#renewedMs >= this.#config.aloneAfterMs;
+      this.#mayWrite = this.#isCaughtUp || hasTimedOut;
       return [];
     }
     const state = this.#confirmations.state(members, this.#startedMs, now);
@@ -196,10 +197,10 @@ export class StaleDiskCheck {
   }
 
   /**
-   * Records that a peer has a different history up to `version`. If that version was issued before this process
-   * started, the histories may have diverged at any point, so the fork is recorded at version 0.
+   * Records the last version that both histories share, and takes a new id. Suppose that this process started at 7. A
+   * mismatch at 9 is blamed on its own writes, so 7 is shared. A mismatch at 6 may have begun anywhere, so none (0) is.
    */
-  #onFork(version: number, now: Now): ReplicaEffect[] {
+  #recordForkAndRenew(version: number, now: Now): ReplicaEffect[] {
     const { lineage, origin } = this.#database;
     const lastSharedVersion = version > this.#lastVersionAtStart ? this.#lastVersionAtStart : 0;
     lineage.setForks(new Map(lineage.forks).set(origin, lastSharedVersion));

@@ -1,13 +1,13 @@
 /**
- * Decides whether `Merge` must remove (sweep) the local rows that a peer's snapshot lacks, and which rows may go.
+ * Lets a replica that was away for a long time work out which of its rows were deleted meanwhile. It downloads a
+ * snapshot of a peer's rows (a merge), and may then remove (sweep) local rows that the snapshot lacks.
  *
- * Suppose that a writer's version (transaction) 5 inserts a row and its version 9 deletes it, while this replica is
- * away. Once the peer has purged the tombstone, the only trace of the deletion is that the peer held version 5 in full,
- * and yet its snapshot lacks the row.
+ * Each writer (origin) numbers its transactions (versions). Suppose that version 5 inserted a row, version 9 deleted
+ * it, and the peer has since purged its record of the deletion (the tombstone). The only evidence left is that the peer
+ * had version 5, and yet lacks the row. If the peer never had version 5, the row is just new to it, and must stay.
  *
- * A `PurgeRecord` has each writer's latest purged version (`heads`), the versions that were held in full at that time
- * (`settled`), and the latest timestamp of any purged tombstone (`horizon`). A snapshot arrives in pieces, and it
- * covers a version (`coveredVersions`) if the sender of every piece held that version.
+ * `findMissedPurge` decides whether a sweep is needed, and `sweepableVersions` decides which rows it may remove.
+ * `Heads` is a map from each writer to one version number.
  */
 import { type Heads, type OriginId, type PurgeRecord, Ranges } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -16,19 +16,29 @@ import { isOutdated } from "./purge-announcements.js";
 
 /** Returns the peer's record of purged tombstones, if this replica has missed one of those deletions. */
 export function findMissedPurge(database: DatabasePort, progress: MergeProgress): PurgeRecord | undefined {
-  const { senderPurge, coveredVersions } = progress;
+  // A snapshot arrives in pieces. It reflects a version only if the sender of every piece held that version.
+  const { senderPurge, coveredVersions: versionsInSnapshot } = progress;
   if (senderPurge === undefined) return undefined;
-  const lastCovered = new Map([...coveredVersions].map(([origin, versions]) => [origin, highestVersion(versions)]));
-  // Earlier releases, which send no `settled`, keep purging during a snapshot. Count only what all pieces covered.
-  const isEarlierRelease = senderPurge.settled === undefined;
-  const heads = new Map<OriginId, number>();
-  for (const [origin, version] of senderPurge.heads)
-    heads.set(origin, isEarlierRelease ? Math.min(version, lastCovered.get(origin) ?? 0) : version);
+  const { heads: announcedAsPurged, settled: heldByPeerAtPurge, horizon: newestPurgedTimestamp } = senderPurge;
+  const lastInSnapshot = new Map([...versionsInSnapshot].map(([origin, ranges]) => [origin, highestVersion(ranges)]));
+
+  // Earlier releases keep purging while they send a snapshot. Ignore their purges beyond what the snapshot reflects.
+  const isEarlierRelease = heldByPeerAtPurge === undefined;
+  const purgedByPeer = isEarlierRelease ? cappedAt(announcedAsPurged, lastInSnapshot) : new Map(announcedAsPurged);
   const purgedHere = database.deletions.forgotten();
-  const lacksPurgedVersion = isOutdated(database.held, purgedHere, heads);
+  const lacksPurgedVersion = isOutdated(database.held, purgedHere, purgedByPeer);
   if (!lacksPurgedVersion) return undefined;
-  // If the peer has sent no horizon, this replica's latest timestamp stands in for it.
-  return { heads, horizon: senderPurge.horizon ?? database.highWater(), settled: senderPurge.settled ?? lastCovered };
+
+  // Substitute for what the peer did not announce. `highWater` is this replica's latest timestamp.
+  return {
+    heads: purgedByPeer,
+    horizon: newestPurgedTimestamp ?? database.highWater(),
+    settled: heldByPeerAtPurge ?? lastInSnapshot,
+  };
+}
+
+function cappedAt(versions: Heads, limits: Heads): Heads {
+  return new Map([...versions].map(([origin, version]) => [origin, Math.min(version, limits.get(origin) ?? 0)]));
 }
 
 /** `spans` are ascending `[first, last]` ranges. Returns 0 if there are none. */
@@ -37,16 +47,21 @@ function highestVersion({ spans }: Ranges): number {
 }
 
 /**
- * The versions whose rows count as deleted if the snapshot lacks them: those that are both covered and settled.
+ * The versions whose rows count as deleted if the snapshot lacks them. The snapshot must reflect the version, and the
+ * peer must have held it in full when it purged.
  *
- * If this database was copied at version 7, and both copies kept writing, `forks` has 7 for it. The peer's version 8
- * may then be the other copy's. Rows of versions above 7 are kept, because the peer may never have had them.
+ * Cloned disks add a third limit. If a writer's disk was copied at version 7 and both copies kept writing, `forkedAt`
+ * has 7 for it. The peer's version 8 may then differ from ours, so the rows of versions above 7 are kept.
  */
-export function sweepableVersions(progress: MergeProgress, settled: Heads, forks: Heads): Map<OriginId, Ranges> {
-  const versions = new Map<OriginId, Ranges>();
-  for (const [origin, covered] of progress.coveredVersions) {
-    const lastSweptVersion = Math.min(settled.get(origin) ?? 0, forks.get(origin) ?? Infinity);
-    versions.set(origin, covered.intersect(Ranges.of(1, lastSweptVersion)));
+export function sweepableVersions(
+  { coveredVersions: versionsInSnapshot }: MergeProgress,
+  heldByPeerAtPurge: Heads,
+  forkedAt: Heads,
+): Map<OriginId, Ranges> {
+  const sweepable = new Map<OriginId, Ranges>();
+  for (const [origin, versions] of versionsInSnapshot) {
+    const lastSweepable = Math.min(heldByPeerAtPurge.get(origin) ?? 0, forkedAt.get(origin) ?? Infinity);
+    sweepable.set(origin, versions.intersect(Ranges.of(1, lastSweepable)));
   }
-  return versions;
+  return sweepable;
 }

@@ -1,14 +1,15 @@
 /**
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * tombstone can go once every member in the member table (every enlisted member) has the deletion on disk.
+ * tombstone can go once every member in the member table has the deletion on disk.
  *
- * 1. Members report which versions (transactions) they have on disk: peers via `noteHeld`, this one via `noteDurable`.
- * 2. `Replica` calls `run` regularly. When a round of reports is over, `Stability` finds the stable versions, which all
- *    members have. If three members have a writer's versions up to 9, 7 and 8, none after 7 is stable.
- * 3. The database is told to purge up to the stable versions, as soon as no merge is under way in either direction.
+ * Each member's database (replica) has an id, its origin, under which it numbers its transactions (versions). Its
+ * holdings say which versions it has from each origin, and its heads are just the highest numbers.
  *
- * A merge reads a snapshot of all of a peer's rows. It is how a replica that has missed a purged deletion, such as an
- * evicted one, repairs itself. Each replica has an origin id, and `members.copies()` lists those of enlisted members.
+ * 1. Members report their holdings on disk: peers via `noteHeld`, this one via `noteDurable`.
+ * 2. `run` is called regularly. When all members have reported, a round ends, and `Stability` finds the versions that
+ *    are safe to purge (stable). If three members have an origin's versions up to 9, 7 and 8, none after 7 is stable.
+ * 3. The database is told to purge up to the stable versions. This waits while this replica or a peer is downloading a
+ *    snapshot of the other's rows (a merge), which is how a replica that missed a purged deletion repairs itself.
  */
 import {
   headsOf,
@@ -47,7 +48,7 @@ export class TombstoneGc {
    */
   #holdingsCopiedMs = -Infinity;
   #roundEndedMs = -Infinity;
-  /** A cache that maps each enlisted node to the origin id of its replica. */
+  /** The origin ids in the member table (`copies`), indexed by node. Rebuilt when the database returns a new array. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** The peers that are reading a snapshot of this replica, each with the deadline for its next request. */
   readonly #readUntilMs = new Map<NodeId, number>();
@@ -67,9 +68,9 @@ export class TombstoneGc {
     this.#config = config;
   }
 
-  /** A member reports what it holds on disk. Reports of members that are not enlisted are ignored. */
+  /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const replica = this.#enlistedOrigin(member);
+    const replica = this.#originOfMember(member);
     if (replica !== undefined) this.#stability.noteHeld(replica, holdings);
   }
 
@@ -77,13 +78,14 @@ export class TombstoneGc {
   noteHeldExcept(member: NodeId, listed: Holdings = new Map()): void {
     const { held } = this.#database;
     // With few origins, it is cheap enough to record a full copy of the holdings.
-    if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
-    const replica = this.#enlistedOrigin(member);
+    const hasFewOrigins = held.size <= this.#config.gossip.wholeOriginsMax;
+    if (listed.size === 0 && hasFewOrigins) return this.noteHeld(member, held.all());
+    const replica = this.#originOfMember(member);
     if (replica !== undefined) this.#stability.noteHeldExcept(replica, listed, held);
   }
 
-  /** The origin id of a member's replica (its copy of the data). Undefined if the member is not enlisted. */
-  #enlistedOrigin(member: NodeId): OriginId | undefined {
+  /** The origin id of a member's replica (its copy of the data), if the member table has one. */
+  #originOfMember(member: NodeId): OriginId | undefined {
     const copies = this.#database.members.copies();
     if (this.#copyOf?.copies !== copies)
       this.#copyOf = { copies, byNode: new Map(copies.map((copy) => [originNode(copy), copy])) };
@@ -120,7 +122,8 @@ export class TombstoneGc {
   noteRead(peer: NodeId, isLastPiece: boolean, { monotonicMs }: Now): void {
     if (isLastPiece) return void this.#readUntilMs.delete(peer);
     const { mergeRetriesMax, gossip } = this.#config;
-    this.#readUntilMs.set(peer, monotonicMs + (mergeRetriesMax + 1) * gossip.wantTimeoutMs);
+    const allAttemptsMs = (mergeRetriesMax + 1) * gossip.wantTimeoutMs;
+    this.#readUntilMs.set(peer, monotonicMs + allAttemptsMs);
     this.#database.deletions.pause();
   }
 
@@ -133,19 +136,20 @@ export class TombstoneGc {
     this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
     const replicas = this.#database.members.copies();
     this.#endRoundIfOver(replicas, now);
-    // Stop waiting for peers that have abandoned their snapshot.
-    for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
+    this.#forgetExpiredReaders(now);
+    // A member that joined after the round may have an older write of a deleted row, so the round's result is void.
+    if (this.#isPurgePending && !isSameList(replicas, this.#stable.copies)) this.#isPurgePending = false;
     if (!this.#isPurgePending) return;
-    const haveSameMembers = replicas === this.#stable.copies || replicas.join() === this.#stable.copies.join();
-    if (!haveSameMembers) {
-      // Discard the result, because a new member may have an older write of a deleted row.
-      this.#isPurgePending = false;
-      return;
-    }
-    const isAnyMergeRunning = isMerging || this.#readUntilMs.size > 0;
-    if (isAnyMergeRunning || this.#joining.isWaiting) return;
+
+    const isPeerMerging = this.#readUntilMs.size > 0;
+    if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
     this.#allowPurge(this.#durable.holdings, now);
+  }
+
+  /** Stops waiting for peers that have abandoned their snapshot. */
+  #forgetExpiredReaders(now: Now): void {
+    for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
   }
 
   #endRoundIfOver(replicas: readonly OriginId[], now: Now): void {
@@ -162,12 +166,13 @@ export class TombstoneGc {
   #allowPurge(durableHoldings: Holdings, now: Now): void {
     const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
-    // Stable tombstones are purged after the normal TTL, or after the minimum TTL if there are very many.
-    this.#database.deletions.noteStable(
-      this.#stable.heads,
-      timestampAgo(tombstoneTtlMs),
-      timestampAgo(tombstoneTtlMinMs),
-      headsOf(durableHoldings),
-    );
+    const purgeBefore = timestampAgo(tombstoneTtlMs);
+    const purgeBeforeIfVeryMany = timestampAgo(tombstoneTtlMinMs);
+    const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
+    this.#database.deletions.noteStable(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
   }
+}
+
+function isSameList(a: readonly OriginId[], b: readonly OriginId[]): boolean {
+  return a === b || a.join() === b.join();
 }

@@ -3,12 +3,12 @@
  * host of a region was given the same certificate. Such processes meet because they all dial the seeds. The one that
  * started later supersedes the other, which then stops accepting writes.
  *
- *   later ──hello, start──► earlier        the earlier process is superseded at once
- *   later ◄──hello, start── earlier
- *   later ◄──outlived────── earlier        only if it knows an even later process
+ * After its greeting, each end sends a `start` frame with its address and boot number, which is based on its start
+ * time. Suppose that A, B and C share an id, and started in that order:
  *
- * The superseded process keeps dialling the later one. If that stops responding, the superseded process is restarted
- * with a higher boot number, and takes over.
+ * - B meets C (`onStart`). B is superseded, and keeps dialling C to see whether it still runs (`onRound`).
+ * - A meets B. A is superseded, and B tells it about C, so A watches C instead (`onOutlived`).
+ * - C stops responding. A process that was watching it restarts with a higher boot number, and takes over.
  */
 import type { Now } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
@@ -47,18 +47,24 @@ export class DuplicateSelfDetector {
     }
     // If the other process started later, this call marks the local one as superseded.
     const events = this.#supersededState.onMet(start, now);
-    const { supersededBy } = this.#supersededState;
-    // Watch the other process unless an even later one is known. Meeting it again resets its unanswered dials.
-    if (this.#laterProcess === undefined || !isLater(this.#laterProcess.start, start)) this.#watchIfLater(start, now);
+    const isWatchingEvenLater = this.#laterProcess !== undefined && isLater(this.#laterProcess.start, start);
+    // If this is the process that is already being watched, watching it anew resets its unanswered dials.
+    if (!isWatchingEvenLater) this.#watchIfLater(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
-    // If an even later process is known, tell the other end about it. Otherwise, the end that accepted the stream
-    // closes it.
-    const closingEffects =
-      supersededBy !== undefined && isLater(supersededBy, start)
-        ? this.#streams.refuse(stream, encodeFrame({ kind: "outlived", ...supersededBy, isThere: true }))
-        : this.#streams.closeAccepted(stream, reason);
+    const closingEffects = this.#endStream(stream, start, reason);
     return [...closingEffects, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
+  }
+
+  /** Ends the stream to a duplicate. If a third process started after both ends, the duplicate is told about it. */
+  #endStream(stream: StreamId, duplicate: ProcessStart, reason: string): Effect[] {
+    const latest = this.#supersededState.supersededBy;
+    if (latest !== undefined && isLater(latest, duplicate)) {
+      const laterProcessIsRunning = encodeFrame({ kind: "outlived", ...latest, isThere: true });
+      return this.#streams.refuse(stream, laterProcessIsRunning);
+    }
+    // Only the end that accepted the stream closes it, so that the dialling end gets to read all frames.
+    return this.#streams.closeAccepted(stream, reason);
   }
 
   /** Handles a duplicate's report of an even later process. This process then dials that one directly. */

@@ -1,6 +1,7 @@
 /**
- * Decides whether `PeerStreams` accepts a greeting, the `hello` frame with which each end of a stream names its
- * protocol, cluster and node. For example, an agent that missed a restore still names the cluster's old generation.
+ * Decides whether to accept a connection between two agents, from the greeting (`hello` frame) in which the other end
+ * names its protocol, cluster and node. For example, each restore from backup increases the cluster's generation
+ * number. An agent that missed the restore greets with the old number, and is rejected.
  */
 import { type ClusterId, type NodeId, sameCluster } from "@patina/base";
 import { describeProtocol, type Frame, haveCommonVersion, PROTOCOL } from "@patina/gossip";
@@ -43,13 +44,15 @@ export function findGreetingFault(
   if (stream.authenticatedNode !== undefined && stream.authenticatedNode !== hello.node) {
     return { code: "wrong-node", reason: "its certificate names another node" };
   }
-  // This node's own id is a fault only if a specific node was expected. Otherwise the greeting passes, so that two
-  // processes with the same id can find out which of them must stop writing.
-  if (hello.node === ownNode && stream.node !== undefined) {
+  // No particular node is expected on a new incoming stream, or when dialling a seed address. There, a greeting with
+  // our own id passes, so that two processes with the same id can find out which of them must stop writing.
+  const expectsParticularNode = stream.node !== undefined;
+  if (expectsParticularNode && hello.node === ownNode) {
     return { code: "own-node", reason: "this agent's own node id answers at another member's address" };
   }
-  if (stream.isReady || stream.hasOwnNodeId) return { code: "second-greeting", reason: "a second greeting" };
-  const hasDialedSpecificNode = stream.direction === "out" && stream.node !== undefined;
+  const hasGreetedBefore = stream.isReady || stream.hasOwnNodeId;
+  if (hasGreetedBefore) return { code: "second-greeting", reason: "a second greeting" };
+  const hasDialedSpecificNode = stream.direction === "out" && expectsParticularNode;
   if (hasDialedSpecificNode && stream.node !== hello.node) {
     return { code: "wrong-node", reason: "another node answers at this address" };
   }

@@ -2,15 +2,15 @@
  * The send queues for one peer. Frames wait in five lanes, each with a priority and a size limit. The transport is
  * given only a little data at a time, so that urgent frames can still overtake the rest.
  *
- *   control   greetings, requests and heads (announcements of the latest version numbers)
+ *   control   greetings, requests and announcements such as "writer A is at transaction 8"
  *   urgent    this member's changes that delete rows, so that proxies stop using deleted machines quickly
  *   own       this member's other changes
  *   relayed   changes that are forwarded for other members
- *   repair    responses to requests, which get at least a tenth of the bytes so that catching up never starves
+ *   repair    responses to requests, which get a regular turn so that catching up never starves
  *
  * A full lane rejects new frames and keeps the older ones, because the peer applies changes in order. Once a change has
- * been rejected, the peer is lagging: it gets heads instead of changes until the three lanes of changes have drained,
- * and then the two members compare versions.
+ * been rejected, the peer is lagging: no more changes are accepted until `urgent`, `own` and `relayed` have drained.
+ * The caller sends only announcements meanwhile, and afterwards the peer fetches what it has missed.
  *
  * A message of several frames is accepted or rejected as a whole, and the size limit does not apply to an empty lane.
  * Some messages grow with the number of writers that a cluster has had, and would eventually exceed any fixed limit.
@@ -64,11 +64,15 @@ export class Lanes {
     const queue = this.#queue(lane);
     const isChange = lane === "urgent" || lane === "own" || lane === "relayed";
     // The first frame of a message decides for all its frames whether they fit.
-    if (!isContinuation)
-      queue.isRefusing = queue.bytes > 0 && queue.bytes + frame.length > this.#config.laneBytesMax[lane];
-    const isFull = queue.isRefusing;
-    if (isChange && isFull) this.#isLagging = true;
-    if (isFull || (isChange && this.#isLagging)) return false;
+    if (!isContinuation) {
+      const fits = queue.bytes === 0 || queue.bytes + frame.length <= this.#config.laneBytesMax[lane];
+      queue.isRefusing = !fits;
+    }
+    if (queue.isRefusing) {
+      if (isChange) this.#isLagging = true;
+      return false;
+    }
+    if (isChange && this.#isLagging) return false;
     queue.frames.push(frame);
     queue.bytes += frame.length;
     return true;

@@ -1,8 +1,11 @@
 /**
  * Manages the replication streams to the other members: dialling, greeting, reconnecting and queueing frames. Each
  * member dials the others, and prefers to send on the stream that it opened. A stream starts with a greeting (`hello`)
- * that names the cluster, its generation and the node, and no other frame is read before that. The class has no
- * sockets; it returns effects for the daemon to carry out.
+ * that names the cluster and the node, and no other frame is read before that.
+ *
+ * The class has no sockets. It returns effects for the daemon to carry out, and the daemon reports back through the
+ * `on…` methods. For example, `close` only returns a `close-stream` effect. The stream is forgotten, and its redial is
+ * scheduled, when the daemon calls `onClosed`.
  *
  *   dialing ──opened: hello──► greeting ──hello──► ready ──closed──► (redial while the member is alive)
  *      └───────── too long ────────┴──► closed
@@ -75,7 +78,7 @@ export class PeerStreams {
     // If the address has changed, closing the old stream causes a redial at the new address.
     if (this.#outgoingStreamIds.has(node))
       return previousAddress === address ? [] : this.#closeDialed(node, "member moved");
-    return this.#dial([node]);
+    return this.#queueDials([node]);
   }
 
   /** The member is gone: closes all its streams, whichever end opened them. */
@@ -92,7 +95,7 @@ export class PeerStreams {
 
   redial(node: NodeId): Effect[] {
     this.#schedule.onRedialTimer(node);
-    return this.#dial([node]);
+    return this.#queueDials([node]);
   }
 
   /**
@@ -101,10 +104,10 @@ export class PeerStreams {
    */
   redialAll(): Effect[] {
     this.#schedule.resetAllBackoffs();
-    return this.#dial(this.#schedule.wantedAddresses.keys());
+    return this.#queueDials(this.#schedule.wantedAddresses.keys());
   }
 
-  /** Ages the pending dials, and starts waiting ones. Must be called every `markEveryMs`. */
+  /** Ages the pending dials, and starts waiting ones. The agent calls it on a periodic timer (`markEveryMs`). */
   onRound(): Effect[] {
     for (const stream of this.#pendingDials()) stream.rounds = (stream.rounds ?? 0) + 1;
     return this.#startQueuedDials();
@@ -152,16 +155,20 @@ export class PeerStreams {
       stream.hasOwnNodeId = true;
       return { effects: stream.direction === "in" ? this.#greet(stream) : [] };
     }
-    stream.node = hello.node;
+    return { effects: this.#markReady(stream, hello.node), node: hello.node };
+  }
+
+  #markReady(stream: Stream, node: NodeId): Effect[] {
+    stream.node = node;
     stream.isReady = true;
     this.#reachable = undefined;
     // An agent is evidently listening there. An accepted stream has no address, so use the member's known one.
-    const address = stream.address ?? this.#schedule.wantedAddresses.get(hello.node);
+    const address = stream.address ?? this.#schedule.wantedAddresses.get(node);
     if (address !== undefined) this.#addressesWithoutListener.delete(address);
-    if (stream.direction === "in") return { effects: this.#greet(stream), node: hello.node };
-    this.#schedule.resetBackoff(hello.node);
+    if (stream.direction === "in") return this.#greet(stream);
+    this.#schedule.resetBackoff(node);
     // The completed dial frees a slot for the next queued one.
-    return { effects: this.#startQueuedDials(), node: hello.node };
+    return this.#startQueuedDials();
   }
 
   /**
@@ -215,12 +222,14 @@ export class PeerStreams {
     if (node === undefined || stream.direction === "in") return { effects: [], node };
     if (this.#outgoingStreamIds.get(node) === id) this.#outgoingStreamIds.delete(node);
     const queuedDials = this.#startQueuedDials();
-    if (!this.#schedule.wantedAddresses.has(node)) {
+    const isStillWanted = this.#schedule.wantedAddresses.has(node);
+    if (!isStillWanted) {
       this.#schedule.resetBackoff(node);
       return { effects: queuedDials, node };
     }
     const { wasFirstRedial, timers: redialTimers } = this.#schedule.onFailure(node);
-    // Tell the failure detector only once per outage that nothing is listening.
+    // If a stream breaks and the first redial finds nothing listening, tell the failure detector. Later redials of the
+    // same outage are not reported.
     const unreachableReport: Effect[] = isConnectionRefused && wasFirstRedial ? [{ kind: "unreachable", node }] : [];
     return { effects: [...unreachableReport, ...queuedDials, ...redialTimers], node };
   }
@@ -261,7 +270,8 @@ export class PeerStreams {
   }
 
   /**
-   * Sends a `heads` frame (the latest version numbers) in place of changes, unless control frames are already queued.
+   * Tells a lagging member each writer's latest transaction number (its head), in place of the changes themselves. The
+   * frame is skipped if control frames are already queued.
    */
   sendHeads(node: NodeId, bytes: Uint8Array): Effect[] {
     return this.#streamTo(node)?.lanes.isIdle("control") === true ? this.send(node, "control", bytes) : [];
@@ -282,7 +292,7 @@ export class PeerStreams {
     return sendQueued(stream);
   }
 
-  #dial(nodes: Iterable<NodeId>): Effect[] {
+  #queueDials(nodes: Iterable<NodeId>): Effect[] {
     for (const node of nodes) if (!this.#outgoingStreamIds.has(node)) this.#schedule.enqueueIfWanted(node);
     return this.#startQueuedDials();
   }
@@ -296,7 +306,8 @@ export class PeerStreams {
     const recentDials = this.#pendingDials().filter(({ rounds = 0 }) => rounds < DIAL_SLOT_ROUNDS);
     const freeSlots = this.#config.dialsAtOnceMax - recentDials.length;
     if (freeSlots <= 0) return [];
-    return this.#schedule.dequeue(freeSlots, new Set(this.reachable())).flatMap((node) => {
+    const dialLast = new Set(this.reachable()); // These members already have a ready stream.
+    return this.#schedule.dequeue(freeSlots, dialLast).flatMap((node) => {
       const address = must(this.#schedule.wantedAddresses.get(node), "the address of a waiting member");
       return this.#open(node, address);
     });

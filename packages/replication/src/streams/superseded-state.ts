@@ -6,6 +6,8 @@
  *   valid ──report: a later process is running──► contested ──same report after `supersededAfterMs`──► superseded
  *   any state ──report: the later process is gone──► this process is restarted with a higher boot number
  *
+ * A boot number is based on a process's start time, and the process with the higher number counts as the later one.
+ *
  * The delay is needed because a dead process's streams look open for some seconds, and this process may be its
  * replacement, started from an old copy of its disk. A superseded process takes over only when the other is gone. If it
  * restarted earlier to win the id back, the two would displace each other for ever.
@@ -15,6 +17,9 @@ import type { ProcessStart } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import { isLater } from "./duplicate-peer.js";
 import type { AgentEvent } from "../protocol.js";
+
+/** A delay that began at this time is always over. */
+const LONG_AGO_MS = -Infinity;
 
 export class SupersededState {
   readonly #self: ProcessStart;
@@ -45,20 +50,23 @@ export class SupersededState {
    * a later one supersedes this one without delay, unless a member's report has already started the delay.
    */
   onMet(other: ProcessStart, now: Now): AgentEvent[] {
-    // Dating the first report infinitely far back makes `onOutlived` skip the delay.
-    if (this.isCredible(other, now)) this.#firstToldMs ??= -Infinity;
-    return this.onOutlived(other, true, now);
+    if (!this.isCredible(other, now)) return [];
+    this.#firstToldMs ??= LONG_AGO_MS;
+    return this.#supersedeIfDelayIsOver(other, this.#firstToldMs, now);
   }
 
-  /** Handles a member's report of a later process, which is either still running (`isThere`) or gone. */
-  onOutlived(later: ProcessStart, isThere: boolean, now: Now): AgentEvent[] {
+  /** Handles a member's report of a later process. */
+  onOutlived(later: ProcessStart, isStillRunning: boolean, now: Now): AgentEvent[] {
     if (!this.isCredible(later, now)) return [];
-    const { monotonicMs } = now;
-    const { boot, address } = later;
     // The `outlived` event makes the daemon restart this process with a boot number above `boot`.
-    if (!isThere) return [{ kind: "outlived", boot }];
-    this.#firstToldMs ??= monotonicMs;
-    if (monotonicMs - this.#firstToldMs < this.#config.supersededAfterMs) return [];
+    if (!isStillRunning) return [{ kind: "outlived", boot: later.boot }];
+    this.#firstToldMs ??= now.monotonicMs;
+    return this.#supersedeIfDelayIsOver(later, this.#firstToldMs, now);
+  }
+
+  #supersedeIfDelayIsOver(later: ProcessStart, contestedSinceMs: number, now: Now): AgentEvent[] {
+    if (now.monotonicMs - contestedSinceMs < this.#config.supersededAfterMs) return [];
+    const { boot, address } = later;
     const isNewlySuperseded = this.#supersededBy === undefined;
     // Keep track of the latest process, but emit the `doubled` event only when this one is first superseded.
     if (this.#supersededBy === undefined || isLater(later, this.#supersededBy)) this.#supersededBy = { boot, address };

@@ -1,11 +1,12 @@
 /**
- * Builds a restore's new state (the "opening"), has the operator confirm it, and commits it by opening the cluster's
- * next generation in the object store.
+ * Builds the database from which a restored cluster will start (the "opening"), has the operator confirm it, and
+ * commits it. Each restore increases the cluster's generation number, and writing that number to the object store
+ * ("opening the generation") is the commit.
  *
- * A restore preserves the current tokens and drains, and a rebuild of the index also preserves the user's tables. If
- * somebody revokes a token during the build or the countdown, the opening lacks that revocation. The agents are
- * therefore asked again after the confirmation. If preserved data has changed, the opening is built a second time, and
- * is then committed without another question.
+ * A restore preserves the current API tokens and worker drains. A rebuild of the global app index also preserves the
+ * user's tables. If somebody revokes a token while the operator is reading the plan, the built database lacks that
+ * revocation. The agents are therefore asked again after the confirmation. If preserved data has changed, the database
+ * is built a second time, and is then committed without another question.
  */
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { openNextGeneration } from "./generations.js";

@@ -38,9 +38,10 @@ export async function openFleetStore(
   const isRestoring = work === "restore" && !isDryRun;
   // The running agents must use this same store, or they would never see the restore.
   if (isRestoring) await refuseOtherStore({ cluster, claimant }, objects, running);
-  // Only a real restore records the fleet as the store's owner. Pruning may lack the permission to write, so its check
-  // of the ownership is always a dry run.
-  await refuseForeignStore({ cluster, claimant, isDryRun: !isRestoring }, objects, running);
+  // The ownership check can also record this fleet as the owner, unless it is a dry run. Pruning may lack the
+  // permission for that write.
+  const mayRecordOwner = isRestoring;
+  await refuseForeignStore({ cluster, claimant, isDryRun: !mayRecordOwner }, objects, running);
   return objects;
 }
 
@@ -69,10 +70,11 @@ export async function locateFleetStore(
   }
   const open = (url: string): ObjectStore => openObjectStore(url, { s3Limits: S3_LIMITS[patience] });
   // `successors` is set only for a cluster that is down, and lists the stores that the rest of the fleet names now.
-  for (const other of fleet.successors?.[cluster] ?? []) {
-    if (other.store === store) continue;
-    // If it is the same store with different parameters, the remembered parameters are out of date.
-    if (isSameStore(other.store, store) || (await isConfirmedSuccessor(open(other.store), open(store)))) return other;
+  for (const candidate of fleet.successors?.[cluster] ?? []) {
+    if (candidate.store === store) continue;
+    const differsOnlyInUrlParameters = isSameStore(candidate.store, store);
+    if (differsOnlyInUrlParameters) return candidate; // The remembered parameters are out of date.
+    if (await isConfirmedSuccessor(open(candidate.store), open(store))) return candidate;
   }
   return { store, keyFile: fleet.checkpoint_key_file };
 }
@@ -89,6 +91,7 @@ async function isConfirmedSuccessor(next: ObjectStore, former: ObjectStore): Pro
   const cameFrom = arrival?.state === "done" ? arrival.from : undefined;
   if (cameFrom === former.url) return true;
   const wentTo = (await readMoveMarker(former).catch(() => undefined))?.to;
-  // After two moves, both records name the store in between.
-  return wentTo !== undefined && (wentTo === next.url || wentTo === cameFrom);
+  if (wentTo === undefined) return false;
+  const movedViaThirdStore = wentTo === cameFrom; // former → third store → next
+  return wentTo === next.url || movedViaThirdStore;
 }

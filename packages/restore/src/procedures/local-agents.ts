@@ -30,13 +30,14 @@ export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, runnin
         hint: "Add --replace to move it aside (under another name) and restore in its place.",
       });
     }
-    if (fleet.control === undefined) DataDir.assertUnused(dir);
+    const hasSupervisor = fleet.control !== undefined;
+    if (!hasSupervisor) DataDir.assertUnused(dir);
   }
 }
 
 /**
  * Starts a local fleet's stopped agents, and returns their URLs. If the supervisor is not running, it only restores
- * their directories, as a starting agent would.
+ * their directories, as a starting agent would, and returns no URLs.
  */
 export async function startLocalAgents(
   restore: RestoreCluster,
@@ -46,7 +47,7 @@ export async function startLocalAgents(
   const { fleet, cluster, mode, say, onProgress } = restore;
   if (mode === "rollback") return [];
   const stopped = agentsOfCluster(fleet, cluster).filter(({ api }) => !plan.running.includes(api));
-  const control = await runningControl(fleet);
+  const control = await connectToSupervisor(fleet);
   if (control !== undefined) {
     for (const { name } of stopped) await control.request(`/agents/${name}/start`, { method: "POST" });
     return stopped.map(({ api }) => api);
@@ -65,14 +66,17 @@ export async function startLocalAgents(
   return [];
 }
 
-/** Where the agent's old data directory was moved to, or null if there is no such directory on this host. */
+/**
+ * Where a restore has moved the agent's old data directory, or null if there is no such directory on this host. Its
+ * name includes `generation`, a number that each restore of the cluster increases.
+ */
 export function quarantineOf({ node_dir: dir }: FleetAgent, generation: number): string | null {
   const path = dir === undefined ? undefined : `${dir}.${quarantineName(generation)}`;
   return path !== undefined && existsSync(path) ? path : null;
 }
 
 /** Returns a client for the fleet's supervisor, or undefined if there is none or it does not respond. */
-async function runningControl({ control }: Fleet): Promise<PatinaClient | undefined> {
+async function connectToSupervisor({ control }: Fleet): Promise<PatinaClient | undefined> {
   if (control === undefined) return undefined;
   const client = new PatinaClient(control, { timeoutMs: CONTROL_WITHIN_MS });
   return client.request("/agents").then(

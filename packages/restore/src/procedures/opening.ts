@@ -6,7 +6,7 @@
  *   3. Remove the members that are not running, and add the restore to the event log.
  *
  * The opening is built once on the operator's workstation, and later uploaded like any other checkpoint, so all agents
- * get the same state whatever their release.
+ * get the same state whatever their release. It begins a new generation, the numbered period until the next restore.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,8 +29,8 @@ interface RestoredData {
   /** The path of the temporary SQLite file. */
   readonly database: string;
   /**
-   * The chains of checkpoints that were merged into the database. Empty if the global index was rebuilt from the
-   * regions.
+   * The checkpoints that were restored. A chain is a full backup and its increments, and its tip is the last of them. A
+   * network partition can leave several chains, which are merged. Empty if the global index was rebuilt.
    */
   readonly branches: readonly Chain[];
   readonly damaged: readonly Damaged[];
@@ -61,32 +61,42 @@ export async function withOpening<T>(
   { running, generation }: { readonly running: readonly RunningAgent[]; readonly generation: number },
   use: (opening: Opening) => Promise<T>,
 ): Promise<T> {
-  // `source` is another fleet's store, from which the data is copied.
-  const isCopy = restore.source !== undefined;
-  const completeOpening = async (data: RestoredData): Promise<T> => {
-    const replicas = await currentRecords(restore, objects, running, data.database);
-    // `replicas` has the current tokens, drains and events of each replica that could be read. If there is none,
-    // passing undefined keeps the checkpoint's tokens and drains. Those of another fleet are never kept.
-    const replacesRecords = replicas.length > 0 || isCopy;
-    const tokens = replacesRecords ? validTokens(replicas) : undefined;
-    const orders = replacesRecords ? mergeOrders(replicas, await presentMs(objects)) : undefined;
-    // Running agents stay members: they are back within seconds, and their machines must not count as down meanwhile.
-    const members = await runningNodes(running);
-    const atMs = Math.floor(await objects.now());
-    const origin = prepareNextGeneration(data.database, {
-      members,
-      tokens,
-      orders,
-      isCopy,
-      events: [...mergeEvents(replicas), ...eventRows(restore, data, generation, atMs)],
-      node: newNodeId(),
-      wallMs: atMs,
-    });
-    return use({ ...data, parent: isCopy ? undefined : data.branches[0]?.at(-1), origin, atMs });
-  };
+  const completeAndUse = async (data: RestoredData): Promise<T> =>
+    use(await completeOpening(restore, objects, running, generation, data));
   // `from` selects the checkpoint. Only a rebuild of the global index has none.
-  if (restore.from === undefined) return withRebuiltIndex(restore, objects, running, completeOpening);
-  return withCheckpointData(restore, restore.from, objects, running, completeOpening);
+  if (restore.from === undefined) return withRebuiltIndex(restore, objects, running, completeAndUse);
+  return withCheckpointData(restore, restore.from, objects, running, completeAndUse);
+}
+
+/** Steps 2 and 3: writes the current tokens, drains, events and members into the restored database. */
+async function completeOpening(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly RunningAgent[],
+  generation: number,
+  data: RestoredData,
+): Promise<Opening> {
+  const isFromOtherFleet = restore.source !== undefined;
+  // The tokens, drains and events of each running agent or latest checkpoint that could be read.
+  const current = await currentRecords(restore, objects, running, data.database);
+  // If none could be read, the restored tokens and drains stay, unless they are another fleet's.
+  const keepsRestoredRecords = current.length === 0 && !isFromOtherFleet;
+  const tokens = keepsRestoredRecords ? undefined : validTokens(current);
+  const orders = keepsRestoredRecords ? undefined : mergeOrders(current, await presentMs(objects));
+  // Running agents stay members: they are back within seconds, and their machines must not count as down meanwhile.
+  const members = await runningNodes(running);
+  const atMs = Math.floor(await objects.now());
+  const origin = prepareNextGeneration(data.database, {
+    members,
+    tokens,
+    orders,
+    isCopy: isFromOtherFleet,
+    events: [...mergeEvents(current), ...eventRows(restore, data, generation, atMs)],
+    node: newNodeId(),
+    wallMs: atMs,
+  });
+  const restoredCheckpoint = data.branches[0]?.at(-1);
+  return { ...data, parent: isFromOtherFleet ? undefined : restoredCheckpoint, origin, atMs };
 }
 
 /**

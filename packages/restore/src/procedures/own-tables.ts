@@ -1,8 +1,15 @@
 /**
- * Preserves the tables that users have added to the global tier (their "own tables") when an operator rebuilds the
- * global index from the regions. No region could publish those rows again, so they are copied into the new database.
- * The running routers have the newest rows. The latest checkpoint is read only if it has writes that the routers lack,
- * so that a damaged store does not prevent the rebuild.
+ * Preserves the user's own global tables, such as a table of feature flags, when an operator rebuilds the global index
+ * of apps. The regions can publish the index again, but not those rows, so they are copied into the new database.
+ *
+ * There are two sources: the running routers (the agents that hold the global tables), and the latest checkpoint in
+ * the object store. Each has a generation, a number that every restore increases, and that decides which is used:
+ *
+ *   the routers' is higher   only the routers
+ *   both are equal           the routers, and also the checkpoint if it has writes that they lack
+ *   the store's is higher    the checkpoint; the routers have missed a restore, and serve only if it is unusable
+ *
+ * A damaged checkpoint is reported, but does not prevent the rebuild.
  */
 import { PatinaClient } from "@patina/api/client";
 import { revokedSince, tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
@@ -21,7 +28,7 @@ import { INDEX_TABLES } from "@patina/placement";
 import { newNodeId } from "@patina/system";
 import { select } from "../rewrite/exact-query.js";
 import { testRestorePrefix } from "./checkpoint-store.js";
-import { revokedHostsOf, recordsAtAgent, tipsBeyond } from "./replica-records.js";
+import { revokedHostsOf, recordsAtAgent, type ReplicaRecords, tipsBeyond } from "./replica-records.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
@@ -49,18 +56,23 @@ export async function createWithOwnTables(
   // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
   // source.
   const haveMissedRestore = usable.routerGeneration < storeGeneration;
-  if (!haveMissedRestore || !image.exists) {
+  const wasCheckpointCopied = image.exists;
+  if (!haveMissedRestore || !wasCheckpointCopied) {
     // Routers with the same digest have the same rows, so one of them is enough.
     const routerByDigest = new Map(usable.newestRouters.map((it) => [it.userDataDigest, it]));
     for (const router of routerByDigest.values()) await addRouter(image, router);
   }
   if (!image.exists) image.create(await schemaOfFirst(running));
+  return summarize(path, checkpointTables, damage[0]);
+}
 
+/** Reports the row count of each user table that was kept, and the checkpoint's tables that the new database lacks. */
+function summarize(path: string, checkpointTables: ReadonlySet<string>, damage: string | undefined): OwnTables {
   const { schema, tables } = describeImage(path);
   const userTables = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
   const kept = Object.fromEntries(userTables.map(({ name }) => [name, tables[name]?.rows ?? 0]));
   const lost = [...checkpointTables].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name));
-  return damage[0] === undefined ? { kept, lost } : { kept, lost, damage: damage[0] };
+  return damage === undefined ? { kept, lost } : { kept, lost, damage };
 }
 
 async function findUsableRouters(running: readonly RunningAgent[], cluster: string): Promise<UsableRouters> {
@@ -93,27 +105,35 @@ async function addLatestCheckpoint(
         ? (await mapLimited(newestRouters, async ({ api }) => recordsAtAgent(api))).flat()
         : [];
     if (isStoreEmpty || storeGeneration < routerGeneration) return { checkpointTables, damage };
-    // These are the latest checkpoints with writes that no router has.
-    const tips = await tipsBeyond(objects, cluster, routerHoldings);
-    if (tips.length === 0) return { checkpointTables, damage };
-    for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
+    // A network partition can leave several latest checkpoints ("tips"), one for each branch of the backups.
+    const aheadOfRouters = await tipsBeyond(objects, cluster, routerHoldings);
+    if (aheadOfRouters.length === 0) return { checkpointTables, damage };
+    for (const { schema } of aheadOfRouters) {
+      for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
+    }
 
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
-    // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
-    // that the routers have since deleted. A checkpoint counts only if it has writes beyond each router's, and is of
-    // the current generation or is an initial checkpoint (the state with which a restore starts a generation).
-    const hasNewWrites = (tip: Manifest): boolean =>
-      [storeGeneration, INITIAL_CHECKPOINT_GENERATION].includes(tip.generation) &&
-      !routerHoldings.some((held) => includes(held, tip));
-    await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
-      if (newestRouters.length === 0 || state.branches.map(tipOf).some(hasNewWrites))
-        await image.add(selectIn(state.database));
+    await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
+      // Check again, because a damaged checkpoint is replaced by an older one, which may have rows that the routers
+      // have since deleted.
+      const isOnlySource = newestRouters.length === 0;
+      const shouldCopy =
+        isOnlySource || restored.branches.map(tipOf).some((tip) => hasNewWrites(tip, storeGeneration, routerHoldings));
+      if (shouldCopy) await image.add(selectIn(restored.database));
     });
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
     damage.push(thrown.message);
   }
   return { checkpointTables, damage };
+}
+
+/** Whether a checkpoint is current, and no router has all of its writes. */
+function hasNewWrites(checkpoint: Manifest, storeGeneration: number, routers: readonly ReplicaRecords[]): boolean {
+  // The checkpoint with which a restore starts a generation has a special value in place of the generation's number.
+  const isWrittenByRestore = checkpoint.generation === INITIAL_CHECKPOINT_GENERATION;
+  const isCurrent = isWrittenByRestore || checkpoint.generation === storeGeneration;
+  return isCurrent && !routers.some((router) => includes(router, checkpoint));
 }
 
 /**
@@ -142,8 +162,8 @@ async function addRouter(image: NewDatabase, router: RunningAgent): Promise<void
 }
 
 /**
- * The new database. It is created with its first source's schema, and the applied schema versions of all sources then
- * determine the final one.
+ * The new database file, which is created on first use with that source's schema. Applied schema changes are rows too,
+ * and are copied like the others, so a later source can still update the schema.
  */
 class NewDatabase {
   exists = false;

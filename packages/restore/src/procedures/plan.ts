@@ -33,6 +33,7 @@ export async function planOf(
   // An index that was rebuilt from the regions has none.
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
   const takenAtMs = checkpoint === null ? atMs : Math.max(...branches.map(dataTakenAtMs));
+  // Branches can share their older checkpoints, which must be counted only once.
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
   const rows = Object.fromEntries(Object.entries(tables).map(([table, { rows: count }]) => [table, count ?? 0]));
@@ -69,9 +70,11 @@ function dataTakenAtMs(chain: Chain): number {
 }
 
 /**
- * Estimates how many rows of each table the restore will revert, as a lower bound. Agents count their rows that are
- * newer than the checkpoint. That misses purged deletions and rows that only the checkpoint has, so the tables' sizes
- * are compared too. The request also proves that agents can read the checkpoint before they give up their data.
+ * Estimates how many rows of each table the restore will revert. It takes the largest of these lower bounds:
+ * - The rows that an agent has changed since the checkpoint. Asking also proves that the agent can read the checkpoint,
+ *   before it gives up its data.
+ * - The difference in size. If an agent has 70 rows and the checkpoint 100, at least 30 change, even if the agent never
+ *   had those rows or no longer remembers deleting them.
  */
 async function changedRows(
   running: readonly RunningAgent[],
@@ -89,8 +92,10 @@ async function changedRows(
     for (const { name } of parseSchema((await client.call(API.getSchema)).sql).tables) {
       // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
       const currentCount = await client.query(`SELECT count(*) FROM ${quoteName(name)}`).catch(() => undefined);
-      if (currentCount !== undefined)
-        raiseEstimate(name, Math.abs(Number(currentCount.rows[0]?.[0]) - (restored[name] ?? 0)));
+      if (currentCount === undefined) continue;
+      const rowsNow = Number(currentCount.rows[0]?.[0]);
+      const rowsAfterRestore = restored[name] ?? 0;
+      raiseEstimate(name, Math.abs(rowsNow - rowsAfterRestore));
     }
   };
   const [first, ...others] = running.slice(0, COUNTING_MAX).map(countAtAgent);

@@ -29,15 +29,28 @@ export async function refuseForeignStore(
   // Both functions return the same verdict, but `claimStore` may also record the ownership in the store.
   const ownership = await (isDryRun === true ? checkOwnership : claimStore)(objects, cluster, evidence);
   if (ownership === "own") return;
-  // The rejection is final if the operator's CAs do not match. It is also final for `unproven`, which means that the
-  // store has neither an owner record nor any write of this cluster's members.
-  if (claimant.authorities.length > 0 || ownership === "unproven") throw foreignStore(objects, cluster);
-  // An operator who has only a token has no CA with which to prove ownership, so an agent checks the store instead.
-  // `checkGeneration` makes it read the store's generation, a number that each restore increases, and throws if that
-  // fails. An agent that finds a newer generation than its own restarts, so a dry run must not ask such an agent.
+  // `unproven` means that the store has neither an owner record nor any write of this cluster's members.
+  if (ownership === "unproven") throw foreignStore(objects, cluster);
+  const hasOfferedCa = claimant.authorities.length > 0;
+  if (hasOfferedCa) throw foreignStore(objects, cluster);
+  // An operator who has only an API token has no CA to offer, so the mismatch proves nothing.
+  await haveAgentCheckStore(objects, cluster, running, isDryRun === true);
+}
+
+/**
+ * Has an agent read its store's generation (a number that each restore increases), and throws if the agent cannot. If
+ * there is no agent to ask, the store is accepted.
+ */
+async function haveAgentCheckStore(
+  objects: ObjectStore,
+  cluster: string,
+  running: readonly RunningAgent[],
+  isDryRun: boolean,
+): Promise<void> {
   const storeGeneration = await newestGeneration(objects, cluster);
-  const agentToAsk = running.find(({ generation }) => isDryRun !== true || generation >= storeGeneration);
-  if (agentToAsk !== undefined) await checkGeneration(agentToAsk);
+  // An agent that finds a newer generation than its own restarts, which a dry run must not cause.
+  const agent = isDryRun ? running.find(({ generation }) => generation >= storeGeneration) : running[0];
+  if (agent !== undefined) await checkGeneration(agent);
 }
 
 /** Throws unless the cluster is in the state that the request expects. */
@@ -55,7 +68,8 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
   }
   if (isDryRun === true) return;
   if (mode === "restore") {
-    // A router may reach agents that this host cannot. The result is undefined if no router responds either.
+    // The routers (global index servers) may reach agents that this host cannot. `answersRouters` says whether the
+    // cluster responds to them, and is undefined if no router could be asked.
     const isRunning = running.length > 0 || (await answersRouters(fleet, cluster));
     const hasNobodyResponded = isRunning === undefined;
     if (hasNobodyResponded && tunnelAgent !== undefined)

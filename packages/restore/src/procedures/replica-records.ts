@@ -19,9 +19,9 @@ export interface TokenRow {
   readonly version: number;
 }
 
-/** The records in one replica of the current generation, which is either a running agent or a checkpoint. */
+/** The records in one running agent or checkpoint. Readers return a list of one, or none if there are no records. */
 export interface ReplicaRecords {
-  /** The versions (numbered transactions) that the replica has from each origin, in the format of a manifest. */
+  /** The versions (numbered transactions) that the replica has from each origin, as in `{ a: "1-7,9" }`. */
   readonly holdings: Readonly<Record<string, string>>;
   /** Each token's row by id, with the version that wrote it. */
   readonly tokens: ReadonlyMap<string, TokenRow>;
@@ -33,6 +33,8 @@ export interface ReplicaRecords {
 
 type Rows = readonly (readonly unknown[])[];
 
+// `_patina_origins` has one row for each writer. Every replicated row records its last write in hidden columns: the
+// writer (`_patina_origin`, which refers to `idx`), the version (`_patina_version`) and the timestamp (`_patina_hlc`).
 const HOLDINGS = "SELECT origin, head, gaps FROM _patina_origins";
 const TOKEN_ROWS = `SELECT id, name, scope, hash, expires, origin, _patina_version FROM ${TOKENS.rows} JOIN _patina_origins ON idx = _patina_origin`;
 const HAS_TOKENS = `SELECT 1 FROM sqlite_schema WHERE name = '${TOKENS.rows}'`;

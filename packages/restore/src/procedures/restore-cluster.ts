@@ -1,10 +1,12 @@
 /**
  * The procedure behind the commands `restore`, `rollback`, `rebuild` and `readmit`. It builds the cluster's new state
- * on the operator's workstation, uploads it to the object store, and has the agents restart from it. A single write
- * commits the restore: the record that "opens" the cluster's next generation. Before that write, nothing has changed.
- * After it, every agent restores itself, even if this command is killed.
+ * on the operator's workstation, uploads it to the object store, and has the agents restart from it.
+ *
+ * Each restore increases the cluster's generation number. A single write to the store commits the restore: a record
+ * such as "generation 4 starts from this checkpoint", which "opens" that generation. Before that write, nothing has
+ * changed. After it, every agent restores itself, even if this command is killed.
  */
-import { keepRecords, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { keepRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
 import { switchAgentsToGeneration } from "./agents.js";
@@ -32,25 +34,17 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   await refuseFutureTime(objects, restore.from);
 
   // If an earlier run was interrupted after its commit, this run only finishes that plan.
-  let plan = await interruptedPlan(restore, objects);
-  const resumed = plan && describeEarlierRun(plan, running);
-  if (plan === undefined) {
-    await assertClusterState(restore, running);
-    const generation = await nextGeneration(restore, objects, running);
-    const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
-    // The latest checkpoint may be old if an agent has timestamps in the future, because agents may then stop taking
-    // checkpoints. In that case, ask them for a fresh one first.
-    if (wantsLatest && !isDryRun) await checkpointIfAhead(running, await presentMs(objects), say);
-    say("building and checking the new state on this host");
-    plan = await buildAndOpen(restore, objects, running, generation);
-  } else {
-    say(`an earlier run has opened generation ${plan.generation}, and did not finish`);
+  const earlierPlan = await interruptedPlan(restore, objects);
+  const resumed = earlierPlan && describeEarlierRun(earlierPlan, running);
+  if (earlierPlan !== undefined) {
+    say(`an earlier run has opened generation ${earlierPlan.generation}, and did not finish`);
   }
+  const plan = earlierPlan ?? (await planAndCommit(restore, objects, running));
   if (isDryRun) return { ...plan, ...resumed, agents: [], started: false, routersBehind: [] };
   restore.onStage?.("open", plan.generation);
 
-  // Make a spare copy of the new record now. If the record were lost, the next agent to start would restore the
-  // abandoned state.
+  // Make a spare copy of the record that opened the generation. If it were lost, the next agent to start would load
+  // the data from before the restore.
   await keepRecords(objects, cluster);
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
@@ -62,6 +56,23 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const routersBehind = started ? await waitForRouters(fleet, plan) : [];
   await markFinished(objects, plan);
   return { ...plan, ...resumed, agents, started, routersBehind };
+}
+
+/** Checks the cluster, builds its new state, and commits it. A dry run only returns the plan. */
+async function planAndCommit(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly RunningAgent[],
+): Promise<RestorePlan> {
+  const { mode, from, source: otherFleetStore, isDryRun = false, say } = restore;
+  await assertClusterState(restore, running);
+  const generation = await nextGeneration(restore, objects, running);
+  const wantsOwnLatest = mode === "replace" && from === "latest" && otherFleetStore === undefined;
+  // Agents whose rows have timestamps in the future may have stopped taking checkpoints, so that `latest` is old. In
+  // that case, ask them for a fresh one first.
+  if (wantsOwnLatest && !isDryRun) await checkpointIfAhead(running, await presentMs(objects), say);
+  say("building and checking the new state on this host");
+  return buildAndOpen(restore, objects, running, generation);
 }
 
 /**
@@ -77,9 +88,9 @@ function describeEarlierRun(
 }
 
 /**
- * Readmits a region that started from scratch after losing both its disks and its checkpoints. The routers remember a
- * later generation of the region, and reject what it publishes. This moves the region's current data into a generation
- * that they accept.
+ * Readmits a region that started from scratch after losing both its disks and its checkpoints. The region is back at
+ * generation 1, but the routers (global index servers) remember, say, generation 3, and reject what it publishes.
+ * "Rolling back" to a checkpoint taken just now keeps the data, and gives it a generation that they accept.
  */
 export async function readmitRegion(
   region: Omit<RestoreCluster, "from" | "mode" | "reason">,

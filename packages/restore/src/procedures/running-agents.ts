@@ -15,7 +15,7 @@ export interface RunningAgent extends FleetAgent {
   readonly generation: number;
   /** A digest of the records that survive a restore: tokens, drains and events. */
   readonly preservedRecordsDigest: string;
-  /** A digest of only the tokens, revocations and drains. */
+  /** The same without the events: only what operators have ordered, namely tokens, revocations and drains. */
   readonly ordersDigest: string;
   /** A digest of the applied schema and the user's tables, which excludes the global index. */
   readonly userDataDigest: string;
@@ -67,10 +67,14 @@ function isUserData(table: string): boolean {
  */
 export async function runningNodes(running: readonly RunningAgent[]): Promise<Set<string>> {
   const tunnelAgent = running.find(({ through }) => through !== undefined);
-  const membership =
-    tunnelAgent && (await new PatinaClient(tunnelAgent.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
-  const alive = membership?.members.flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])) ?? [];
-  return new Set([...running.map(({ node }) => node), ...alive]);
+  const nodes = new Set(running.map(({ node }) => node));
+  if (tunnelAgent === undefined) return nodes;
+  const { members } = await new PatinaClient(tunnelAgent.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers);
+  for (const { nodeId, state } of members) {
+    const isRunning = isUpFor("work", state);
+    if (isRunning) nodes.add(nodeId);
+  }
+  return nodes;
 }
 
 /**

@@ -19,22 +19,38 @@ import type { ReplicaRecords, TokenRow } from "./replica-records.js";
  *   it may be the banned host itself.
  */
 export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["values"][] {
-  const hasAppliedWriteOf = ({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean =>
-    Ranges.parse(holdings[origin] ?? "").has(version);
-  const latest = new Map<string, TokenRow>();
+  const kept: RowWrite["values"][] = [];
+  for (const [id, row] of newestRowsById(replicas)) {
+    const isDeletedSomewhere = replicas.some((replica) => hasDeleted(replica, id, row));
+    if (!isDeletedSomewhere || isRevocationRecord(id)) kept.push(row.values);
+  }
+  return kept;
+}
+
+function newestRowsById(replicas: readonly ReplicaRecords[]): Map<string, TokenRow> {
+  const newest = new Map<string, TokenRow>();
   for (const replica of replicas) {
     for (const [id, row] of replica.tokens) {
-      const before = latest.get(id);
-      // A replica that has applied the other row's write can only have the same row, or a newer one.
-      if (before === undefined || hasAppliedWriteOf(replica, before)) latest.set(id, row);
+      const newestSoFar = newest.get(id);
+      // If this replica has received `newestSoFar`, its own row is either that same row or has replaced it.
+      if (newestSoFar === undefined || hasReceived(replica, newestSoFar)) newest.set(id, row);
     }
   }
-  return [...latest].flatMap(([id, row]) => {
-    const isDeletedSomewhere = replicas.some((replica) => !replica.tokens.has(id) && hasAppliedWriteOf(replica, row));
-    if (!isDeletedSomewhere) return [row.values];
-    const isRevocationRecord = recordKindOf(TOKENS.table, id)?.restore === "in-any-copy";
-    return isRevocationRecord ? [row.values] : [];
-  });
+  return newest;
+}
+
+/** Whether the replica has the transaction that wrote the row. `origin` is its writer, and `version` its number. */
+function hasReceived({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean {
+  return Ranges.parse(holdings[origin] ?? "").has(version);
+}
+
+function hasDeleted(replica: ReplicaRecords, id: string, row: TokenRow): boolean {
+  return !replica.tokens.has(id) && hasReceived(replica, row);
+}
+
+/** A row's id shows its kind. Revocations are the kinds that a restore keeps if they are in any copy of the data. */
+function isRevocationRecord(id: string): boolean {
+  return recordKindOf(TOKENS.table, id)?.restore === "in-any-copy";
 }
 
 /**
@@ -50,6 +66,7 @@ export function mergeOrders(replicas: readonly ReplicaRecords[], nowMs: number):
     .map(({ worker, kind, detail, atMs }) => ({ worker, kind, active: 1n, detail, at: BigInt(Math.min(atMs, nowMs)) }));
 }
 
+/** `timestamp` is the replication clock, which orders the writes. `atMs` is the entry's own time, in Unix ms. */
 function parseOrder(row: readonly unknown[]) {
   const [worker = "", kind = "", active, detail = "", timestamp = "0", at = "0"] = row.map(String);
   return { worker, kind, isActive: active !== "0", detail, timestamp, atMs: Number(at) };
@@ -61,6 +78,7 @@ export function mergeEvents(replicas: readonly ReplicaRecords[]): RowWrite[] {
   return [...rows].map(([id, details]) => eventRow(String(id), String(details)));
 }
 
+/** Counts the API tokens in a database file, without the other records that share their table. */
 export function countTokens(database: string): number {
   return Number(
     queryImage(database, `SELECT count(*) FROM ${TOKENS.rows} WHERE ${ACCESS_RECORDS.token.key.sql}`)[0]?.[0],

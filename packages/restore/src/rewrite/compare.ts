@@ -34,8 +34,8 @@ export interface WantedTable extends Rules {
   readonly table: TableSchema;
   readonly rows: Iterable<WantedRow>;
   /**
-   * Given the current note about a machine's move between regions, says whether the move happened after the wanted
-   * state.
+   * Whether a machine (an app instance) moved between regions after the wanted state. Writing its old row back could
+   * then list it in two regions. `note` is the region's JSON record of the move: its state, and the other region.
    */
   readonly isLaterMove: (id: string, note: string) => boolean;
 }
@@ -47,11 +47,13 @@ const KEY_BYTES_MAX = 256 << 10;
 export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: Plan): Promise<void> {
   const { reader } = cluster;
   const { table, isLaterMove } = wanted;
+  const rules: Rules = wanted; // Which kinds of write are allowed, and whether a row may change its owner.
   const holdsMachines = table.appColumn !== undefined;
   const registrarPrefixes = holdsMachines ? await registeredPrefixes(cluster) : [];
   const movedIds = new Set<string>();
   for (const [id, note] of await moveNotes(reader, table)) if (isLaterMove(id, note)) movedIds.add(id);
   const ownerColumnIndex = columnsOf(table).findIndex((name) => name === table.ownerColumn);
+  // Old rows may predate a schema change. The converter uses this database to fit them to the current columns.
   const scratchDb = new Database(":memory:");
   try {
     const toCurrentSchema = createRowConverter(scratchDb, table);
@@ -68,7 +70,8 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
         const machineId = String(key[0]);
         const hasMoved = movedIds.has(machineId);
         const isRegistered = registrarPrefixes.some((prefix) => machineId.startsWith(prefix));
-        const decision = decide({ wanted: target?.values, present, bounds, owners, hasMoved, isRegistered }, wanted);
+        const facts = { wanted: target?.values, present, bounds, owners, hasMoved, isRegistered };
+        const decision = decide(facts, rules);
         if (decision.kind === "nothing") continue;
 
         const row = { key, present: present.values, wanted: target?.values, owner: owners.present };
@@ -78,6 +81,7 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
           // The current schema rejects the old values, for example because of a new constraint.
           plan.add(table, { ...row, outcome: "refused", detail: target.refusal });
         } else {
+          // The agent of `owner` will write the row, unless it has changed again after the timestamp `unlessAfter`.
           const { action, owner, unlessAfter } = decision;
           plan.add(table, { ...row, outcome: action, owner, unlessAfter });
         }

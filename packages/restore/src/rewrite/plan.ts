@@ -13,7 +13,9 @@ import type { Key } from "./live-rows.js";
 
 export interface PlannedRow {
   readonly key: Key;
+  /** Either the write to make (`insert`, `update` or `delete`), or the reason for leaving the row alone. */
   readonly outcome: Outcome;
+  /** The worker whose agent has to write the row, if the row has an owner. */
   readonly owner: string | undefined;
   /** The row's current values, or undefined if it does not exist. */
   readonly present: readonly SqlValue[] | undefined;
@@ -47,21 +49,21 @@ const FAILURES: readonly Outcome[] = ["owner-absent", "refused"];
 export class Plan {
   readonly #db = new Database("");
   readonly #tables = new Map<string, TableSchema>();
-  readonly #add: PreparedStatement;
+  readonly #insertRow: PreparedStatement;
 
   constructor() {
     // The transaction needs no commit, because the database is discarded when it is closed.
     this.#db.exec(`BEGIN;
       CREATE TABLE rows (seq INTEGER PRIMARY KEY, tbl, owner, outcome, detail, unless_after, key, present, wanted);
       CREATE INDEX by_share ON rows (tbl, owner)`);
-    this.#add = this.#db.prepare("INSERT INTO rows VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)");
+    this.#insertRow = this.#db.prepare("INSERT INTO rows VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)");
   }
 
   add(table: TableSchema, { key, outcome, owner = "", present, wanted, unlessAfter = 0n, detail }: PlannedRow): void {
     this.#tables.set(table.name, table);
     // `encodeKey` can encode any list of SQL values, so it serves for whole rows too.
     const states = [key, present, wanted].map((values) => (values === undefined ? null : encodeKey(values)));
-    this.#add.run(table.name, owner, outcome, detail ?? null, String(unlessAfter), ...states);
+    this.#insertRow.run(table.name, owner, outcome, detail ?? null, String(unlessAfter), ...states);
   }
 
   /** Groups the rows that have to be written by table and owner. */

@@ -40,6 +40,7 @@ export interface RewriteOptions {
 /** One owner's rows in one table (a share), together with the agent that will write them. */
 interface Writer extends Share {
   readonly client: PatinaClient;
+  /** The cluster's generation at the time of the comparison. Each restore from backup increases that number. */
   readonly generation: number;
   /** True if the owner's agent is not running, so that `client` is another agent. */
   readonly isStandIn: boolean;
@@ -124,20 +125,22 @@ async function checkWriter(writer: Writer): Promise<void> {
   }
 }
 
-/** Writes a share in batches. `afterSeq` is the plan's sequence number of the last row that was sent. */
+/** Writes a share in batches. `lastSentSeq` is the plan's sequence number of the last row that was sent. */
 async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) => void): Promise<void> {
-  for (let afterSeq = 0; ;) {
-    const rows = plan.nextBatch(writer, afterSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
+  let lastSentSeq = 0;
+  for (;;) {
+    const rows = plan.nextBatch(writer, lastSentSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
     if (rows.length === 0) return;
     const answer = await send(writer, rows).catch((thrown: unknown) => asAppError(thrown));
     if (answer instanceof AppError) {
+      // `send` has used up its retries, so an agent with a transient error now counts as absent.
       const outcome = TRANSIENT_ERRORS.includes(answer.code) ? "owner-absent" : "refused";
-      return plan.markRestUnwritten(writer, afterSeq, outcome, answer.message);
+      return plan.markRestUnwritten(writer, lastSentSeq, outcome, answer.message);
     }
     // `left` lists the rows that the agent did not write, by their position in the batch.
     for (const { row, why, detail } of answer.left)
       plan.markUnwritten(must(rows[row], "a row of the batch").seq, why, detail);
-    afterSeq = must(rows.at(-1), "a row").seq;
+    lastSentSeq = must(rows.at(-1), "a row").seq;
     onWritten(rows.length);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Filters saved ("salvaged") rows, which agents set aside when a restore reverted them. With the options of `patina
  * salvage`, an operator selects rows by table, writer and time, for example to replay everything except the writes of
- * the worker that made a mistake.
+ * the worker that made a mistake. A row's `origin` identifies its writer, and begins with that writer's node id.
  */
 import { originNode } from "@patina/base";
 import type { SalvagedRow } from "@patina/database";
@@ -36,23 +36,29 @@ export class RowFilter {
     this.#seenOrigins = new Set(workers.keys());
   }
 
-  passes({ table, origin, at, forgotten }: SalvagedRow): boolean {
+  /** Whether the row is selected. Also collects what `unknownWriters` and `hasUndecided` report afterwards. */
+  passes({ table, origin, at, forgotten: isPurgedDeletion }: SalvagedRow): boolean {
     const { table: tables, origin: only, exceptOrigin = [], since = -Infinity, until = Infinity } = this.#filters;
     this.#seenOrigins.add(origin);
     if (tables !== undefined && !tables.includes(table)) return false;
-    // A deletion is `forgotten` if its record (tombstone) had been purged. Its writer is then unknown, and `at` is only
-    // the latest time at which it can have happened. That can prove "before `until`", but never "after `since`".
-    if (forgotten === true) {
-      const needsWriter = only !== undefined || exceptOrigin.length > 0;
-      const needsExactTime = since > -Infinity || Date.parse(at) >= until;
-      if (needsWriter || needsExactTime) {
-        this.hasUndecided = true;
-        return false;
-      }
+    if (isPurgedDeletion === true && !this.#canJudgePurgedDeletion(at)) {
+      this.hasUndecided = true;
+      return false;
     }
     if (only !== undefined && !only.some((writer) => this.#matchesWriter(writer, origin))) return false;
     if (exceptOrigin.some((writer) => this.#matchesWriter(writer, origin))) return false;
     return Date.parse(at) >= since && Date.parse(at) < until;
+  }
+
+  /**
+   * Once the record of a deletion has been purged, all that is known is "somebody deleted this row by 12:00". That is
+   * enough for `--until 13:00`, but not for `--until 11:00`, for any `--since`, or for a filter on the writer.
+   */
+  #canJudgePurgedDeletion(latestPossibleTime: string): boolean {
+    const { origin: only, exceptOrigin = [], since = -Infinity, until = Infinity } = this.#filters;
+    const needsWriter = only !== undefined || exceptOrigin.length > 0;
+    const needsExactTime = since > -Infinity || Date.parse(latestPossibleTime) >= until;
+    return !needsWriter && !needsExactTime;
   }
 
   get tables(): readonly string[] {

@@ -26,6 +26,7 @@ export function whyDestinationUnusable(
 ): AppError | undefined {
   const isFromOldStore = arrival.from === from;
   if (isCommitted) {
+    // An earlier run has copied the checkpoints, so the destination must have a record of that copy.
     if (isFromOldStore) return undefined;
     return new AppError("store-differs", `${url} has no copy of ${from}, although the move record there names it`, {
       hint: `Check the URL's credentials and endpoint. If that copy is lost, delete sealing/moved-* in ${from}, and move again.`,
@@ -44,7 +45,7 @@ export function whyDestinationUnusable(
  * obstacle, because they find the move record when they start.
  */
 export function whyNotReady({ running, silent }: Survey, isForced: boolean): AppError | undefined {
-  // The releases that cannot switch stores are recognised by not reporting their keys.
+  // The releases that cannot switch stores are also those that do not report their checkpoint encryption keys.
   const outdatedAgents = running.filter(({ keys }) => keys === undefined).map(({ name }) => name);
   if (outdatedAgents.length > 0) {
     return new AppError(

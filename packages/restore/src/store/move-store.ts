@@ -49,50 +49,50 @@ export interface LeftBehind {
  */
 export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
   const { fleet, from, to, say } = move;
-  const former = openObjectStore(from.url, STORE_OPTIONS);
-  const next = openObjectStore(to.url, STORE_OPTIONS);
-  const moveRecord = await readMoveMarker(former);
-  if (moveRecord?.to !== undefined && moveRecord.to !== next.url) throw movedError(former, moveRecord);
+  const oldStore = openObjectStore(from.url, STORE_OPTIONS);
+  const newStore = openObjectStore(to.url, STORE_OPTIONS);
+  const moveRecord = await readMoveMarker(oldStore);
+  if (moveRecord?.to !== undefined && moveRecord.to !== newStore.url) throw movedError(oldStore, moveRecord);
+  const isCommitted = moveRecord !== undefined; // By an earlier run, which has then passed all checks below.
   const destination = {
-    url: next.url,
-    arrival: await readIncomingMove(next),
-    hasCheckpoints: await hasCheckpoints(next),
+    url: newStore.url,
+    arrival: await readIncomingMove(newStore),
+    hasCheckpoints: await hasCheckpoints(newStore),
   };
-  const unfit = whyDestinationUnusable(destination, former.url, moveRecord !== undefined);
+  const unfit = whyDestinationUnusable(destination, oldStore.url, isCommitted);
   if (unfit !== undefined) throw unfit;
   if (destination.arrival.state === "done") return undefined;
 
-  // `former` and `next` only give access to the move's records. `source` and `target` are the same two stores, opened
-  // with their encryption keys for the copy.
-  const source = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
-  const target = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
-  const copy = new StoreCopy(source, target);
-  // If the move record exists, an earlier run has passed these checks and committed the move.
-  if (moveRecord === undefined) {
+  // The move's records need no encryption keys (`ring`), but the checkpoints do. `mayBeFormer` allows access to a store
+  // that is already marked as moved.
+  const oldWithKeys = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
+  const newWithKeys = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
+  const copy = new StoreCopy(oldWithKeys, newWithKeys); // Each `pass` copies what the new store still lacks.
+  if (!isCommitted) {
     say("asking the agents");
-    const running = await readyAgents(move, source);
-    await refuseForeign(move, source, running);
-    await refuseSameStore(former, next);
-    await recordIncomingMove(next, "begun", former.url);
-    await checkAccess(running, to, target); // Find wrong credentials before spending time on the copy.
-    say(`copying ${former.url} to ${next.url}`);
+    const running = await readyAgents(move, oldWithKeys);
+    await refuseForeign(move, oldWithKeys, running);
+    await refuseSameStore(oldStore, newStore);
+    await recordIncomingMove(newStore, "begun", oldStore.url);
+    await checkAccess(running, to, newWithKeys); // Find wrong credentials before spending time on the copy.
+    say(`copying ${oldStore.url} to ${newStore.url}`);
     await copy.pass(move.onProgress);
     say("reading each cluster's newest checkpoint from the new store");
     await refuseDamagedCopy(move, await openStore({ store: to.url, ring: to.ring }));
     await copy.pass(); // Catch up now, so that the final pass, during which checkpoints pause, is short.
     say("checking each agent's access");
-    await checkAccess(await readyAgents(move, source), to, target);
+    await checkAccess(await readyAgents(move, oldWithKeys), to, newWithKeys);
   }
-  say(`marking ${former.url} as moved`);
-  await markMoved(former, next.url);
-  // Errors are ignored here. If an agent fails to pause, its next checkpoints may not be copied, but the members still
+  say(`marking ${oldStore.url} as moved`);
+  await markMoved(oldStore, newStore.url);
+  // Errors are ignored here. If an agent fails to pause, its later checkpoints may not be copied, but the members still
   // have their rows. `switchAgents` reports such an agent.
   await mapLimited((await surveyFleet(fleet)).running, async (host) =>
     requestStep(host, "pause", to).catch(asAppError),
   );
   say("copying the last checkpoints");
   await copy.pass();
-  await recordIncomingMove(next, "done", former.url);
+  await recordIncomingMove(newStore, "done", oldStore.url);
   return copy.copied;
 }
 
@@ -101,7 +101,8 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
   const { running, silent } = await surveyFleet(fleet);
   const hostsToSwitch = running.filter(({ store }) => store !== undefined && store !== to.url);
   const next = openObjectStore(to.url, STORE_OPTIONS);
-  if (hostsToSwitch.length > 0 || (await readIncomingMove(next)).state === "begun") await ensureDoneRecord(next);
+  const isMoveUnfinished = hostsToSwitch.length > 0 || (await readIncomingMove(next)).state === "begun";
+  if (isMoveUnfinished) await ensureDoneRecord(next);
   const failed = await mapLimited(hostsToSwitch, async (host): Promise<LeftBehind[]> => {
     const outcome = await requestStep(host, "switch", to).catch(asAppError);
     return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
@@ -129,8 +130,10 @@ async function ensureDoneRecord(next: ObjectStore): Promise<void> {
       },
     );
   }
-  const isUncommitted =
-    arrival.from !== undefined && (await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS))) === undefined;
-  if (isUncommitted) throw unfinishedMove(next, arrival);
-  await recordIncomingMove(next, "done", arrival.from ?? "");
+  if (arrival.from !== undefined) {
+    const moveRecord = await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS));
+    if (moveRecord === undefined) throw unfinishedMove(next, arrival);
+  }
+  const oldStoreUrl = arrival.from ?? ""; // It is unknown if the arrival record has expired.
+  await recordIncomingMove(next, "done", oldStoreUrl);
 }

@@ -50,22 +50,34 @@ export async function differingRows(
   }
 
   const addKey = db.prepare(`INSERT INTO _patina_differing VALUES (${key.map(() => "?").join()})`);
-  for (const [page, hashes] of compareHashes(db, selected)) {
+  addKeysOnlyInCheckpoint(db, selected);
+  for (const [page, hashes] of hashesOnlyInRegion(db, selected)) {
     const keys = await keysWithHashes(reader, table, ranges[page] ?? {}, hashes);
     db.transaction(() => keys.forEach((values) => addKey.run(...values)))();
   }
   return pastRows(db, selected, bounds);
 }
 
-/**
- * Adds the keys whose hashes only the checkpoint has to `_patina_differing`. Returns the hashes that only the region
- * has, by page.
- */
-function compareHashes(db: Database, { table, where }: SelectedTable): [page: number, hashes: string][] {
+/** The SQL clauses that select the checkpoint's rows. */
+function fromCheckpoint({ table, where }: SelectedTable): string {
+  return `FROM ${tableWithTimestamps(table)} WHERE ${where.past}`;
+}
+
+/** Adds the keys of the rows that were deleted or updated since the checkpoint to `_patina_differing`. */
+function addKeysOnlyInCheckpoint(db: Database, selected: SelectedTable): void {
   try {
-    const past = `FROM ${tableWithTimestamps(table)} WHERE ${where.past}`;
-    db.exec(`INSERT INTO _patina_differing SELECT ${table.key.map(quoteName).join()} ${past}
+    const past = fromCheckpoint(selected);
+    db.exec(`INSERT INTO _patina_differing SELECT ${selected.table.key.map(quoteName).join()} ${past}
       AND NOT EXISTS (SELECT 1 FROM _patina_now WHERE _patina_has = ${PAST_HASH})`);
+  } catch (thrown) {
+    throw sqlError(thrown); // The operator's condition may fail on a row.
+  }
+}
+
+/** The hashes of the rows that were inserted or updated since the checkpoint, as one JSON array for each page. */
+function hashesOnlyInRegion(db: Database, selected: SelectedTable): [page: number, hashes: string][] {
+  try {
+    const past = fromCheckpoint(selected);
     const lacking = `SELECT _patina_page, json_group_array(_patina_has) FROM _patina_now
       WHERE _patina_has NOT IN (SELECT ${PAST_HASH} ${past}) GROUP BY 1`;
     return db.prepare<[], [number, string]>(lacking).raw().all();
@@ -85,21 +97,22 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
   selectRow.safeIntegers(true);
   for (const differingKey of keys.raw().safeIntegers(true).iterate()) {
     const values = selectRow.get(...differingKey);
-    yield { key: differingKey, values, bounds: boundsAfter(values?.["_patina_hlc"], bounds) };
+    yield { key: differingKey, values, bounds: narrowProtectedInterval(values?.["_patina_hlc"], bounds) };
   }
 }
 
 /**
- * Narrows the range of writes that the undo keeps for one row. An undo to 12:05 may use a checkpoint from 12:00. The
- * writes that the checkpoint may lack, up to 12:05, must then be kept, and `bounds.earlier` is their time range.
+ * An undo to 12:05 may use a checkpoint from 12:00. Writes that the checkpoint may lack, say from 11:59 to 12:05, must
+ * not be undone. `bounds.earlier` is that protected interval, and excludes its start.
  *
- * That range must not include `pastHlc`, the row's timestamp in the checkpoint. Dropping a column erases values without
- * changing timestamps, so the erased row would otherwise look like a write to keep, and would not be reverted.
+ * If the checkpoint has this row's write of 11:59:30, the row's interval starts there instead. This matters because
+ * dropping a column erases values without changing timestamps: the erased row would still be dated 11:59:30, and would
+ * be protected instead of reverted.
  */
-function boundsAfter(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
-  const { earlier } = bounds;
-  if (earlier === undefined) return bounds;
-  const isInCheckpoint = typeof pastHlc === "bigint";
-  if (!isInCheckpoint || pastHlc <= earlier.after) return bounds;
-  return { ...bounds, earlier: { ...earlier, after: pastHlc } };
+function narrowProtectedInterval(timestampInCheckpoint: SqlValue | undefined, bounds: Bounds): Bounds {
+  const { earlier: protectedInterval } = bounds;
+  if (protectedInterval === undefined) return bounds;
+  const isInCheckpoint = typeof timestampInCheckpoint === "bigint";
+  if (!isInCheckpoint || timestampInCheckpoint <= protectedInterval.after) return bounds;
+  return { ...bounds, earlier: { ...protectedInterval, after: timestampInCheckpoint } };
 }

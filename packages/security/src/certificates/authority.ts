@@ -52,7 +52,7 @@ export async function createAuthority(
   const uri = holder === "signers" ? signersAuthorityUri(cluster) : authorityUri(cluster);
   const { KeyUsageFlags } = x509;
   const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: serialOf(serial),
+    serialNumber: positiveSerial(serial),
     subject: name,
     issuer: name,
     ...datesOf(validity),
@@ -112,7 +112,7 @@ export async function issueCertificate(
   validity: Validity,
   serial: string,
 ): Promise<KeyPair> {
-  return issueWithKey(authority, subjectOf(authority, member), validity, serial);
+  return generateKeyAndIssue(authority, subjectOf(authority, member), validity, serial);
 }
 
 /** Like `issueCertificate`, for a member that has made its own key. Returns the certificate as PEM. */
@@ -135,8 +135,8 @@ export async function createMemberKey(): Promise<string> {
 function subjectOf({ cluster }: Authority, { role, node, hosts = [], isSigner }: NamedMember): Subject {
   const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerUri(cluster)] : [])];
   const shared = sharedNameOf(cluster);
-  // The shared name must come last. Hosts contact a signer under the first name in its certificate, and agents of 0.2.0
-  // do not accept requests for the shared one.
+  // Every member's certificate also has one host name that the whole cluster shares. It must come last, because hosts
+  // contact a signer under the first name in its certificate, and agents of 0.2.0 reject requests for the shared name.
   return { uris, hosts: [...hosts.filter((host) => host !== shared), shared], label: node.slice(0, 8), isServer: true };
 }
 
@@ -148,7 +148,8 @@ export async function issueClientCertificate(
   serial: string,
 ): Promise<KeyPair> {
   const uri = clientUri({ cluster: authority.cluster, ...client });
-  return issueWithKey(authority, { uris: [uri], hosts: [], label: client.name, isServer: false }, validity, serial);
+  const subject = { uris: [uri], hosts: [], label: client.name, isServer: false };
+  return generateKeyAndIssue(authority, subject, validity, serial);
 }
 
 interface Subject {
@@ -160,7 +161,7 @@ interface Subject {
   readonly isServer: boolean;
 }
 
-async function issueWithKey(
+async function generateKeyAndIssue(
   authority: Authority,
   subject: Subject,
   validity: Validity,
@@ -197,7 +198,7 @@ async function issue(
     await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
   ];
   const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: serialOf(serial),
+    serialNumber: positiveSerial(serial),
     subject: `CN=patina ${cluster} ${label}`,
     issuer: issuer.subject,
     ...datesOf(validity),
@@ -216,7 +217,7 @@ async function library(): Promise<typeof X509> {
 }
 
 /** Replaces the first hex digit to clear the top bit, because a serial number must be positive. */
-function serialOf(hex: string): string {
+function positiveSerial(hex: string): string {
   return `4${hex.slice(1)}`;
 }
 

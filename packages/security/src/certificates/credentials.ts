@@ -51,7 +51,7 @@ export function parseCredentials(texts: CredentialTexts): Credentials {
   if (!leaf.checkPrivateKey(privateKey(texts.key))) throw invalid("key", "it is not the key of the certificate");
   const self = memberNameOf(leaf);
   if (self === undefined) throw invalid("cert", "it does not name a member (patina://<cluster>/<role>/<node id>)");
-  const issuer = [...intermediates, ...authorities].find((it) => leaf.checkIssued(it) && leaf.verify(it.publicKey));
+  const issuer = [...intermediates, ...authorities].find((candidate) => isSignedBy(leaf, candidate));
   if (issuer === undefined) throw invalid("cert", "none of the CAs in gossip.tls.ca has signed it");
   const authorityExpiresMs = Math.min(...authorities.map(expiryOf));
   return {
@@ -87,8 +87,12 @@ export function fingerprintsOf(ca: string): string[] {
 /** The fingerprint of the trusted CA that signed the certificate, either directly or through its chain. */
 export function authorityOf({ ca, certificate }: CredentialTexts): string | undefined {
   const chain = certificatesIn(certificate, "cert");
-  return authoritiesIn({ ca }).find((it) => chain.some((link) => link.checkIssued(it) && link.verify(it.publicKey)))
-    ?.fingerprint256;
+  const issuer = authoritiesIn({ ca }).find((authority) => chain.some((link) => isSignedBy(link, authority)));
+  return issuer?.fingerprint256;
+}
+
+function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
 /** Parses all certificates in a PEM text. `setting` is the key in `gossip.tls` that an error names. */

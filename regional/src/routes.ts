@@ -113,7 +113,9 @@ function addPlacementRoute(app: Hono, { daemon, worker, endpointRules: rules, ro
   });
 }
 
-function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { waiting, parts } }: RegionalParts): void {
+/** Serves one page of an app's machines in this region. */
+function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker }: RegionalParts): void {
+  const { waiting, parts: localApps } = worker;
   const { name: region, generation } = daemon.database.cluster;
   serve(app, API.listInstances, async (c) => {
     const name = c.req.param("app");
@@ -125,8 +127,8 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { wa
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
     if (appSummary === undefined) {
-      // The region has the final say on whether it has an app. The router needs the generation in order to accept this
-      // response.
+      // The region has the final say on whether it has an app. `generation` rises with each restore from a backup, and
+      // lets the router check that this response does not predate the last restore.
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
         region,
         generation,
@@ -136,7 +138,7 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { wa
     const options = { limit, after: c.req.query("after") };
     const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
     const paging = leftOut === 0 ? {} : { left_out: leftOut, next };
-    const ageMs = Math.max(parts.ageMsOf(found.machines), staleMsOf(daemon));
+    const ageMs = Math.max(localApps.ageMsOf(found.machines), staleMsOf(daemon));
     return { region, generation, ...appSummary, age_ms: ageMs, ...waited, ...paging, ...found };
   });
 }
@@ -152,6 +154,7 @@ function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts):
     routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
     return { global: routers.inOrder(region) };
   });
+  // If too many apps vanish at once, the publisher withdraws them from the routers only after an operator confirms it.
   serve(app, API.confirmWithdrawals, async (c) => {
     const confirmed = border.confirmWithdrawals();
     await daemon.events.done(leaseOf(c), { action: "withdraw", subject: `apps of ${region}` }, `${confirmed} apps`);

@@ -36,24 +36,29 @@ export class ViewDefinition {
    * is no view.
    */
   get version(): number | undefined {
-    const [[schemaVersion] = []] = this.#database.read("PRAGMA schema_version");
-    const { sql } = this.#database.schemas;
-    if (schemaVersion !== this.#schemaVersion || sql !== this.#schemaSql) {
-      this.#schemaSql = sql;
-      this.#schemaVersion = schemaVersion;
-      const text = this.#readFingerprint();
-      if (text !== this.#fingerprint) this.#version++;
-      this.#fingerprint = text;
-    }
+    this.#refreshIfSchemaChanged();
     return this.#fingerprint === undefined ? undefined : this.#version;
   }
 
   /** True if the view refers to this table, directly or through other views. */
   reads(table: string): boolean {
-    return this.version !== undefined && this.#tables.has(table.toLowerCase());
+    this.#refreshIfSchemaChanged();
+    return this.#fingerprint !== undefined && this.#tables.has(table.toLowerCase());
   }
 
-  #readFingerprint(): string | undefined {
+  #refreshIfSchemaChanged(): void {
+    const [[schemaVersion] = []] = this.#database.read("PRAGMA schema_version");
+    const { sql } = this.#database.schemas;
+    if (schemaVersion === this.#schemaVersion && sql === this.#schemaSql) return;
+    this.#schemaSql = sql;
+    this.#schemaVersion = schemaVersion;
+    const fingerprint = this.#rescanDependencies();
+    if (fingerprint !== this.#fingerprint) this.#version++;
+    this.#fingerprint = fingerprint;
+  }
+
+  /** Stores the tables that the view reads in `#tables`. Returns the fingerprint, or undefined if there is no view. */
+  #rescanDependencies(): string | undefined {
     const views = new Map(
       this.#database
         .read("SELECT lower(name), sql FROM sqlite_schema WHERE type = 'view'")
@@ -77,15 +82,15 @@ export class ViewDefinition {
       for (const [found] of sql.matchAll(WORDS)) words.add(found.toLowerCase());
     }
     this.#tables = tables;
-    const usesAll = texts.some((sql) => ALL_COLUMNS.test(sql));
-    return [...texts, ...this.#describeUsedColumns(words, usesAll)].join("\n");
+    const usesAllColumns = texts.some((sql) => ALL_COLUMNS.test(sql));
+    return [...texts, ...this.#describeUsedColumns(words, usesAllColumns)].join("\n");
   }
 
   /** The SQL is not parsed, so a column counts as used if its name is among the `words` of the visited views. */
-  #describeUsedColumns(words: ReadonlySet<string>, usesAll: boolean): string[] {
+  #describeUsedColumns(words: ReadonlySet<string>, usesAllColumns: boolean): string[] {
     return [...this.#tables].sort().flatMap((table) => {
       const allColumns = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
-      const used = allColumns.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
+      const used = allColumns.filter(([, name]) => usesAllColumns || words.has(String(name).toLowerCase()));
       // Leave out each column's first field, its position, which does not affect the view.
       return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
     });

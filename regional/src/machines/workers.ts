@@ -7,6 +7,9 @@
  * 2. `WorkerHealth` computes each node's state, and which workers are down.
  * 3. It stores the results, and tells the listeners that `iad-2` has changed.
  *
+ * An agent that reaches less than half of its region is "cut off", and cannot tell whether the other hosts are down.
+ * It then consults the routers' "roll call", their list of the agents that have contacted them recently.
+ *
  * The queries in the second half of the class read these results. `ops/guide/inside/hosts.md` describes the states.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -40,12 +43,12 @@ const NO_ABSENT_HOSTS = "";
 export class Workers {
   readonly #daemon: Inputs;
   readonly #routerReports: Pick<RouterReports, "roll">;
-  readonly #savedSilentNodes: SilentNodes;
+  readonly #savedDownNodes: SilentNodes;
   readonly #health: WorkerHealth;
   /** A region remembers every worker that it ever had, so a refresh covers only those that are in use or changed. */
   readonly #scope: RefreshScope;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
-  readonly #minorityListeners = new Set<() => void>();
+  readonly #cutOffListeners = new Set<() => void>();
   #ticks = 0;
   #refreshTimer: NodeJS.Timeout | undefined;
 
@@ -54,14 +57,14 @@ export class Workers {
   /** Each worker's agents, as of the last refresh that included the worker. */
   readonly #byWorker = new Map<string, { readonly agents: readonly AgentSeen[]; readonly wallMs: number }>();
   /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
-  readonly #absentHosts = new Map<string, string>();
+  readonly #absentHostsKeys = new Map<string, string>();
   #isReplaced = false;
   #lastMemberCount = 0;
 
   constructor(daemon: Inputs, routerReports: Pick<RouterReports, "roll">, silent: SilentNodes) {
     this.#daemon = daemon;
     this.#routerReports = routerReports;
-    this.#savedSilentNodes = silent;
+    this.#savedDownNodes = silent;
     this.#health = new WorkerHealth(silent.read());
     this.#scope = new RefreshScope(daemon);
   }
@@ -91,8 +94,8 @@ export class Workers {
     // A worker without an `exclusion` (such as an eviction) is merely unreachable, and is long gone after an hour.
     const mayBecomeLongGone = (it: Absence): boolean => it.exclusion === undefined && it.isLongGone === undefined;
     const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(mayBecomeLongGone);
-    const mayHaveTimedOut = this.#health.isWaiting || isAgeCheckDue;
-    if (this.#scope.hasChangedNodes || mayHaveTimedOut) this.refresh();
+    const awaitsGracePeriodOrRollCall = this.#health.isWaiting;
+    if (this.#scope.hasChangedNodes || awaitsGracePeriodOrRollCall || isAgeCheckDue) this.refresh();
   }
 
   /** Recomputes the hosts' states, and notifies the listeners of changes. */
@@ -106,11 +109,11 @@ export class Workers {
     this.#lastMemberCount = memberCount;
 
     const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
-    const silentBefore = this.#health.surelySilent;
+    const certainlyDownBefore = this.#health.surelySilent;
     const down = this.#health.evaluate(agents, nowMs, () => this.#routerReports.roll());
-    // Save the nodes that are definitely down, so that they are remembered after a restart.
-    if (!isDeepStrictEqual(silentBefore, this.#health.surelySilent))
-      this.#savedSilentNodes.keep(this.#health.surelySilent);
+    const certainlyDown = this.#health.surelySilent;
+    // Save these nodes, so that they are still known to be down after a restart.
+    if (!isDeepStrictEqual(certainlyDownBefore, certainlyDown)) this.#savedDownNodes.keep(certainlyDown);
 
     const byWorker = new Map([...selection.workers].map((worker): [string, AgentSeen[]] => [worker, []]));
     for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
@@ -126,7 +129,7 @@ export class Workers {
       for (const listener of this.#listeners) listener(changed);
     }
     if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
-      for (const listener of this.#minorityListeners) listener();
+      for (const listener of this.#cutOffListeners) listener();
   }
 
   /**
@@ -143,10 +146,10 @@ export class Workers {
       .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))
       .sort()
       .join();
-    const hasSameAbsentHosts = absentHostsKey === (this.#absentHosts.get(worker) ?? NO_ABSENT_HOSTS);
+    const hasSameAbsentHosts = absentHostsKey === (this.#absentHostsKeys.get(worker) ?? NO_ABSENT_HOSTS);
     if (hasSameAbsentHosts && isDeepStrictEqual(this.#down.get(worker), absence)) return false;
-    if (absentHostsKey === NO_ABSENT_HOSTS) this.#absentHosts.delete(worker);
-    else this.#absentHosts.set(worker, absentHostsKey);
+    if (absentHostsKey === NO_ABSENT_HOSTS) this.#absentHostsKeys.delete(worker);
+    else this.#absentHostsKeys.set(worker, absentHostsKey);
     if (absence === undefined) this.#down.delete(worker);
     else this.#down.set(worker, absence);
     return true;
@@ -165,7 +168,7 @@ export class Workers {
 
   /** The worker names that have at least one host which is not up. */
   get withAbsentHosts(): Iterable<string> {
-    return this.#absentHosts.keys();
+    return this.#absentHostsKeys.keys();
   }
 
   absenceOf(node: string): NodeAbsence | undefined {
@@ -182,9 +185,11 @@ export class Workers {
     const { workers, owners } = this.#daemon.database;
     const state = this.stateOf(node);
     if (HOST_STATES[state].traffic !== "yes") return false;
-    // An unreachable host keeps its traffic, as `doubted`, while this agent reaches less than half of its region. But
-    // if this agent has taken over that host's worker name, it must not list the machines of both hosts.
-    return state !== "doubted" || workers.all().get(node) !== owners.self.worker;
+    if (state !== "doubted") return true;
+    // A `doubted` host is unreachable, but keeps its traffic because this agent is itself cut off. The exception is a
+    // host whose worker name this agent has taken over, because lookups must not list the machines of both hosts.
+    const sharesOurName = workers.all().get(node) === owners.self.worker;
+    return !sharesOurName;
   }
 
   /** Every name that an agent has or had. */
@@ -255,6 +260,6 @@ export class Workers {
 
   /** Calls the listener when `cutOffSinceMs` or `hasRollCall` changes. */
   onCutOff(listener: () => void): void {
-    this.#minorityListeners.add(listener);
+    this.#cutOffListeners.add(listener);
   }
 }

@@ -3,6 +3,10 @@
  * (see `packages/moves/src/plan.ts`) and sends each to one region, where it runs as a single transaction. A region
  * records its side of a move as a "note" in `_patina_moves`, so that an interrupted move can be finished later.
  *
+ * A note has the move's number, the other region, and a state. When a machine moves from `iad` to `fra`, the note in
+ * `iad` says `leaving` and later `gone`, and the note in `fra` says `here`. The move is unfinished while a note says
+ * `leaving`, or is flagged `open` because the old row may still exist. Such a note never expires.
+ *
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
 import { bodyOf, serve, toValues } from "@patina/api";
@@ -71,6 +75,7 @@ function readMachine(database: AgentDatabase, table: string, id: string): Machin
   assertMovable(database, table);
   const values = database.readObject(table, { id })?.values;
   const noteValues = database.readObject(MOVES, { tbl: table, id })?.values;
+  // The table behind the user's table has the time of each row's last write, on a hybrid logical clock.
   const [[hlc] = []] = database.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
   return {
     region: database.cluster.name,
@@ -101,23 +106,23 @@ function stepWrites({ database }: Daemon, step: Step): RowWrite[] {
   const ownerValues = column === undefined ? {} : { [column]: database.owners.self.worker };
   // With `claim`, this worker may write a row that another worker owns. The conditions make the write fail if the row
   // changes between this read and the commit.
-  const claiming = (values: Values): RowWrite => {
+  const guardedRowWrite = (values: Values): RowWrite => {
     if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
     if (current.tag === undefined) return { table, values, claim: true };
     return { table, values, claim: true, condition: { kind: "at", tags: [current.tag] } };
   };
   if (step.kind === "take") {
     if (current === undefined) throw new AppError("row-absent", `${table} has no machine ${id}`);
-    return [claiming({ ...current.values, ...toValues(step.set), ...ownerValues })];
+    return [guardedRowWrite({ ...current.values, ...toValues(step.set), ...ownerValues })];
   }
   assertRowUnchanged(database, step, machine);
   if (step.kind === "arrive") {
     const notes = noteWrites(database, step, appOf(database, table, step.row));
-    return [claiming({ ...toValues(step.row), ...ownerValues }), ...notes];
+    return [guardedRowWrite({ ...toValues(step.row), ...ownerValues }), ...notes];
   }
   const app = step.app ?? machine.app ?? machine.noteApp ?? "";
   const notes = noteWrites(database, step, app);
-  if (step.kind === "depart") return [{ ...claiming({ id }), deleted: true }, ...notes];
+  if (step.kind === "depart") return [{ ...guardedRowWrite({ id }), deleted: true }, ...notes];
   return notes;
 }
 
@@ -125,14 +130,14 @@ function stepWrites({ database }: Daemon, step: Step): RowWrite[] {
 function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
   const { wallMs: atMs } = systemNow();
   const noteWrite = moves.writing({ table, id, app, atMs, note: note as MoveNote });
+  // `seen` is the version tag of the note that the command has read, or null if there was none.
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
-  const expiredNotes = moves
+  const expiredNoteDeletions = moves
     .all()
-    .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table));
-  return [
-    { ...noteWrite, condition },
-    ...expiredNotes.slice(0, EXPIRED_NOTES_MAX).map((move) => moves.forgetting(move)),
-  ];
+    .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table))
+    .slice(0, EXPIRED_NOTES_MAX)
+    .map((move) => moves.forgetting(move));
+  return [{ ...noteWrite, condition }, ...expiredNoteDeletions];
 }
 
 function toJson(values: Values): Record<string, unknown> {

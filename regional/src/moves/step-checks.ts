@@ -1,7 +1,8 @@
 /**
  * Rejects the steps of `patina move` that would duplicate or lose a machine. `take` claims an existing row for a
  * worker, `arrive` writes a row that comes from another region, and `depart` deletes the row. Every step except `take`
- * carries a "note", the region's record of the move.
+ * carries a "note", the region's record of the move. For example, the note of a `depart` from `iad` to `fra` has the
+ * move's number, the region `fra`, and a copy of the machine's new row there.
  */
 import { toValues } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -37,7 +38,8 @@ export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, mac
   // command is of an earlier release.
   const { id, read } = step;
   if (read === undefined) return assertSafeLegacyStep(database, step, machine);
-  if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
+  const expectedRow = read === null ? null : { app: read.app, writtenMs: read.written_at };
+  if (isAsRead(expectedRow, machine)) return;
   throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
 }
 

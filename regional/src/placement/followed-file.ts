@@ -22,6 +22,7 @@ import {
   FollowedTables,
   prepareStatements,
   readRegions,
+  type Statements,
   writeContact,
 } from "./followed-tables.js";
 
@@ -49,7 +50,9 @@ const CONTACT_EVERY_MS = 30_000;
 export interface FollowedFileOptions {
   readonly dir: string;
   readonly log: Pick<Daemon["log"], "warn">;
+  /** Has the connection to a router (`link`), and the regions' locations. */
   readonly source: WorkerSource;
+  /** The cache that serves lookups. Each loaded app is added to its subscriptions. */
   readonly view: View;
   /** How long an app's machines remain usable without contact to a router. */
   readonly keepMs: number;
@@ -114,7 +117,8 @@ export class FollowedFile {
   }
 
   #queueSave(app: string): void {
-    if (!this.#tables.apps.has(app) && this.#partToSave(app) === undefined) return;
+    const needsWriteOrRemoval = this.#tables.apps.has(app) || this.#partToSave(app) !== undefined;
+    if (!needsWriteOrRemoval) return;
     this.#unsaved.add(app);
     this.#saveWithin(SAVE_AFTER_MS);
   }
@@ -137,7 +141,7 @@ export class FollowedFile {
     if (this.#restartingLog !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
     const isSaved = this.#deleteFileOnError(() => {
       this.#save(monotonicMs() + SAVING_MS_MAX);
-      this.#restartLongLog();
+      this.#restartLogIfLong();
     });
     if (this.#unsaved.size === 0 && this.#tables.apps.size === 0) return;
     // Continue at once if the time slice left apps unsaved. Otherwise, come back to save the contact time, or to
@@ -162,17 +166,8 @@ export class FollowedFile {
       for (const app of this.#unsaved) {
         const hasSavedAny = this.#unsaved.size < unsavedAtStart;
         if (hasSavedAny && monotonicMs() > untilMs) break;
-        const entry = mirror.get(app);
-        const part = this.#partToSave(app);
         this.#unsaved.delete(app);
-        if (entry === undefined || part === undefined) {
-          this.#tables.remove(statements, app);
-          continue;
-        }
-        const staleSinceMs = entry.staleSinceMs === undefined ? null : toWallMs(entry.staleSinceMs);
-        const state = { app, part, arrivedMs: toWallMs(entry.atMs), staleSinceMs };
-        if (!this.#tables.tryPatch(statements, state))
-          this.#tables.writeInFull(statements, state, toWallMs(mirror.currentAtOf(entry)));
+        this.#writeOrRemoveApp(app, statements, toWallMs);
       }
       // Advance the contact time only when all changes are saved. Otherwise, an unsaved app would look current after a
       // crash.
@@ -181,13 +176,28 @@ export class FollowedFile {
     })();
   }
 
+  #writeOrRemoveApp(app: string, statements: Statements, toWallMs: (ms: number) => number): void {
+    const { mirror } = this.#options.source.link;
+    const entry = mirror.get(app);
+    const part = this.#partToSave(app);
+    if (entry === undefined || part === undefined) return this.#tables.remove(statements, app);
+    const staleSinceMs = entry.staleSinceMs === undefined ? null : toWallMs(entry.staleSinceMs);
+    const state = { app, part, arrivedMs: toWallMs(entry.atMs), staleSinceMs };
+    const isSavedAsPatch = this.#tables.tryPatch(statements, state);
+    if (isSavedAsPatch) return;
+    const lastUpToDateMs = toWallMs(mirror.currentAtOf(entry));
+    this.#tables.writeInFull(statements, state, lastUpToDateMs);
+  }
+
   /** The time up to which all of the router's changes have arrived, even for the apps whose updates are delayed. */
   #allAppsCurrentAtMs(): number {
     const { mirror } = this.#options.source.link;
-    return Math.min(mirror.currentAtMs, ...mirror.lateApps().map(([, atMs]) => atMs));
+    const lastContactMs = mirror.currentAtMs;
+    const delayedAppsCurrentAtMs = mirror.lateApps().map(([, atMs]) => atMs);
+    return Math.min(lastContactMs, ...delayedAppsCurrentAtMs);
   }
 
-  #restartLongLog(): void {
+  #restartLogIfLong(): void {
     // `NOOP` only reports the log's length in pages.
     const [state] = (this.#db?.pragma("wal_checkpoint(NOOP)") ?? []) as { log: number }[];
     if (state === undefined || state.log < LOG_PAGES_MAX) return;

@@ -37,7 +37,7 @@ interface SavedApp {
 }
 
 /** The saved state of a large app, against which its next patch is computed. */
-interface Patched {
+interface LargeApp {
   part: FleetPart;
   /** The `arrived` value of the app's row in `apps`, which identifies that row. */
   readonly base: number;
@@ -47,7 +47,7 @@ interface Patched {
 
 export class FollowedTables {
   /** The apps in the file, and how each one's next change will be saved. */
-  readonly apps = new Map<string, Patched | "in-full">();
+  readonly apps = new Map<string, LargeApp | "in-full">();
 
   /** Reads all apps, with their patches applied. `expireApps` must have run, which marks every app as stale. */
   *read(db: Database): Generator<SavedApp & { readonly staleSinceMs: number }> {
@@ -64,6 +64,7 @@ export class FollowedTables {
       for (const [, patch] of patchRows) part = applyPatch(part, JSON.parse(patch) as PartPatch);
       const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
       yield { app, part, arrivedMs, staleSinceMs };
+      // Even a large app is written in full at its first change after a start.
       this.apps.set(app, "in-full");
     }
   }
@@ -90,9 +91,11 @@ export class FollowedTables {
       this.apps.set(app, "in-full");
       return;
     }
-    // For agents of 0.2.0, a large app is flagged as stale in `apps`. An empty patch carries its real times.
-    const base = arrivedMs;
-    statements.putApp.run(app, text, base, currentAtMs);
+    // An agent of 0.2.0 would miss all later patches, so for that agent this row is stale from now on. An empty patch
+    // carries the real times, which this release reads instead.
+    const staleSinceMsWithoutPatches = currentAtMs;
+    const base = arrivedMs; // The row's arrival time also serves as its id.
+    statements.putApp.run(app, text, arrivedMs, staleSinceMsWithoutPatches);
     statements.appendPatch.run(app, base, "{}", arrivedMs, staleSinceMs);
     this.apps.set(app, { part, base, charsLeft: text.length });
   }
@@ -127,7 +130,7 @@ export function writeContact(
   db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(contactMs, JSON.stringify(regions));
 }
 
-interface Statements {
+export interface Statements {
   readonly putApp: { run(app: string, part: string, arrivedMs: number, staleSinceMs: number | null): void };
   readonly appendPatch: {
     run(app: string, base: number, patch: string, arrivedMs: number, staleSinceMs: number | null): void;

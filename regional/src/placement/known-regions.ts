@@ -5,6 +5,10 @@
  * Each region in a response states its age and its origin. Its `source` is `kept` for cached data, or `index` if the
  * region is only known to have the app, and comes without machines. Its `grade` is `live` for data that was just read,
  * `fresh` for a cache that is being updated, and `stale` for last known data.
+ *
+ * The view returns an app as a "snapshot", whose regions have the ages that they had when it was built. A region that
+ * was 5 s old in a snapshot built 2 s ago is therefore returned as 7 s old. A region that was receiving updates has
+ * the age 0 there. Its real age is how far those updates may lag by now, which `snapshot.ageMs` computes.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
@@ -57,16 +61,17 @@ export class KnownRegions {
   cached(snapshot: AppSnapshot, options: ResolveOptions): PlacedRegion[] | undefined {
     const { maxAgeMs = 0, requireLive, wait, regions } = options;
     if (!snapshot.placement.complete || requireLive === true) return undefined;
+    // A request that waits for a particular write, or that names its regions, is left to a router.
     if (wait !== undefined || regions !== undefined) return undefined;
     // Cached data is at least 1 ms old, so a request without `max_age` is never served from the cache.
-    const ageMs = Math.max(1, snapshot.ageMs(this.#nowMs()));
-    if (ageMs > maxAgeMs) return undefined;
-    // A current local region, and any stale region, keeps its own age. The rest are marked as cached, with the view's
-    // age.
+    const updateLagMs = Math.max(1, snapshot.ageMs(this.#nowMs()));
+    if (updateLagMs > maxAgeMs) return undefined;
     return snapshot.placement.regions.map((it): PlacedRegion => {
       const isCurrentLocalRegion = it.region === this.#options.region && this.#options.staleMs() === 0;
-      if (isCurrentLocalRegion || it.grade === "stale") return aged(it, this.#nowMs() - snapshot.madeMs);
-      return { ...it, grade: "fresh", source: "kept", ageMs };
+      const isUpdatedByRouter = !isCurrentLocalRegion && it.grade !== "stale";
+      if (isUpdatedByRouter) return { ...it, grade: "fresh", source: "kept", ageMs: updateLagMs };
+      const sinceSnapshotMs = this.#nowMs() - snapshot.madeMs;
+      return aged(it, sinceSnapshotMs);
     });
   }
 
@@ -81,12 +86,7 @@ export class KnownRegions {
     if (snapshot !== undefined && requireLive !== true) {
       remote = snapshot.placement.regions
         .filter(({ region }) => region !== ownRegion && isRequested(region))
-        .map((it): PlacedRegion => {
-          const wasAlreadyOld = it.ageMs > 0;
-          if (wasAlreadyOld) return aged(it, nowMs - snapshot.madeMs);
-          // The region was live when the snapshot was made, so its data is as old as the snapshot's.
-          return { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
-        })
+        .map((it) => asLastKnown(it, snapshot, nowMs, reason))
         .filter(({ ageMs }) => ageMs <= maxAgeMs);
     }
     const here = isRequested(ownRegion) ? this.inOwnRegion(app) : undefined;
@@ -95,7 +95,7 @@ export class KnownRegions {
 
   /**
    * Improves a router's response with what this worker knows better: cached regions that the router cannot reach, and
-   * the worker's own rows, which the index may not list yet.
+   * the worker's own rows, which the routers' index of apps may not list yet.
    */
   improve(
     { app, regions, missing }: Placement,
@@ -112,6 +112,15 @@ export class KnownRegions {
     );
     return [...betterRegions, ...regions.filter(({ region }) => !betterRegions.some((it) => it.region === region))];
   }
+}
+
+/** A snapshot's region with its present age, for when its updates have stopped. */
+function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number, reason: string): PlacedRegion {
+  const wasAlreadyOutdated = region.ageMs > 0;
+  const sinceSnapshotMs = nowMs - snapshot.madeMs;
+  if (wasAlreadyOutdated) return aged(region, sinceSnapshotMs);
+  const updateLagMs = snapshot.ageMs(nowMs);
+  return { ...region, grade: "stale", source: "kept", ageMs: updateLagMs, note: reason };
 }
 
 export function isRecentEnough({ ageMs }: PlacedRegion, { requireLive, maxAgeMs = Infinity }: ResolveOptions): boolean {

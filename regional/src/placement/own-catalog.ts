@@ -1,6 +1,7 @@
 /**
- * Supplies the catalog of all machines in this region, for the features that list them. It subscribes to the worker's
- * own feed of app updates as a router would, but over a link (a subscriber's connection) within the process.
+ * Some features list all machines of a region, rather than those of one app. They read a "catalog", which is filled
+ * from one connection (`Link`) per region to an agent's stream of app updates (`Feed`). A worker's catalog has only its
+ * own region, so a worker in `iad` supplies a single link, which leads to its own feed within the same process.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -38,8 +39,9 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
     rules,
     keepMs: Infinity, // The machines stay listed however long the link is silent.
     regions: () => [name],
-    mayHave: () => true,
-    follow: (app) => follow(view, app),
+    mayHave: () => true, // A worker has no index of apps by region, so it rules out no app in advance.
+    follow: (app) => subscribeInOwnRegion(view, app),
+    // The listener is called once, immediately, because no further region can appear.
     onRegion: (listener) => {
       const connect = connectLocally<RegionPart>(feed, clock);
       const link: RegionLink = new Link({
@@ -62,9 +64,11 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
  * The catalog already has every app from the worker's replica. If that replica is stale, however, the worker reads
  * through a router, and does so only for subscribed apps. If the view is full (`too-many`), the replica's data is used.
  */
-function follow(view: View, app: string): Promise<unknown> | undefined {
+function subscribeInOwnRegion(view: View, app: string): Promise<unknown> | undefined {
   try {
-    if (appNameProblem(app) !== undefined || !view.poll(app, "own").isPending) return undefined;
+    if (appNameProblem(app) !== undefined) return undefined;
+    const { isPending } = view.poll(app, "own"); // Polling starts the subscription.
+    if (!isPending) return undefined;
   } catch (thrown) {
     if (asAppError(thrown).code !== "too-many") throw thrown;
     return undefined;

@@ -17,8 +17,8 @@ export class OwnNames {
   readonly #onChanged: (name: string) => void;
   readonly #names = new AppNames();
   readonly #apps = new Set<string>();
-  /** A queue that passes each app to `#check` in the background, and pauses (`rests`) between rounds. */
-  readonly #unchecked = new Backlog({ clock: systemClock, rests: true, work: (app) => this.#check(app) });
+  /** A queue that passes each app to `#updateSpellings` in the background, and pauses (`rests`) between rounds. */
+  readonly #unchecked = new Backlog({ clock: systemClock, rests: true, work: (app) => this.#updateSpellings(app) });
   #isStarted = false;
 
   /** `onChanged` is called with a name whose spellings have changed. */
@@ -40,12 +40,14 @@ export class OwnNames {
 
   /** Looks up a lower-case name. The first call starts loading the names in the background. */
   spellingsOf(lower: string): Spellings | undefined {
-    if (!this.#isStarted) this.#queueAllApps();
+    if (!this.#isStarted) {
+      this.#isStarted = true;
+      this.#queueAllApps();
+    }
     return this.#names.spellingsOf(lower);
   }
 
   #queueAllApps(): void {
-    this.#isStarted = true;
     appNames(this.#daemon, this.#appReader).then(
       (apps) => {
         if (!this.#isStarted) return; // The agent has stopped meanwhile.
@@ -62,7 +64,8 @@ export class OwnNames {
   }
 
   /** Updates the spellings if the app has appeared or disappeared since its last check. */
-  #check(app: string): void {
+  #updateSpellings(app: string): void {
+    // Every app of this region has a class, either `serving` or `standby`.
     const exists = this.#appReader.classOf(app) !== undefined;
     if (exists === this.#apps.has(app)) return;
     if (exists) this.#apps.add(app);

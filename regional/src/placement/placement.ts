@@ -24,6 +24,13 @@ import { ALL_OTHERS, placedHere, type WorkerSource } from "@patina/view";
 import type { RegionParts } from "../machines/region-parts.js";
 import { askRouters } from "./ask-routers.js";
 import { isRecentEnough, KnownRegions, type KnownRegionsOptions } from "./known-regions.js";
+import { selectOnlyRegion } from "./only-region.js";
+
+/**
+ * How a region is affected by an outage. `contact` is `lost` while it is cut off, `returning` for a while afterwards,
+ * and normally undefined. `minority` means that fewer than half of its agents are left.
+ */
+type OutageStatus = Pick<PlacedRegion, "contact" | "minority">;
 
 export interface PlacementRequest {
   readonly app: string;
@@ -38,6 +45,7 @@ const INSTANCES_MAX = 1000;
 export interface PlacementFinderOptions extends KnownRegionsOptions {
   /** Reads an app's state (`part`) from this worker's replica. */
   readonly parts: Pick<RegionParts, "replyOf" | "hasSynced">;
+  /** The connection to a router (`link`), and this region's apps (`own`) and outage status (`ownContact`). */
   readonly source: Pick<WorkerSource, "link" | "own" | "ownContact" | "whyNoRouter">;
   /** Whether this region is known to be the only one, in a fleet without routers. */
   readonly isWholeFleet: () => boolean;
@@ -71,7 +79,7 @@ export class PlacementFinder {
     if (mayAnswerLocally && (await this.#isEnoughLocally(localPlacement))) return localPlacement;
 
     const options = parseOptions(query);
-    const cached = this.#fromCache(app, options);
+    const cached = this.#subscribeAndReadCache(app, options);
     if (cached !== undefined) return cached;
 
     // Routers that are known to be unresponsive are not asked, because the request would only time out.
@@ -81,43 +89,21 @@ export class PlacementFinder {
     // Add cached regions that the router cannot reach, and local rows that its index may not list yet.
     const improved = this.#knownRegions.improve(answer, options, { prefersOwnRows: localRegion !== undefined });
     // For its own region, the worker's assessment replaces the router's.
-    const regions = improved.map((it): PlacedRegion => {
-      if (it.region !== this.#options.region) return it;
-      const { contact: _contact, minority: _minority, ...withoutStatus } = it;
-      return { ...withoutStatus, ...ownStatus };
-    });
+    const regions = improved.map((it) => (it.region === this.#options.region ? withOutageStatus(it, ownStatus) : it));
     if (regions.length === 0) return answer;
+    // The regions may have changed, so the router's endpoint list is dropped and computed again.
     const { endpoints: _routerEndpoints, ...rest } = answer;
     return { ...rest, ...this.#buildResponse(app, regions, answer, options) };
   }
 
-  /**
-   * Builds the response in a standalone fleet, where this region is the only one. It reports the same missing regions
-   * as a router would.
-   */
+  /** Builds the response in a fleet without routers, where this region is the only one. */
   #inOnlyRegion(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
-    const { here, failure } = source.own(app, "rows");
-    const requestedRegions = options.regions ?? [region];
-    const missing = requestedRegions
-      .filter((it) => it !== region)
-      .map((it) => ({ region: it, reason: "unknown region" }));
-    const regions: PlacedRegion[] = [];
-    if (failure !== undefined) missing.push({ region, reason: failure });
-    if (here !== undefined) {
-      if (!requestedRegions.includes(region))
-        missing.push({ region, reason: "has the app, but is not among the regions asked for" });
-      else if (isRecentEnough(here, options)) regions.push(here);
-      else missing.push({ region, reason: "its machines are older than the request allows" });
-    }
+    const { regions, missing } = selectOnlyRegion(region, source.own(app, "rows"), options);
     // `wait` names a write that the client wants to see. The route removes it once that write has arrived.
     const lacksWrite = options.wait !== undefined;
-    const placement = this.#buildResponse(
-      app,
-      regions,
-      { complete: missing.length === 0 && !lacksWrite, missing },
-      options,
-    );
+    const complete = missing.length === 0 && !lacksWrite;
+    const placement = this.#buildResponse(app, regions, { complete, missing }, options);
     return lacksWrite ? { ...placement, hasWaited: false } : placement;
   }
 
@@ -129,11 +115,7 @@ export class PlacementFinder {
     return isTooOld ? undefined : localRegion;
   }
 
-  /**
-   * This worker's assessment of its own region: whether it is lost or returning (`contact`), and whether only a
-   * minority of its agents is left.
-   */
-  get #ownRegionStatus(): Pick<PlacedRegion, "contact" | "minority"> {
+  get #ownRegionStatus(): OutageStatus {
     const { source } = this.#options;
     const reachesRouter = source.link.failure === undefined;
     return source.ownContact(reachesRouter);
@@ -146,14 +128,16 @@ export class PlacementFinder {
   async #isEnoughLocally({ app, regions, endpoints = [] }: Placement): Promise<boolean> {
     const { rules, view } = this.#options;
     if (endpoints.some(({ health }) => health === "passing")) return true;
-    const runsWithoutAddresses = regions[0]?.class === "serving" && listMachines(regions, rules).length === 0;
+    const hasStartedMachine = regions[0]?.class === "serving";
+    const runsWithoutAddresses = hasStartedMachine && listMachines(regions, rules).length === 0;
     if (!runsWithoutAddresses) return false;
     // Look for endpoints in other regions. If the app cannot be subscribed to, as in a full view, assume none.
-    const snapshot = this.#knownRegions.subscribe(app, "endpoints") && (await settled(view, app, "endpoints"));
-    return (snapshot?.endpoints()?.length ?? 0) === 0;
+    if (this.#knownRegions.subscribe(app, "endpoints") === undefined) return true;
+    const inAllRegions = await settled(view, app, "endpoints");
+    return (inAllRegions.endpoints()?.length ?? 0) === 0;
   }
 
-  #fromCache(app: string, options: ResolveOptions): Placement | undefined {
+  #subscribeAndReadCache(app: string, options: ResolveOptions): Placement | undefined {
     const snapshot = this.#knownRegions.subscribe(app);
     if (snapshot === undefined) return undefined;
     const regions = this.#knownRegions.cached(snapshot, options);
@@ -170,9 +154,10 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const snapshot = this.#knownRegions.subscribe(app);
-    // No further region is expected if the view knows all of the app's regions, or still has a router's last response.
+    // Although the response is incomplete, in two cases its endpoint list need not wait for further regions.
     const knowsAllRegions = snapshot?.hasPartialMap === false;
-    const expectsNoOtherRegion = knowsAllRegions || snapshot?.expectsNoOtherRegion;
+    const hasLastRouterResponse = snapshot?.expectsNoOtherRegion;
+    const expectsNoOtherRegion = knowsAllRegions || hasLastRouterResponse;
     const missing = [{ region: ALL_OTHERS, reason }];
     return this.#buildResponse(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }
@@ -216,11 +201,16 @@ export class PlacementFinder {
     const { region, parts, isWholeFleet } = this.#options;
     const { part } = parts.replyOf(app);
     const here = part && placedHere(region, part, 0);
-    // Ages and notes about moves change with time, so a response that has either cannot be cached.
+    // An age grows, and the records of machines that have moved between regions expire, so neither can be cached.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
     const localPlacement = this.#buildResponse(app, [here], { complete: isWholeFleet(), missing: [] });
     return localPlacement.endpoints?.some(({ health }) => health === "passing") === true ? localPlacement : undefined;
   }
+}
+
+function withOutageStatus(region: PlacedRegion, status: OutageStatus): PlacedRegion {
+  const { contact: _contact, minority: _minority, ...withoutStatus } = region;
+  return { ...withoutStatus, ...status };
 }
 
 function parseOptions(query: URLSearchParams): ResolveOptions {

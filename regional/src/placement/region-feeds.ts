@@ -1,7 +1,8 @@
 /**
  * Creates a worker's two feeds. A feed sends an app's state in this region (a `part`) to its subscribers whenever the
  * state changes. Routers always get the worker's own replica, with a status that says how reliable it is. Clients that
- * watch an app get a router's data instead while that replica is stale.
+ * watch an app normally get the replica too. But if, say, this worker's gossip port is blocked, its replica goes stale,
+ * and those clients get the data of another agent of the region, relayed by a router.
  */
 import type { Daemon } from "@patina/daemon";
 import { systemClock as clock } from "@patina/view-io";
@@ -33,6 +34,7 @@ export function openRouterFeed(
     source: {
       replyOf: (app) => parts.replyOf(app),
       status: () => ({
+        // This number rises when the region is restored from a backup, which makes all earlier responses obsolete.
         generation,
         // This is the delay in sending changes on. The replica's own age is reported in `stale_ms`.
         lag_ms: 0,
@@ -44,12 +46,14 @@ export function openRouterFeed(
         // Even so, it knows from the routers which hosts are running.
         ...(workers.hasRollCall && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs !== undefined && { stale_ms: staleMsOf(daemon) }),
-        // Some member of the region lags in replication. If it is the publisher, the routers' index may be outdated.
+        // Some member of the region lags in replication. If it is the one that tells the routers which apps the region
+        // has, their index may be outdated.
         ...(daemon.freshness.isUneven && { uneven: true }),
       }),
       // The list of all apps is withheld until the agent has caught up. An agent with an unwritable disk cannot catch
       // up, so it sends its old list, which is better than no response.
       apps: () => (parts.hasSynced() || daemon.database.refusesWrites ? appNames(daemon, appReader) : undefined),
+      // A token identifies a client's write. This waits until the replica has that write.
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
     },
   });
@@ -65,6 +69,7 @@ export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, ge
     const fromReplica = parts.replyOf(app);
     const fromRouter = borrowed.replacementFor(app, fromReplica.part);
     if (fromRouter === undefined) return fromReplica;
+    // The relayed copy can be stale too. Report the higher of its staleness and the age that it arrived with.
     const { part, staleMs } = fromRouter;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
   };
@@ -74,6 +79,7 @@ export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, ge
     source: {
       replyOf,
       status: () => ({ generation, lag_ms: 0 }),
+      // An app is held while a client watches it, so that it is read through a router whenever the replica is stale.
       hold: (app) => borrowed.hold(app),
       release: (app) => borrowed.release(app),
     },

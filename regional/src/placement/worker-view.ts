@@ -10,7 +10,6 @@
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
-import { everySeconds } from "@patina/system";
 import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import { watchView } from "@patina/telemetry";
 import {
@@ -29,6 +28,7 @@ import { staleMsOf } from "../machines/staleness.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
 import type { Routers } from "../routers/routers.js";
+import { watchIsolation, watchUnreachableRouters } from "./connectivity-findings.js";
 import { FollowedFile } from "./followed-file.js";
 import { ownCatalog } from "./own-catalog.js";
 import { OwnNames } from "./own-names.js";
@@ -48,6 +48,7 @@ export interface WorkerViewOptions {
 
 export interface WorkerView {
   readonly parts: RegionParts;
+  /** Lets a lookup wait until the replica has the client's own write. */
   readonly waiting: WriteWaiter;
   /** The feed to which routers subscribe. */
   readonly feed: Feed;
@@ -58,13 +59,12 @@ export interface WorkerView {
   readonly watchFeed: Feed;
   readonly source: WorkerSource;
   readonly view: View;
+  /** Streams the view's changes to the clients that watch apps across regions. */
   readonly watches: Watches;
   /** All machines of this region, for the features that list them. */
   readonly catalog: CatalogParts;
 }
 
-/** The delay before `unreachable-routers` is reported. It is long enough for all routers to restart. */
-const FAILING_SECONDS = 30;
 /** What listeners receive instead of an app's name when any app may have changed. */
 const ALL_APPS = undefined;
 
@@ -86,18 +86,15 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     own: ownRegion(options, parts, probe),
     rules,
     keepMs,
+    // These gauges are read only when metrics are scraped, by which time `view` and `watches` below exist.
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   source.link.onStatusChange(() => {
     if (source.link.failure !== undefined) routers.noteFailure();
   });
-  daemon.watchFinding(
-    "unreachable-routers",
-    () => (routers.isStandalone ? undefined : unreachableRoutersText(source.link)),
-    FAILING_SECONDS,
-  );
+  watchUnreachableRouters(daemon, routers, source);
   daemon.watchFinding("oversized-apps", () => parts.fault);
-  watchIsolation(options, source, probe);
+  watchIsolation(daemon, options.workers, source, probe);
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
@@ -110,33 +107,6 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   });
   const catalog = ownCatalog({ daemon, rules, feed, source, view });
   return { parts, waiting, feed, watchFeed, source, view, watches, catalog };
-}
-
-/**
- * The text of `unreachable-routers`. If other workers can reach the routers, only this finding shows that this worker's
- * data about other regions is ageing.
- */
-function unreachableRoutersText({ failure }: WorkerSource["link"]): string | undefined {
-  return failure === undefined
-    ? undefined
-    : `this worker cannot reach any router, so it is serving the last known endpoints of other regions: ${failure}`;
-}
-
-/**
- * Reports `isolated-worker` while this worker reaches few of its peers, but a router has current data from one. The
- * text says where the clients' traffic goes.
- */
-function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSource, probe: PeerProbe): void {
-  const { name } = daemon.database.cluster;
-  // `borrowed` is this region's data as read through a router.
-  const isIsolated = (): boolean => workers.cutOffSinceMs !== undefined && source.borrowed.isCurrent;
-  daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
-  daemon.watchFinding("isolated-worker", () => {
-    if (!isIsolated()) return undefined;
-    return probe.reachesNone
-      ? `this worker reaches a router but no other host of ${name}, so it sends its clients to other regions`
-      : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its clients stay in ${name}`;
-  });
 }
 
 /** Gives `WorkerSource` this region's apps, and the facts from which it decides whether to rely on the replica. */
@@ -152,6 +122,7 @@ function ownRegion(
   return {
     name: daemon.database.cluster.name,
     worker: daemon.database.owners.self.worker,
+    // A standalone worker is configured without routers. Its region is the "whole fleet" once that has been verified.
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
     hasWritten: (app, id) => writes.has(app, id),

@@ -1,14 +1,15 @@
 /**
  * Finds agents of this region that gossip cannot see, for example across a network partition, or after all of this
  * host's seeds and peers have been replaced. One agent of each region, its publisher, sends the routers heartbeats that
- * list the agents it can reach. This class polls the routers for that list, and tries to join an "unknown peer": a
- * listed agent with which it has no contact.
+ * list the agents it can reach. This class polls the routers for the last heartbeat, and uses it in three ways:
  *
- * For example, `iad-4` starts with an empty database, and must not found a second copy of its region. It `isUnproven`
- * until it has ruled that out. If a router lists `iad-1`, it `mustJoin` that peer first. `OtherAgents` has both flags.
+ * 1. It tries to join an "unknown peer", a listed agent with which it has no contact.
+ * 2. It keeps an agent with an empty database from founding a second copy of the region. If an empty `iad-4` learns
+ *    that `iad-1` is running, it must join `iad-1` before it may publish.
+ * 3. It warns of a `divided-region` if a second publisher (a "rival") is active on the other side of a partition.
  *
- * The responses also reveal a second publisher (a "rival"), which is reported as `divided-region`. Their "roll call"
- * tells an agent that reaches less than half of its region which hosts are still running.
+ * A response also has a "roll call", the agents that have contacted that router recently. It tells an agent that
+ * reaches less than half of its region which hosts are still running.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -44,11 +45,16 @@ const regionsDocument = z.object({
 });
 const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ address: z.string() }) });
 
-const isLive = (state: string | undefined): boolean => isUpFor("presence", state);
+/** Also true for a member that gossip suspects. */
+const mayBeRunning = (state: string | undefined): boolean => isUpFor("presence", state);
 
 export class RegionFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
+  /**
+   * Compares the heartbeats with the members known here. For an agent that started empty, `isUnproven` means that the
+   * region may exist without it, and `mustJoin` that a router has said so.
+   */
   readonly #otherAgents: OtherAgents;
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
@@ -58,7 +64,7 @@ export class RegionFinder implements RouterReports {
    * True if `isUndivided` or the roll call has been used since the last request. The routers are then polled more
    * often.
    */
-  #wasReportUsed = false;
+  #needsFrequentPolls = false;
 
   constructor(daemon: Daemon, routers: Routers) {
     this.#daemon = daemon;
@@ -74,7 +80,7 @@ export class RegionFinder implements RouterReports {
       if (event.kind === "synced" && this.#otherAgents.mustJoin) setImmediate(() => this.#recheckUnknownPeers());
       if (event.kind !== "member") return;
       // Record each contact, because a publisher is a rival only if it keeps publishing after contact was lost.
-      const isOrWasLive = isLive(event.member.state) || isLive(event.previous);
+      const isOrWasLive = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
       if (!isOrWasLive) return;
       const api = usableApi(event.member.meta.api);
       if (api !== undefined) this.#otherAgents.noteMet(api, systemNow().monotonicMs);
@@ -93,9 +99,9 @@ export class RegionFinder implements RouterReports {
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
-  /** A region without routers has nobody to ask, so it always counts as undivided. */
+  /** True if the routers confirm that no rival is publishing, or if there are no routers to ask. */
   isUndivided(): boolean {
-    this.#wasReportUsed = true;
+    this.#needsFrequentPolls = true;
     const hasRouters = this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
     return !hasRouters || this.#otherAgents.isUndivided(systemNow().monotonicMs);
   }
@@ -103,7 +109,7 @@ export class RegionFinder implements RouterReports {
   /** The agents that have contacted a router recently. Undefined if no router has responded, or too many would ask. */
   roll(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
-    this.#wasReportUsed = true;
+    this.#needsFrequentPolls = true;
     return this.#rollCalls.at(systemNow().monotonicMs);
   }
 
@@ -116,10 +122,10 @@ export class RegionFinder implements RouterReports {
     let polledMs = -Infinity;
     while (!signal.aborted) {
       const nowMs = systemNow().monotonicMs;
-      const pauseMs = this.#wasReportUsed ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
+      const pauseMs = this.#needsFrequentPolls ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
       if (this.#otherAgents.mustJoin || nowMs - polledMs >= pauseMs) {
         polledMs = nowMs;
-        this.#wasReportUsed = false;
+        this.#needsFrequentPolls = false;
         await this.#askRouters();
         // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
         // routers' roll call.
@@ -144,7 +150,9 @@ export class RegionFinder implements RouterReports {
       this.#recheckUnknownPeers();
       return answer;
     }
-    this.#compareWithMembers(answer.regions.find((it) => it.region === name && it.generation === generation));
+    // A restore from a backup raises the region's `generation`. Heartbeats from before the restore are ignored.
+    const lastHeartbeat = answer.regions.find((it) => it.region === name && it.generation === generation);
+    this.#applyHeartbeat(lastHeartbeat);
     return undefined;
   }
 
@@ -154,11 +162,15 @@ export class RegionFinder implements RouterReports {
    */
   #recheckUnknownPeers(): void {
     if (!this.#otherAgents.mustJoin) return;
-    // No router has sent this list. The zeros keep it from proving that the region is lost, or that it is undivided.
-    this.#compareWithMembers({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
+    // This replays the last list, so nothing else may be concluded from it.
+    this.#applyHeartbeat({
+      apis: this.#otherAgents.unknownAgents,
+      ageMs: 0, // An old heartbeat would mean that the peers are gone, and end the wait.
+      solePublisherMs: 0, // A long time with a single publisher would confirm that there is no rival.
+    });
   }
 
-  #compareWithMembers(region: RegionAtRouter | undefined): void {
+  #applyHeartbeat(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
     const hadToJoin = this.#otherAgents.mustJoin;
     this.#otherAgents.update(region, this.#knownAgents(), systemNow().monotonicMs);
@@ -190,7 +202,7 @@ export class RegionFinder implements RouterReports {
   #knownAgents(): KnownHere {
     const { database, apiUrl, nodeId } = this.#daemon;
     const enlisted = new Set(database.members.roster()).add(nodeId);
-    const live = this.#daemon.members().filter((it) => isLive(it.state) && enlisted.has(it.nodeId));
+    const live = this.#daemon.members().filter((it) => mayBeRunning(it.state) && enlisted.has(it.nodeId));
     const apis = new Set([apiUrl, ...live.map(({ meta }) => meta.api)].flatMap((api) => usableApi(api) ?? []));
     const everMemberCount = enlisted.size + database.members.evicted().length;
     const liveCountWithSelf = live.length + 1;

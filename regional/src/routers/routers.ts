@@ -2,7 +2,7 @@
  * Keeps a worker's list of routers up to date, so that all routers can be replaced without changing `global.apis`. The
  * worker asks the routers that it knows for their members, or asks a peer while no router responds. It saves the list
  * in `routers.json` for its next start. A standalone worker, whose fleet has had no routers so far, learns of its first
- * routers in the same ways.
+ * routers in the same ways. The log calls the routers "global agents".
  *
  * The list has the `configured` URLs, the `learned` ones, and as `silent` those that failed in the last round.
  */
@@ -74,7 +74,7 @@ export class Routers {
       file.write(JSON.stringify(this.#list));
     });
     if (saved === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
-    if (this.#isConfiguredStandalone) this.#checkStandalone(agent);
+    if (this.#isConfiguredStandalone) this.#startStandaloneChecks(agent);
     agent.onStop(async () => {
       this.#stopped.abort();
       await file.settled();
@@ -94,16 +94,16 @@ export class Routers {
       const savedApis = saved === undefined ? [] : [...saved.configured, ...saved.learned];
       this.#setList(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, savedApis));
     } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
-      // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
-      // tier.
-      // The learned URLs are added afresh, because `withRouters` validates them.
-      this.#setList(withRouters({ ...saved, learned: [] }, saved.learned));
+      // The saved list is used only if `global.apis` is unchanged, because a new value may point to unrelated routers.
+      // `withRouters` validates the URLs that it adds, so the learned URLs are taken out and added again.
+      const withoutLearned = { ...saved, learned: [] };
+      this.#setList(withRouters(withoutLearned, saved.learned));
     }
   }
 
   #startRounds(agent: Agent): void {
     const runRoundIfDue = async (): Promise<void> => {
-      if (!this.isStandalone && systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
+      if (!this.isStandalone && systemNow().monotonicMs >= this.#nextRoundMs) await this.#runRound(agent);
     };
     void runRoundIfDue().then(() => {
       if (this.#stopped.signal.aborted) return;
@@ -113,15 +113,15 @@ export class Routers {
   }
 
   /** Asks every known router which routers are running. If none responds, it asks a random peer instead. */
-  async #round(agent: Agent): Promise<void> {
+  async #runRound(agent: Agent): Promise<void> {
     const answers = await askRoutersForMembers([...this.#list.configured, ...this.#list.learned]);
     this.#setList(afterAnswers(this.#list, answers));
     const peers = agent.members().filter(({ state }) => isUpFor("work", state));
     if (answers.size > 0) {
       // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
-      // list. On average it is half of `pauseMs`, hence the factor 2.
-      const pauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
-      this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * pauseMs;
+      // list. On average it is half of `longestPauseMs`, hence the factor 2.
+      const longestPauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
+      this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * longestPauseMs;
       return;
     }
     const peer = this.#rng.pick(peers);
@@ -175,7 +175,7 @@ export class Routers {
   }
 
   /** Keeps asking the peers whether the fleet really has no routers, and warns once if it has some. */
-  #checkStandalone(agent: Agent): void {
+  #startStandaloneChecks(agent: Agent): void {
     let hasWarned = false;
     const warn = (): void => {
       if (this.isStandalone || hasWarned) return;

@@ -23,6 +23,7 @@ export interface StandaloneCheckOptions {
   readonly isStandalone: () => boolean;
   /** Learns the routers that a peer knows. Returns false if the peer does not answer. */
   readonly learnFrom: (api: string) => Promise<boolean>;
+  /** Receives whether the checks have passed. The caller trusts the setting only if it still knows no router. */
   readonly onResult: (isConfirmed: boolean) => void;
 }
 
@@ -32,11 +33,11 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
   let nextCheckMs = AS_SOON_AS_POSSIBLE;
   let isAsking = false;
   let hasPeerConfirmed = false;
-  const isCurrent = (): boolean => agent.hasSynced && agent.freshness.staleSinceMs === undefined;
+  const isUpToDate = (): boolean => agent.hasSynced && agent.freshness.staleSinceMs === undefined;
 
   const check = async (): Promise<void> => {
     if (!isStandalone()) return;
-    if (!isCurrent()) {
+    if (!isUpToDate()) {
       nextCheckMs = AS_SOON_AS_POSSIBLE;
       hasPeerConfirmed = false;
       return onResult(false);
@@ -54,11 +55,11 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
     const chosenPeers = rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
     const responded = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
     isAsking = false;
-    if (!responded.includes(true) || !isCurrent()) return;
-    // If a peer knew a router, `learnFrom` has added it, and the caller ignores the confirmation.
+    if (!responded.includes(true) || !isUpToDate()) return;
+    // A peer has responded. The first confirmation must also wait until `isUpToDate` is reliable.
     const peerNodes = peers.map(({ nodeId }) => nodeId);
-    if (!hasPeerConfirmed) hasPeerConfirmed = isLagMeasured(agent, peerNodes);
-    if (!hasPeerConfirmed) return;
+    if (!hasPeerConfirmed && !isLagMeasured(agent, peerNodes)) return;
+    hasPeerConfirmed = true;
     nextCheckMs = systemNow().monotonicMs + CHECK_EVERY_MS;
     onResult(true);
   };
@@ -78,7 +79,7 @@ function isSoleMember(agent: StandaloneCheckOptions["agent"]): boolean {
 /**
  * Whether this worker knows, for each other member, either that it has that member's writes or that they are late.
  *
- * Until then, `isCurrent` can be wrong after a start. A region's first host has no seeds to wait for, so it counts as
+ * Until then, `isUpToDate` can be wrong after a start. A region's first host has no seeds to wait for, so it counts as
  * synced at once, and its replica counts as stale only once a member is found to be late.
  */
 function isLagMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {

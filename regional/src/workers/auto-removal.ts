@@ -42,7 +42,7 @@ export class AutoRemoval {
    * When this agent was last in a minority. Absences count only from then on, because an isolated agent cannot tell who
    * is really away.
    */
-  #cutOffUntilMs = -Infinity;
+  #lastIsolatedMs = -Infinity;
   #isWriting = false;
 
   constructor(daemon: HostAgent, workers: Workers, routerReports: RouterReports) {
@@ -50,7 +50,8 @@ export class AutoRemoval {
     this.#workers = workers;
     this.#routerReports = routerReports;
     this.#absenceTracker = new AbsenceTracker(daemon.database.cluster.generation);
-    workers.onCutOff(() => (this.#cutOffUntilMs = this.#daemon.now().monotonicMs));
+    // The listener is also called when the isolation ends, so its last call records that end.
+    workers.onCutOff(() => (this.#lastIsolatedMs = this.#daemon.now().monotonicMs));
   }
 
   /** Writes the steps that are due. Call it every second. */
@@ -65,7 +66,7 @@ export class AutoRemoval {
       .due(this.#absentHosts(), limitSeconds * 1000, nowMs, () => this.#routerReports.isUndivided())
       .filter(([{ id }]) => !this.#lastFailureMsByHost.has(id));
     this.#isWriting = true;
-    void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
+    void this.#advanceAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
   }
 
   /**
@@ -82,10 +83,10 @@ export class AutoRemoval {
         const isHandledByOperator =
           orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
         if (isHandledByOperator || lostContacts.length < nodes.length) return [];
-        const sinceMs = Math.max(this.#cutOffUntilMs, ...lostContacts.map((it) => it.sinceMs));
+        const sinceMs = Math.max(this.#lastIsolatedMs, ...lostContacts.map((it) => it.sinceMs));
         // The region confirms a departure if the agent stopped cleanly, or if most members have lost contact with it.
         const isDeparted = lostContacts.every(({ isRecorded }) => isRecorded);
-        // `#write` gives all of a host's nodes the same record, so the first stands for all, unless a node has none.
+        // `#advance` gives all of a host's nodes the same record, so the first stands for all, unless a node has none.
         const records = nodes.map((node) => absenceRecordOf(orders, node));
         const record = records.includes(undefined) ? undefined : records[0];
         return [{ id: nodes.join(), worker, nodes, sinceMs, isDeparted, record }];
@@ -93,9 +94,9 @@ export class AutoRemoval {
     });
   }
 
-  async #writeAll(due: readonly [AbsentWorkerHost, AbsenceRecord][]): Promise<void> {
+  async #advanceAll(due: readonly [AbsentWorkerHost, AbsenceRecord][]): Promise<void> {
     for (const [host, record] of due) {
-      await this.#write(host, record).catch((err: unknown) => {
+      await this.#advance(host, record).catch((err: unknown) => {
         this.#lastFailureMsByHost.set(host.id, this.#daemon.now().monotonicMs);
         this.#daemon.log.warn({ err, worker: host.worker }, "cannot remove a worker that has stayed away");
       });
@@ -103,10 +104,11 @@ export class AutoRemoval {
   }
 
   /** Advances the host's absence record to `next`, and carries out the eviction or deletion that this implies. */
-  async #write(host: AbsentWorkerHost, next: AbsenceRecord): Promise<void> {
+  async #advance(host: AbsentWorkerHost, next: AbsenceRecord): Promise<void> {
     const { database, log, events } = this.#daemon;
     const { worker, nodes, record } = host;
-    // `droppedIn` is the generation in which the rows are deleted. A new value means that the deletion is due.
+    // When the host's rows are due for deletion, the tracker sets `droppedIn` to the region's generation, a number that
+    // changes with each restore from a backup. A restore may bring the rows back, so each new value means a deletion.
     const isDeletionDue = next.droppedIn !== record?.droppedIn;
     const leaseDeletions = isDeletionDue ? await this.#dropRows(host) : [];
     const recordWrites = nodes.map((node) =>
@@ -127,8 +129,8 @@ export class AutoRemoval {
     const { database, log, events } = this.#daemon;
     const workerRows = database.workerRows.of(worker);
     const orders = database.orders.of(worker);
-    // A row that another worker wrote may be meant for any of several hosts (`claimants`), so it is deleted only with
-    // the last of them.
+    // A row's `claimants` are the nodes that it may belong to. If another worker wrote a row for `iad-2`, and two hosts
+    // have had that name, it may be meant for either. It is deleted only when both are gone.
     const isGone = (node: string): boolean =>
       nodes.includes(node) ||
       removedNodes(orders).includes(node) ||

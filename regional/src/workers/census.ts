@@ -122,14 +122,15 @@ export class Census {
   *#count(app: string): Generator<"counted-page", void> {
     const { daemon, availability, rules } = this.#inputs;
     let health = NO_MACHINES;
-    const trouble = new AppTrouble();
+    const trouble = new AppTrouble(); // Collects why the app is unhealthy, if it is.
     for (const instances of scanInstances(daemon.database, app, PAGE_ROWS)) {
       // Moves between regions are ignored here, because resolving them needs the whole app. Each region counts the rows
       // that it has.
       const reasonsToAvoid = availability.about(instances, workerColumns(daemon.database));
-      const region = { region: "", instances, ...reasonsToAvoid };
-      health = healthOf(listMachines([region], rules), health);
-      trouble.add(region, rules);
+      // The health functions take a region's machines, so each page is passed as a nameless region.
+      const page = { region: "", instances, ...reasonsToAvoid };
+      health = healthOf(listMachines([page], rules), health); // Adds this page to the counts so far.
+      trouble.add(page, rules);
       yield "counted-page";
     }
     this.tally.record(app, health, trouble.cause);

@@ -8,6 +8,8 @@
  * the replicated administrative records about a worker or the whole region. A "requested" exclusion comes from an
  * operator or from the host itself.
  *
+ * An eviction only drops a worker's agent from the region's members. A removal also deletes the worker's machine rows.
+ *
  * Most findings skip workers without machines. `WorkersWithMachines.among` does that filtering, and caches its result.
  */
 import { absenceOf, UNCONFIRMED_TEXTS, WHOLE_REGION } from "@patina/endpoints";
@@ -67,6 +69,7 @@ function watchRenamed(daemon: HostAgent, workers: Workers, availability: Machine
   daemon.watchFinding("renamed-worker", () => {
     const formerNames = (): string[] =>
       database.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
+    // A former name counts as down unless another host is now running with it.
     const [name] = renamed.among(() => formerNames().filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined

@@ -35,6 +35,11 @@ export interface Removed {
   readonly rows: number;
 }
 
+/** The last node id of the host that took the worker name over most recently, or else of the oldest host. */
+function latestHolderNode(hosts: Parameters<typeof holderAt>[0]): string | undefined {
+  return holderAt(hosts, Infinity)?.nodes.at(-1);
+}
+
 export class LifeCycle {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
@@ -104,7 +109,7 @@ export class LifeCycle {
    * several hosts are running with the name.
    */
   async adopt(worker: string): Promise<string | undefined> {
-    const [running, ...others] = this.#runningNodes(worker);
+    const [running, ...others] = this.#refreshAndListRunningNodes(worker);
     if (others.length > 0) {
       throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
         hint: "Stop all but one, or give them other names.",
@@ -112,7 +117,7 @@ export class LifeCycle {
     }
     const hosts = this.#daemon.database.workerRows.hosts(worker);
     // If no host is running, the order waits for the name's latest holder.
-    const holder = running ?? holderAt(hosts, Infinity)?.nodes.at(-1);
+    const holder = running ?? latestHolderNode(hosts);
     const hasFormerHosts = hosts.length > 1;
     if (holder === undefined || !hasFormerHosts) return undefined;
     await this.order(worker, `adoption/${holder}`, undefined);
@@ -129,7 +134,7 @@ export class LifeCycle {
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
   async remove(worker: string): Promise<Removed> {
     const { database } = this.#daemon;
-    if (this.#runningNodes(worker).length > 0) {
+    if (this.#refreshAndListRunningNodes(worker).length > 0) {
       throw new AppError("bad-request", `the agent of worker ${worker} is still running`, {
         hint: `Run \`patina workers drain ${shellWord(worker)} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
@@ -152,7 +157,7 @@ export class LifeCycle {
    */
   async removeFormer(worker: string): Promise<Removed> {
     const { database } = this.#daemon;
-    const running = this.#runningNodes(worker);
+    const running = this.#refreshAndListRunningNodes(worker);
     if (running.length === 0) {
       throw new AppError("bad-request", `no agent of worker ${worker} is running, so its current host is not known`, {
         hint: "Start it, or remove the whole worker.",
@@ -165,8 +170,8 @@ export class LifeCycle {
       .filter(isFormer)
       .flatMap((host) => host.nodes);
     if (nodes.length === 0) return { evicted: 0, rows: 0 };
-    // Keep the existing removal time. A restore deletes all of a worker's rows up to that time, so a later time would
-    // include the running host's rows.
+    // A restore from a backup repeats each removal, by deleting all rows that the worker had up to the removal's time.
+    // With the present time, that would include the running host's rows, so the existing time is kept.
     const atMs = database.orders.of(worker).removal?.atMs ?? NEVER_REMOVED_MS;
     return this.#remove(worker, { nodes, rows: database.workerRows.of(worker).filter(isFormer), atMs });
   }
@@ -189,7 +194,7 @@ export class LifeCycle {
     return { evicted: evictions.length, rows: rows.length };
   }
 
-  #runningNodes(worker: string): string[] {
+  #refreshAndListRunningNodes(worker: string): string[] {
     this.#workers.refresh();
     return this.#workers.reachableNodesOf(worker);
   }

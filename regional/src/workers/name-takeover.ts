@@ -4,7 +4,8 @@
  * old agent, and records the time of its takeover.
  *
  * These records are "orders", replicated administrative rows about a worker. The order `tenure/NODE` says when a host
- * got the name (`atMs`), and lists the times of its takeovers (`detail`).
+ * got the name (`atMs`), and lists the times of its takeovers (`detail`). The two differ: a host that starts as
+ * `iad-2` at 10:00 has the name from then on, but takes it over only at 10:05, when the older `iad-2` stops.
  */
 import type { RowWrite } from "@patina/base";
 import { holderAt, withTakeover } from "@patina/endpoints";
@@ -30,14 +31,14 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
   const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
   if (ownHost === undefined) return [];
   const kind = `tenure/${nodeId}` as const;
-  const namedMs = database.orders.of(worker)[kind]?.atMs ?? SINCE_THE_BEGINNING_MS;
+  const gotNameAtMs = database.orders.of(worker)[kind]?.atMs ?? SINCE_THE_BEGINNING_MS;
   // This is the host with the latest takeover, or else the oldest.
   const latestHolder = holderAt(hosts, Infinity);
   const isTakingOver = latestHolder !== ownHost && mayTakeOver(context);
   const otherNodes = hosts.flatMap((host) => (host === ownHost ? [] : host.nodes));
-  const writes = writesToEndShutdown(context, otherNodes, namedMs);
+  const writes = writesToEndShutdown(context, otherNodes, gotNameAtMs);
   // The new `tenure` order keeps its naming time, and adds `nowMs` to its list of takeovers.
-  if (isTakingOver) writes.push(database.orders.ordering(worker, kind, namedMs, withTakeover(ownHost, nowMs)));
+  if (isTakingOver) writes.push(database.orders.ordering(worker, kind, gotNameAtMs, withTakeover(ownHost, nowMs)));
   return writes;
 }
 
@@ -62,17 +63,16 @@ function mayTakeOver({ daemon: { database, nodeId }, workers, worker, runningDup
  * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
  * not apply to this host, and nobody needs to wait for the other agent to restart.
  */
-function writesToEndShutdown(context: TakeoverContext, otherNodes: readonly string[], namedMs: number): RowWrite[] {
+function writesToEndShutdown(context: TakeoverContext, otherNodes: readonly string[], gotNameAtMs: number): RowWrite[] {
   const { daemon, worker, runningDuplicates } = context;
   const { orders, members } = daemon.database;
   const { shutdown } = orders.of(worker);
   if (shutdown === undefined || runningDuplicates.length > 0) return [];
-  // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
-  // host's.
-  const namesItsNode = shutdown.detail !== "";
-  const shutDownNodes = otherNodes.filter((node) =>
-    namesItsNode ? node === shutdown.detail : shutdown.atMs < namedMs,
-  );
+  // A shutdown record from an earlier release does not say which node shut down. If it predates this host's use of the
+  // name, it cannot be this host's, and is applied to all the others.
+  const { detail: recordedNode, atMs: shutdownMs } = shutdown;
+  const predatesThisHost = shutdownMs < gotNameAtMs;
+  const shutDownNodes = otherNodes.filter((node) => (recordedNode === "" ? predatesThisHost : node === recordedNode));
   if (shutDownNodes.length === 0) return [];
   const evictions = shutDownNodes.flatMap((node) => members.eviction(node) ?? []);
   return [orders.lifting(worker, "shutdown", daemon.now().wallMs), ...evictions];

@@ -24,14 +24,16 @@ export function watchOwnHost(
   daemon.watchFinding("duplicate-worker", () => {
     const { nameConflict, runningDuplicates: others } = ownName;
     // `removed-worker` already reports a host that has been replaced.
-    if (nameConflict !== undefined)
-      return nameConflict.message === REPLACED ? undefined : `${nameConflict.message}. ${nameConflict.hint}`;
+    if (nameConflict?.message === REPLACED) return undefined;
+    // Of two hosts with one name, only the newer has a `nameConflict`. The older keeps the name, and reports the newer.
+    if (nameConflict !== undefined) return `${nameConflict.message}. ${nameConflict.hint}`;
     return others.length === 0
       ? undefined
       : `node ${joinNames(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
   });
   daemon.watchFinding("waiting-machines", () => {
-    // Machines of hosts that have been removed need no warning, because their rows will be deleted automatically.
+    // A former host's machines are "waiting" until this host adopts them or they are deleted. If that host was removed
+    // automatically, they need no warning, because their rows will be deleted automatically too.
     const ids = availability.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
     return ids.length === 0 || ownName.nameConflict !== undefined
       ? undefined

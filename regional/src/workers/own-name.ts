@@ -46,7 +46,7 @@ export class OwnName {
     const rows = this.#isWriting ? [] : this.#pendingWrites();
     if (rows.length === 0) {
       // The startup wait must end even if nobody requests `/readyz`.
-      this.#updateReadiness();
+      this.#tryToEndStartupWait();
       return;
     }
     this.#isWriting = true;
@@ -66,8 +66,6 @@ export class OwnName {
   #pendingWrites(): RowWrite[] {
     const { database, nodeId } = this.#daemon;
     const worker = this.#worker;
-    const kind = `tenure/${nodeId}` as const;
-    const tenure = database.orders.of(worker)[kind];
     // Use a time after every row in the replica, even if this host's clock is behind.
     const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
     // Empty once the region has recorded this node under this name.
@@ -75,13 +73,9 @@ export class OwnName {
     if (namingWrites.length > 0) {
       // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
       if (!this.#daemon.hasSynced) return [];
-      // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
-      // case.
-      const wasRevertedByRestore = tenure !== undefined && !database.workers.all().has(nodeId);
-      if (wasRevertedByRestore) return namingWrites;
-      const isEarlierHostWithNewDisk = !this.#workers.isDistinct;
-      if (isEarlierHostWithNewDisk) return namingWrites;
-      const tenureWrite = database.orders.ordering(worker, kind, nowMs, []);
+      if (!this.#isNewToName()) return namingWrites;
+      const noTakeoversYet: number[] = [];
+      const tenureWrite = database.orders.ordering(worker, `tenure/${nodeId}` as const, nowMs, noTakeoversYet);
       return [...namingWrites, tenureWrite];
     }
     const hosts = database.workerRows.hosts(worker);
@@ -89,6 +83,17 @@ export class OwnName {
     if (hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
     const { runningDuplicates } = this;
     return takeoverWrites({ daemon: this.#daemon, workers: this.#workers, worker, hosts, runningDuplicates }, nowMs);
+  }
+
+  /** For a node whose name is not recorded, whether its host is getting the name now, rather than having had it. */
+  #isNewToName(): boolean {
+    const { database, nodeId } = this.#daemon;
+    const hasTenureRecord = database.orders.of(this.#worker)[`tenure/${nodeId}`] !== undefined;
+    // A restore from a backup can delete the row with the node's name, but keeps its `tenure` record.
+    const lostNameInRestore = hasTenureRecord && !database.workers.all().has(nodeId);
+    if (lostNameInRestore) return false;
+    // A host is not "distinct" if it is taken for an earlier host with this name, which has merely got a new disk.
+    return this.#workers.isDistinct;
   }
 
   /** The other reachable nodes that have this agent's worker name. */
@@ -102,22 +107,28 @@ export class OwnName {
    * cannot write becomes ready regardless.
    */
   get unreadyReasons(): string[] {
-    const reason = this.#updateReadiness();
+    const reason = this.#tryToEndStartupWait();
     return reason === undefined ? [] : [reason];
   }
 
   /** Returns why the agent is not ready, or else ends the startup wait. */
-  #updateReadiness(): string | undefined {
+  #tryToEndStartupWait(): string | undefined {
     const { database, hasSynced } = this.#daemon;
     if (this.#isStartupWaitOver || !hasSynced) return undefined;
-    const isRecording = this.#isRecordingName();
-    const conflict = this.#wasUnknownAtStart ? this.nameConflict?.message : undefined;
-    const reason = conflict ?? (isRecording ? this.#recordingMessage : undefined);
+    const reason = this.#reasonToWait();
     if (reason !== undefined && !database.refusesWrites) return reason;
     this.#isStartupWaitOver = true;
     return undefined;
   }
 
+  #reasonToWait(): string | undefined {
+    const isRecording = this.#isRecordingName();
+    const conflict = this.#wasUnknownAtStart ? this.nameConflict : undefined;
+    if (conflict !== undefined) return conflict.message;
+    return isRecording ? this.#recordingMessage : undefined;
+  }
+
+  /** Every agent waits for the record of its name. A new agent also waits for the record of its takeover. */
   #isRecordingName(): boolean {
     const recordedName = this.#daemon.database.workers.all().get(this.#daemon.nodeId);
     if (recordedName !== this.#worker) return true;
@@ -130,8 +141,9 @@ export class OwnName {
   }
 
   /**
-   * Rejects a write unless this agent holds its name. Its registrar would otherwise overwrite and delete the other
-   * host's rows. Internal records such as drains and tokens belong to no worker, and are always allowed.
+   * Rejects a write unless this agent holds its name. `patina register` would otherwise overwrite and delete the other
+   * host's rows. Internal records such as drains and tokens belong to no worker, and are always allowed. The leases in
+   * `registrars.table` do belong to a worker.
    */
   assertMayWrite(write: Write): void {
     const { refusal } = this;

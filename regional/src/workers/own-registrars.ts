@@ -1,11 +1,13 @@
 /**
- * Holds the leases that are renewed at this agent: those of its worker's registrars and schedulers, and those of
- * Kubernetes registrars, which belong to a cluster instead of a worker. When a lease expires ("lapses"), the machines
- * that it covers count as unhealthy. Routine renewals stay in memory. The agent writes a replicated row only when a
- * lease begins, expires or resumes, or when its holder's report changes. A lease's name is called its `source`.
+ * A process that registers machines keeps renewing a lease at an agent, much like a TTL check in Consul. If it crashes,
+ * the lease expires ("lapses"), and its machines count as unhealthy. This class holds the leases renewed at this agent:
  *
- * The database stores Kubernetes leases under `NO_WORKER`. `registrars.writing` and `registrars.forgetting` build the
- * writes that store and delete a lease.
+ * - A worker lease is renewed by `patina register` (a "registrar") or by a scheduler, and is stored under this worker.
+ * - A Kubernetes lease covers a cluster or a namespace. It can move between agents, and is stored under `NO_WORKER`.
+ *
+ * A lease's name is called its `source`. Routine renewals stay in memory. The agent writes a replicated row only when a
+ * lease begins, expires or resumes, or when the report that comes with a renewal changes. `registrars.writing` and
+ * `registrars.forgetting` build the writes that store and delete such a row.
  */
 import { AppError, type RowWrite } from "@patina/base";
 import {
@@ -48,7 +50,7 @@ export class OwnRegistrars {
   /** Renews a lease. The promise resolves once any resulting change has been written. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
     if (!isKubernetesLease(source)) return this.#renewWorkerLease(source, report);
-    return this.#write(() => this.#renewKubernetesLease(source, report));
+    return this.#enqueueRows(() => this.#renewKubernetesLease(source, report));
   }
 
   /**
@@ -61,13 +63,14 @@ export class OwnRegistrars {
     // scheduler's new lease has to wait for its turn, because the number of those leases is limited.
     if (!this.#schedulerLeases.isNew(source)) this.#workerLeases.renew(source, report);
     return this.#enqueue(async () => {
-      const wasNew = this.#schedulerLeases.isNew(source);
-      if (wasNew) await this.#schedulerLeases.makeRoom();
+      const isNewSchedulerLease = this.#schedulerLeases.isNew(source);
+      if (isNewSchedulerLease) await this.#schedulerLeases.makeRoom();
+      // This creates a scheduler's new lease. Any other lease is merely renewed once more.
       this.#workerLeases.renew(source, report);
       const due = this.#workerLeases.due(this.#storedWorkerLeases()).filter((state) => state.source === source);
       const writes = due.map((state) => registrars.writing(owners.self.worker, state));
       await writeRows(this.#daemon, writes).catch((thrown: unknown) => {
-        if (wasNew) this.#workerLeases.forget(source);
+        if (isNewSchedulerLease) this.#workerLeases.forget(source);
         throw thrown;
       });
     });
@@ -91,9 +94,9 @@ export class OwnRegistrars {
     const { registrars, owners } = this.#daemon.database;
     if (isSchedulerLease(source)) return this.#enqueue(async () => this.#schedulerLeases.release(source, { isForced }));
     this.#workerLeases.forget(source);
-    if (!isKubernetesLease(source)) return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
+    if (!isKubernetesLease(source)) return this.#enqueueRows(() => [registrars.forgetting(owners.self.worker, source)]);
     // A whole cluster's rows include those of its namespaces, so release the namespaces' leases too.
-    return this.#write(() => {
+    return this.#enqueueRows(() => {
       const namespaceLeases = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
       return [source, ...namespaceLeases.map((it) => it.source)].map((each) => registrars.forgetting(NO_WORKER, each));
     });
@@ -113,7 +116,7 @@ export class OwnRegistrars {
 
   #writeDue(): void {
     if (this.#dueWrites().length === 0) return;
-    this.#write(() => this.#dueWrites()).catch((err: unknown) =>
+    this.#enqueueRows(() => this.#dueWrites()).catch((err: unknown) =>
       this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"),
     );
   }
@@ -156,7 +159,7 @@ export class OwnRegistrars {
     return registrars.of(owners.self.worker);
   }
 
-  async #write(decide: () => readonly RowWrite[]): Promise<void> {
+  async #enqueueRows(decide: () => readonly RowWrite[]): Promise<void> {
     return this.#enqueue(async () => writeRows(this.#daemon, decide()));
   }
 

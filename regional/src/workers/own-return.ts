@@ -68,9 +68,10 @@ export class OwnReturn {
 
     await this.#rescueRows();
 
-    // Step 2. An operator's removal cannot delete rows that it has never seen, so a `clearing` order asks this host to.
+    // Step 2. The agent that removed this host could not delete the rows that this host wrote during the partition. It
+    // has left a `clearing` order, which asks this host to delete them.
     if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // Check that the removal still applies, because a resume by an agent of 0.2.0 leaves that record behind.
+      // If the operator has undone the removal through an agent of 0.2.0, the order remains, but no row may be deleted.
       const isRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       const rows = database.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const batch of inTransactions(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
@@ -108,7 +109,7 @@ export class OwnReturn {
       hasMore = next.hasMore;
     }
     this.failure = failure;
-    this.#isCheckDue ||= failure !== undefined;
+    if (failure !== undefined) this.#isCheckDue = true; // The next tick retries the failed rows.
     if (rescuedCount > 0)
       log.warn({ rows: rescuedCount }, "wrote this worker's rows again, which the region had dropped in its absence");
   }

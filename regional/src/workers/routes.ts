@@ -71,6 +71,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.removeFormerHosts, async (c) =>
     remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
   );
+  // A "namesake" is another host that has, or had, this host's worker name.
   serve(app, API.listNamesakeMachines, () => ({ ids: availability.formerHosts.idsFromOtherHosts() }));
   addRebootRoutes(app, parts, self);
   addRegionRoutes(app, parts);
@@ -155,9 +156,10 @@ async function drain<State>(
 ): Promise<State | (State & DrainProgress)> {
   const { daemon, appReader, routers, workers } = parts;
   const withinMs = valid(waitMsSchema, c.req.query("wait_ms"), "wait_ms");
-  await daemon.events.during(leaseOf(c), { action: kind, subject: eventSubject(parts, worker) }, async () =>
-    workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : undefined),
-  );
+  // A shutdown names its node, so that a later host with the same worker name does not inherit it.
+  const stoppingNode = kind === "shutdown" ? daemon.nodeId : undefined;
+  const operation = { action: kind, subject: eventSubject(parts, worker) };
+  await daemon.events.during(leaseOf(c), operation, async () => workers.lifeCycle.order(worker, kind, stoppingNode));
   const isRegion = worker === WHOLE_REGION;
   const state = stateOf(parts, worker);
   if (withinMs === undefined) return state;

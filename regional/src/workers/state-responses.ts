@@ -40,9 +40,11 @@ export function workerState(
     // `out` says why the worker gets no traffic, and `avoided` why other workers are merely preferred.
     out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
     avoided: availability.unconfirmed.get(worker),
+    // The processes that register this worker's machines, by name. One is `silent` if its lease has expired.
     registrars: Object.fromEntries(
       availability.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),
+    // Set while the worker is moving to another region.
     transfer: database.orders.of(worker).transfer === undefined ? undefined : true,
   };
 }

@@ -17,7 +17,9 @@ import { Workers } from "../machines/workers.js";
 
 export interface WorkerOptions {
   readonly addressColumn: string;
+  /** What the routers see of this region: which agents are running, and whether it is partitioned. */
   readonly routerReports: RouterReports;
+  /** Remembers across restarts which nodes are down. */
   readonly silent: SilentNodes;
 }
 
@@ -42,7 +44,7 @@ export class WorkerParts {
   constructor(daemon: HostAgent, { addressColumn, routerReports, silent }: WorkerOptions) {
     this.workers = new Workers(daemon, routerReports, silent);
     // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
-    // before any endpoint list shows its possibly outdated rows.
+    // before any endpoint list shows its possibly outdated rows. It never runs before `#unconfirmed` is assigned.
     this.workers.onChanged(() => this.#unconfirmed.refresh());
     this.availability = new MachineAvailability(daemon, this.workers, addressColumn);
     this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.availability);
@@ -73,14 +75,20 @@ export class WorkerParts {
   start(): void {
     this.workers.start();
     this.ownName.tick();
-    this.availability.noteLapses(this.registrars.tick());
+    this.#tickLeases();
+  }
+
+  /** An expiry is normally a replicated row. One that could not be written, as on a full disk, is passed on here. */
+  #tickLeases(): void {
+    const unwrittenExpiries = this.registrars.tick();
+    this.availability.noteLapses(unwrittenExpiries);
   }
 
   /** Call it every second. */
   tick(): void {
     this.workers.tick();
     this.#unconfirmed.refresh();
-    this.availability.noteLapses(this.registrars.tick());
+    this.#tickLeases();
     this.ownName.tick();
     this.#ownReturn.tick();
     this.lifeCycle.tick();

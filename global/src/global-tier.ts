@@ -32,7 +32,7 @@ import { addMapRoutes } from "./index/map-routes.js";
 import { addQueryRoutes } from "./query/query-routes.js";
 import { addRetireRoute } from "./index/retire-route.js";
 import { addRouterRoutes } from "./placement/router-routes.js";
-import { watchRegions } from "./regions/region-watch.js";
+import { watchRegions } from "./region-watch.js";
 
 import * as features from "./features.js";
 

@@ -166,8 +166,7 @@ export class PublisherAuth {
       const after = authorities.get(region) ?? [];
       const hasPemTextChanged = String(after) !== String(before);
       // Operators wait for this log line before they renew the region's certificates.
-      if (hasPemTextChanged)
-        log.info({ region, authorities: after.length }, "a region's authorities were replaced");
+      if (hasPemTextChanged) log.info({ region, authorities: after.length }, "a region's authorities were replaced");
     }
     this.#authorities = authorities;
     this.#problems = problems;

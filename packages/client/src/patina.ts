@@ -167,8 +167,7 @@ function createClient<Tables extends Schema>(agents: Agents, options: CallOption
     // `endable` lets the application close a stream even while the stream is waiting for its next event.
     watch: (app, wanted = {}) => endable(reader, (scoped) => watch(scoped, app, wanted), wanted.signal),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
-    live: (sql, ...values) =>
-      endable(reader, (scoped) => live({ ...scoped, acceptBehind }, statementOf(sql, values))),
+    live: (sql, ...values) => endable(reader, (scoped) => live({ ...scoped, acceptBehind }, statementOf(sql, values))),
     execute: async (sql, ...values) => {
       await call(reader, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
     },

@@ -133,7 +133,12 @@ export class View {
   }
 
   /** Checks the app after each change, and when its snapshot expires, which is when it stops waiting for a region. */
-  #waitUntilSettled(app: string, need: Exclude<Need, "own">, first: AppSnapshot, done: (it: AppSnapshot) => void): void {
+  #waitUntilSettled(
+    app: string,
+    need: Exclude<Need, "own">,
+    first: AppSnapshot,
+    done: (it: AppSnapshot) => void,
+  ): void {
     const { clock } = this.#options;
     const readApp = (): AppSnapshot => this.peek(app, need);
     const msUntilExpiry = ({ expiresAtMs }: AppSnapshot): number => Math.max(1, expiresAtMs - clock.monotonicMs());

@@ -203,7 +203,13 @@ export class BorderDriver {
    */
   get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
     const { isPublishing, keepsSummary, counts } = this.#stateMachine;
-    return { ...counts, doubts: this.#wrongRowCount, examined: this.#regionReader.examined, isPublishing, keepsSummary };
+    return {
+      ...counts,
+      doubts: this.#wrongRowCount,
+      examined: this.#regionReader.examined,
+      isPublishing,
+      keepsSummary,
+    };
   }
 
   /**

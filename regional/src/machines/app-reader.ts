@@ -72,7 +72,9 @@ export class AppReader {
     if (this.#viewSql !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
       this.#database.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
-    const unread = this.#database.apps.machineTables().filter((it) => hasAddress(it) && !this.#viewDefinition.reads(it));
+    const unread = this.#database.apps
+      .machineTables()
+      .filter((it) => hasAddress(it) && !this.#viewDefinition.reads(it));
     if (unread.length === 0) return undefined;
     return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply FILE --region ${this.#database.cluster.name}\`, or mark the tables of machines with \`-- @machines\``;
   }

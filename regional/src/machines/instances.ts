@@ -143,7 +143,12 @@ function selectByKey(table: string, key: readonly string[]): string {
 function countRemaining(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {
   return groups.reduce((count, group, index) => {
     if (index < cursor.group) return count;
-    const { sql, params } = clausesForRowsAfter(database, group, app, index === cursor.group ? cursor.key : GROUP_START);
+    const { sql, params } = clausesForRowsAfter(
+      database,
+      group,
+      app,
+      index === cursor.group ? cursor.key : GROUP_START,
+    );
     return count + Number(database.read(`SELECT count(*) ${sql}`, params)[0]?.[0] ?? 0);
   }, 0);
 }

@@ -99,7 +99,9 @@ function allHiddenEntries(db: Database): Hidden[] {
   return db.prepare("SELECT tbl, name, definition FROM _patina_hidden ORDER BY tbl, name").all() as Hidden[];
 }
 
-const SELECT_ENTRIES_OF_TABLE = new SharedStatement("SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name");
+const SELECT_ENTRIES_OF_TABLE = new SharedStatement(
+  "SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name",
+);
 
 function hiddenEntriesOf(db: Database, table: string): Hidden[] {
   return SELECT_ENTRIES_OF_TABLE.on(db).all(table) as Hidden[];

@@ -63,7 +63,14 @@ export class WorkerRows {
         const key = Object.fromEntries(columns.map((name, at) => [name, keyValues[at] ?? null]));
         const writer = originNode(this.#context.origins.originOf(Number(origin)));
         const claimants = claimantsOfRow(hosts, writer, hlcToMs(hlc)).flatMap(({ nodes }) => nodes);
-        return { table, key, keyValues, hlc, nodes: this.#nodesOfSourceHost(hosts, { hlc, origin: Number(origin) }), claimants };
+        return {
+          table,
+          key,
+          keyValues,
+          hlc,
+          nodes: this.#nodesOfSourceHost(hosts, { hlc, origin: Number(origin) }),
+          claimants,
+        };
       });
     });
   }

@@ -83,7 +83,11 @@ export class TouchedRowReader {
  * A column that was removed from the schema is hidden, and must keep its data. A REPLACE resets such columns, so this
  * writes their previous values back. `isMovedHere` means that the SQL has changed another row's key to this one.
  */
-function writeBackHiddenColumns(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): StoredRow | undefined {
+function writeBackHiddenColumns(
+  rows: TableRows,
+  touched: TouchedRow,
+  row: StoredRow | undefined,
+): StoredRow | undefined {
   const { key, hiddenBefore, isMovedHere } = touched;
   if (row === undefined || hiddenBefore === undefined || isMovedHere) return row;
   // `hiddenBefore` has one value for each hidden column, in the order of `table.values`.

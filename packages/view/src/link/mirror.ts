@@ -122,7 +122,8 @@ export class Mirror<Part> {
     // The response measures a slow region from `confirmedAtMs`, but the mirror measures it from `currentAtMs`. If these
     // are 980 and 990, a region that is reported as 100 ms behind is stored as 110 ms behind.
     const aheadMs = this.currentAtMs - confirmedAtMs;
-    this.#extraLagMsByRegion = slow && new Map(slow.map(([region, excessMs]) => [region, Math.ceil(excessMs + aheadMs)]));
+    this.#extraLagMsByRegion =
+      slow && new Map(slow.map(([region, excessMs]) => [region, Math.ceil(excessMs + aheadMs)]));
     this.#replaceLateApps(sentMs, late);
   }
 

@@ -184,7 +184,8 @@ export class RouterSource implements ViewSource {
   /** Invalidates the apps without a healthy machine, or all apps if the set of overdue regions has changed. */
   #onReliabilityChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
-    const apps = overdue === this.#overdueRegionsText ? [...this.#appsNeedingFallback] : [...this.#subscriptions.apps()];
+    const apps =
+      overdue === this.#overdueRegionsText ? [...this.#appsNeedingFallback] : [...this.#subscriptions.apps()];
     this.#overdueRegionsText = overdue;
     for (const app of apps) for (const listener of this.#listeners) listener(app);
   }

@@ -70,9 +70,7 @@ function statusIn(
   if (health?.cause !== undefined) return { tone: "bad", word: "down" };
   if (source !== "region") return { tone: "warn", word: "last known" };
   if (expected.length === 0) return { tone: "idle", word: "no endpoints" };
-  return expected.some(isHealthy)
-    ? { tone: "good", word: "serving" }
-    : { tone: "bad", word: "down" };
+  return expected.some(isHealthy) ? { tone: "good", word: "serving" } : { tone: "bad", word: "down" };
 }
 
 /**

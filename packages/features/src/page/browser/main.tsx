@@ -109,12 +109,7 @@ function Page(): JSX.Element {
   );
 }
 
-function View(props: {
-  fleet: FleetOverview;
-  isOld: boolean;
-  route: Route;
-  query: URLSearchParams;
-}): JSX.Element {
+function View(props: { fleet: FleetOverview; isOld: boolean; route: Route; query: URLSearchParams }): JSX.Element {
   const { fleet, isOld, route, query } = props;
   const { kind, name, tab, worker } = route;
   const text = query.get("q") ?? "";

@@ -10,10 +10,10 @@ import type { Daemon } from "@patina/daemon";
 import { gradesOf, type RegionState, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
-import type { PublisherAuth } from "../index/publisher-auth.js";
-import { introduceRouters } from "./introductions.js";
-import { logContacts, recordRegionOutages } from "./outages.js";
-import type { RouterDriver } from "../placement/router-driver.js";
+import type { PublisherAuth } from "./index/publisher-auth.js";
+import { introduceRouters } from "./regions/introductions.js";
+import { logContacts, recordRegionOutages } from "./regions/outages.js";
+import type { RouterDriver } from "./placement/router-driver.js";
 
 interface RegionWatchOptions {
   /** Holds each region's last heartbeat. */

@@ -5,14 +5,14 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: a new host inherits stamps from the future",
     file: "packages/backup/src/restoring/admission.ts",
-    from: "isAhead(BigInt(hlc), latestStampMs(admission, takenAtMs))",
+    from: "isAhead(newestTimestamp, latestStampMs(admission, takenAtMs))",
     to: "false",
     test: RULES,
   },
   {
     name: "admission: a store whose clock is behind hides checkpoints",
     file: "packages/backup/src/restoring/admission.ts",
-    from: "clock.behindMs + ",
+    from: " + clock.behindMs",
     to: "",
     test: RULES,
   },
@@ -61,8 +61,8 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: the only checkpoint is refused",
     file: "packages/backup/src/restoring/guarded-search.ts",
-    from: "      return proposed;",
-    to: "      this.#refused = rejected;\n      return alternatives;",
+    from: "    return proposed;",
+    to: "    this.#rejectedChains = rejectedChains;\n    return alternatives;",
     test: RULES,
   },
   {
@@ -138,7 +138,7 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: a revoked host gets no notice",
     file: "packages/backup/src/shut-out-watch.ts",
-    from: "nodes.length > this.#posted.count",
+    from: "revokedNodes.length > this.#knownRevokedCount",
     to: "false",
     test: RULES,
   },

@@ -7,8 +7,8 @@ export const PLANTED_BAD_ITEMS = [
   {
     name: "a load that continues drops the rows after an invalid one",
     file: `${API}/bulk-load.ts`,
-    from: "this.#reject(atLine(row.line, outcome.error, row.write));",
-    to: "return this.#reject(atLine(row.line, outcome.error, row.write));",
+    from: "this.#skipLineOrThrow(atLine(row.line, outcome.error, row.write));",
+    to: "return this.#skipLineOrThrow(atLine(row.line, outcome.error, row.write));",
     test: `${API}/bulk-load.test.ts`,
   },
   {
@@ -21,7 +21,7 @@ export const PLANTED_BAD_ITEMS = [
   {
     name: "a quote that is not closed takes the following records with it",
     file: `${IMPORT}/csv-records.ts`,
-    from: 'if (close === -1) return this.#isLastChunk ? "a quote is not closed" : undefined;',
+    from: 'if (close === -1) return this.#isLastChunk ? { problem: "a quote is not closed" } : "incomplete";',
     to: "if (close === -1) close = bytes.length;",
     test: `${IMPORT}/csv-records.test.ts`,
   },

@@ -30,7 +30,7 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "a delta starts from a later state",
-    file: `${STORE}/files/delta.ts`,
+    file: "packages/database/src/files/delta-obstacles.ts",
     from: 'if (!versionsOnlyInCheckpoint.isEmpty) return "behind";',
     to: "if (!versionsOnlyInCheckpoint.isEmpty) return undefined;",
     test: DELTA,
@@ -66,7 +66,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "retention deletes the parent of a kept delta",
     file: `${CHECKPOINT}/retention/retention.ts`,
-    from: 'whyById.set(parent, "a kept checkpoint builds on it");',
+    from: 'reasonsToKeep.set(parent, "a kept checkpoint builds on it");',
     to: "if (id === '') break;",
     test: RETENTION,
   },
@@ -94,15 +94,15 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "the rows of a node that missed a rollback are not saved",
     file: "packages/backup/src/restoring/join-generation.ts",
-    from: "restoreGeneration(start, objects, current, fence)",
+    from: "restoreGeneration(start, objects, current, restorePoint)",
     to: "restoreGeneration(start, objects, current, undefined)",
     test: STARTING,
   },
   {
     name: "a delta after a divergence builds on the checkpoints before it",
     file: "packages/backup/src/taking/divergence.ts",
-    from: "return baseTakenAtMs > this.#lastDivergenceMs;",
-    to: "return baseTakenAtMs > 0 || this.#lastDivergenceMs > 0;",
+    from: "return baseTakenAtMs > this.#needsBaseAfterMs;",
+    to: "return baseTakenAtMs > 0 || this.#needsBaseAfterMs > 0;",
     test: "packages/backup/src/taking/divergence.test.ts",
   },
   {
@@ -115,7 +115,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "an agent starts from the intact part of a damaged checkpoint",
     file: "packages/backup/src/restoring/restore-generation.ts",
-    from: "await assertNoLoss(restore, branches).catch(async (thrown: unknown) => tolerateDamageIfSeedRuns(restore, thrown));",
+    from: "await recordAndRefuseLoss(restore, branches).catch(async (thrown: unknown) =>\n      tolerateDamageIfSeedRuns(restore, thrown),\n    );",
     to: "",
     test: "packages/restore/src/with-backup/no-loss.test.ts",
   },
@@ -192,8 +192,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a rollback takes tokens back",
     file: "packages/restore/src/procedures/opening.ts",
-    from: "replicas.length > 0 || isCopy",
-    to: "isCopy",
+    from: "current.length === 0 && !isFromOtherFleet",
+    to: "!isFromOtherFleet",
     test: HISTORIES,
   },
 ];

@@ -34,7 +34,7 @@ export const PLANTED_CLOCKS = [
   {
     name: "clocks: the datagrams after a start from the future count as replays",
     file: "packages/security/src/datagrams/sealer.ts",
-    from: " || sender.boot > wallMs + bootAheadMs",
+    from: "if (isRememberedBootInFuture) return undefined;",
     to: "",
     test: "packages/security/src/datagrams/sealer.test.ts",
   },

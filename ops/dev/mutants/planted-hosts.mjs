@@ -65,7 +65,7 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: status is silent about a row that no host vouches for",
     file: "regional/src/machines/former-hosts.ts",
-    from: " && areAllRemoved(orders, claimants)",
+    from: " && areAllRemoved(administrativeState, claimants)",
     to: "",
     complaint: /reported: /,
   },
@@ -79,7 +79,7 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: a new agent is ready before it holds its name",
     file: OWN_NAME,
-    from: "this.#wasUnknownAtStart ? this.nameConflict?.message : undefined",
+    from: "this.#wasUnknownAtStart ? this.nameConflict : undefined",
     to: "undefined",
     complaint: /ready: /,
   },

@@ -7,8 +7,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "a repair of lost data waits until an unstable member is stable",
     file: "packages/replication/src/peer-selection.ts",
-    from: "const fit = this.#database.isComplete ? reachable",
-    to: "const fit = this.#database !== undefined ? reachable",
+    from: "if (!this.#database.isComplete) return reachable;",
+    to: "",
     test: "packages/replication/src/agent.test.ts",
   },
   {
@@ -119,8 +119,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: a full lane accepts more frames",
     file: `${AGENT}/streams/lanes.ts`,
-    from: "if (isFull || (isChange && this.#isLagging)) return false;",
-    to: "",
+    from: "      return false;\n    }\n    if (isChange && this.#isLagging) return false;",
+    to: "    }",
     test: `${AGENT}/streams/peer-streams.test.ts`,
   },
   {

@@ -7,7 +7,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "agent: a newcomer that reaches no seed speaks for its region",
     file: `${AGENT}/agent.ts`,
-    from: "if (this.isJoining) return this.#awaitPeers();",
+    from: "if (this.isJoining) return this.#scheduleAloneCheck();",
     to: "",
     test: "packages/daemon/src/proof/lone-newcomer.test.ts",
   },
@@ -28,7 +28,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "agent: a fork under the same version numbers is not detected",
     file: `${AGENT}/replica/stale-disk-check.ts`,
-    from: "return historiesDiffer ? this.#onFork(link.version, now) : [];",
+    from: "return historiesDiffer ? this.#recordForkAndRenew(link.version, now) : [];",
     to: "return [];",
     test: `${AGENT}/replica/stale-disk-check.test.ts`,
   },
@@ -56,14 +56,14 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a merge removes rows of versions that are not settled",
     file: "packages/replication/src/replica/sweep-scope.ts",
-    from: "settled.get(origin) ?? 0, forks",
-    to: "1000, forks",
+    from: "heldByPeerAtPurge.get(origin) ?? 0, forkedAt",
+    to: "1000, forkedAt",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: a merge removes rows of a forked id",
     file: "packages/replication/src/replica/sweep-scope.ts",
-    from: "forks.get(origin) ?? Infinity",
+    from: "forkedAt.get(origin) ?? Infinity",
     to: "Infinity",
     test: "packages/replication/src/replica/merge.test.ts",
   },
@@ -84,8 +84,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "lineage: an answer among many origins never fits its lane",
     file: "packages/replication/src/streams/lanes.ts",
-    from: "if (!isContinuation)\n      queue",
-    to: "queue",
+    from: "if (!isContinuation) {",
+    to: "{",
     test: "packages/replication/src/streams/lanes.test.ts",
   },
   {
@@ -105,7 +105,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: an outdated peer brings deleted rows back",
     file: "packages/replication/src/replica/piece-writer.ts",
-    from: "isPeerOutdated ? database.deletions.settled() : new Map()",
+    from: "hasPeerMissedDeletions ? deletions.settled() : new Map()",
     to: "new Map()",
     test: "packages/replication/src/replica/merge.test.ts",
   },
@@ -119,7 +119,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a copy forgets while it is read",
     file: "packages/replication/src/replica/tombstone-gc.ts",
-    from: " || this.#readUntilMs.size > 0",
+    from: " || isPeerMerging",
     to: "",
     test: "packages/replication/src/replica/tombstone-gc.test.ts",
   },
@@ -175,14 +175,14 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: two newcomers make each other ready",
     file: "packages/replication/src/joining.ts",
-    from: "enlistedCount === live.length",
-    to: "enlistedCount > 0",
+    from: "listedCount === live.length",
+    to: "listedCount > 0",
     test: "packages/replication/src/joining.test.ts",
   },
   {
     name: "merging: a sweep removes rows above the horizon",
     file: "packages/database/src/merge/merges.ts",
-    from: "hlc > horizon || ",
+    from: "if (hlc > horizon) return false;",
     to: "",
     test: "ops/sim/src/machine/store-suite.test.ts",
   },
@@ -196,14 +196,14 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: the tombstone of a row without its version is forgotten",
     file: "packages/database/src/log/tombstone-collector.ts",
-    from: "this.#held.unheld.size > 0",
+    from: "earlyRowIds.size > 0",
     to: "false",
     test: "ops/sim/src/machine/store-suite.test.ts",
   },
   {
     name: "merging: a delta has a write that a forgotten tombstone would beat",
     file: "packages/database/src/files/delta.ts",
-    from: "hlc <= latestPurgedHlc",
+    from: "hlc <= latestPurgedTimestamp",
     to: "hlc < 0n",
     test: "packages/database/src/deletions.test.ts",
   },

@@ -49,15 +49,15 @@ export const PLANTED_MOVES = [
   {
     name: "moves: a row is deleted without its successor",
     file: `${MOVES}/finish-move.ts`,
-    from: "!hasNotedRow(head) && !isFinished",
+    from: "!hasRowOfItsNote(arrival) && !isFinished",
     to: "false",
     test: RULES,
   },
   {
     name: "moves: a newer row is taken for the old one",
     file: `${MOVES}/lives.ts`,
-    from: "isAtOrigin && predatesFirstMove",
-    to: "isAtOrigin",
+    from: " && rowWrittenMs <= firstMoveMs",
+    to: "",
     test: RULES,
   },
 ];

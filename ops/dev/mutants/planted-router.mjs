@@ -43,8 +43,8 @@ export const PLANTED_ROUTER = [
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
     file: "packages/endpoints/src/worker-health.ts",
-    from: "if (isMinority && !this.",
-    to: "if (isMinority && nowMs < 0 && !this.",
+    from: "this.#isInMinority && !this.",
+    to: "this.#isInMinority && nowMs < 0 && !this.",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {
@@ -63,7 +63,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a region whose machines are unknown seems to have none",
-    file: `${ROUTER}/caller-list.ts`,
+    file: "packages/placement/src/list-verdict.ts",
     from: "!isServing && !canTrustEmptyList",
     to: "false",
     test: RESOLVE,
@@ -78,8 +78,8 @@ export const PLANTED_ROUTER = [
   {
     name: "an app with a name that cannot be published is sent all the same",
     file: "packages/border/src/border/pending-apps.ts",
-    from: "if (problem === undefined) return cls;",
-    to: "if (problem === undefined || cls !== undefined) return cls;",
+    from: "nameProblem === undefined ? localClass : undefined",
+    to: "localClass",
     test: "regional/src/border/border.test.ts",
   },
   {
@@ -120,8 +120,8 @@ export const PLANTED_ROUTER = [
   {
     name: "a certificate for tomorrow takes the place of today's",
     file: "packages/daemon/src/security/security-watch.ts",
-    from: "if (whyInvalid !== undefined && validityProblem(",
-    to: "if (whyInvalid === null && validityProblem(",
+    from: "if (whyInvalid !== undefined && isLoadedCertificateValid(",
+    to: "if (whyInvalid === null && isLoadedCertificateValid(",
     test: "packages/daemon/src/security/security-watch.test.ts",
   },
   {

@@ -17,14 +17,14 @@ export const PLANTED_TIERS = [
   {
     name: "an app forgets its latest stamp with a row that a local write renames",
     file: `${STORE}/write/version-writer.ts`,
-    from: "rows.noteAppLeft(appBefore, rows.appOf(key, values), hlc);",
+    from: "recordIfAppChanged(row, hlc);",
     to: "",
     test: `${STORE}/rows/app-high.test.ts`,
   },
   {
     name: "an app forgets its latest stamp with a row that a peer renames",
     file: `${STORE}/apply/winner-writer.ts`,
-    from: "rows.noteAppLeft(lastApp, app, clock.hlc);",
+    from: "localTable.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);",
     to: "",
     test: `${STORE}/rows/app-high.test.ts`,
   },
@@ -66,7 +66,7 @@ export const PLANTED_TIERS = [
   {
     name: "a restored region leaves its rows in the generation that has ended",
     file: `${SUMMARY}/border/index-audit.ts`,
-    from: "isOutdated: isOfEarlierGeneration",
+    from: "isOutdated: predatesRestore",
     to: "isOutdated: false",
     test: HISTORIES,
   },

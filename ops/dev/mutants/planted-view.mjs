@@ -61,8 +61,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a short pause moves all followed apps",
     file: `${VIEW}/link/peers.ts`,
-    from: "return silentMs <= patienceMs;",
-    to: "return silentMs <= patienceMs * 0;",
+    from: "const patienceMs = withinMs + (this.latency.shortestMs ?? 0);",
+    to: "const patienceMs = 0;",
     test: LINK,
   },
   {
@@ -124,7 +124,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a placement is given again however old it is",
     file: `${VIEW}/router/resolver.ts`,
-    from: "ages.every((ageMs) => ageMs <= plan.keptMaxMs)",
+    from: "ages.every((ageMs) => ageMs <= maxMs)",
     to: "ages.every((ageMs) => ageMs >= 0)",
     test: LINK,
   },
@@ -159,8 +159,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: an app that ended during a change of agents stays in the catalog",
     file: `${VIEW}/link/mirror.ts`,
-    from: "entry.isFollowed || entry.staleSinceMs === undefined ||",
-    to: "entry.isFollowed || entry.staleSinceMs !== null ||",
+    from: "hasPrimaryReplied = entry.staleSinceMs === undefined ||",
+    to: "hasPrimaryReplied = entry.staleSinceMs !== null ||",
     test: CATALOG,
   },
   {
@@ -187,7 +187,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: the earlier state of shared pieces is shown",
     file: `${VIEW}/link/receiver.ts`,
-    from: 'reply.end === "state" ? state : undefined',
+    from: 'end === "state" ? state : undefined',
     to: "state",
     test: LARGE,
   },

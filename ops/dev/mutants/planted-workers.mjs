@@ -15,7 +15,7 @@ export const PLANTED_WORKERS = [
   {
     name: "workers: the owner obeys a drop",
     file: `${STORE}/apply/winner-writer.ts`,
-    from: "this.#parts.owners.self.worker",
+    from: "owners.self.worker",
     to: '""',
     test: HISTORIES,
   },

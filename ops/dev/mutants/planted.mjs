@@ -62,7 +62,7 @@ export const PLANTED = [
   {
     name: "a delete leaves no tombstone",
     file: `${STORE}/apply/winner-writer.ts`,
-    from: "rows.putTombstone(row.key, clock, row.app);",
+    from: "localTable.putTombstone(row.key, clock, row.app);",
     to: "",
     test: SMALL,
   },
@@ -167,7 +167,7 @@ export const PLANTED = [
   {
     name: "owners: a write after the hand-over is not reported as fenced",
     file: `${STORE}/owners/resolve.ts`,
-    from: "if (compareStamps(loser.stamp, { ...cut, epoch: previousEpoch }) > 0) return true;",
+    from: "if (isAfterLastSeen) return true;",
     to: "",
     test: OWNERS,
   },

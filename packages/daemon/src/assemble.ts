@@ -53,7 +53,6 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   prepareForWrites(database, fallbackCopy);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing }, log);
-
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
   const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());

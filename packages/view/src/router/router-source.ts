@@ -63,7 +63,7 @@ export class RouterSource implements ViewSource {
 
   /** Builds the data for the app's snapshot, and adjusts the regions in which the app is subscribed. */
   compose(app: string, need: Need): Composed {
-    const { clock, links, viewConfig, onCorrection } = this.#options;
+    const { clock, viewConfig, onCorrection } = this.#options;
     const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
     const collected = new CollectedRegions(app, need, this.#options);
     if (plan.unasked.length > 0) collected.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);

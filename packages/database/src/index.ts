@@ -22,8 +22,8 @@
  */
 export { type Bucket, type BucketRow, readBucket } from "./check/bucket.js";
 export type { Repaired } from "./repair.js";
-export { compareSample, type Sample } from "./check/sample.js";
-export { adoptImage, type AdoptImage } from "./adopt-image.js";
+export { compareSample } from "./check/sample.js";
+export { adoptImage } from "./adopt-image.js";
 export {
   createImage,
   deletionsBeatenIn,
@@ -36,30 +36,26 @@ export {
 } from "./edit-image.js";
 export { copyTokens, revokedIn, revokeIn } from "./image-tokens.js";
 export { mergeImages, mergeOrigins } from "./merge-images.js";
-export { type CarriedOverState, prepareNextGeneration } from "./next-generation.js";
+export { prepareNextGeneration } from "./next-generation.js";
 export { copyTables } from "./copy-tables.js";
 export { schemaAt, type Select, selectIn } from "./copy-source.js";
-export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
-export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
+export type { CheckpointNote } from "./tables/checkpoint-notes.js";
+export { type Delta, takeDelta } from "./files/delta.js";
 export type { ImageFacts } from "./files/image-facts.js";
 export { convertToImage, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
 export { countBeyond, salvage, type SalvagedRow } from "./files/salvage.js";
 export { generationIn } from "./files/identity.js";
 export { type FleetRecord, readFleetRecord, writeFleetRecord } from "./files/fleet-record.js";
-export { Digest } from "./log/digest.js";
-export type { Extract } from "./log/extract.js";
-export { defaultDatabaseLimits, type DatabaseLimits } from "./sqlite/limits.js";
-export { type Members, MEMBERS_TABLE_NAME } from "./tables/members.js";
-export type { StoredObject } from "./write/object.js";
-export type { QuarantineCursor, QuarantinedChange } from "./log/quarantine.js";
+export { defaultDatabaseLimits } from "./sqlite/limits.js";
+export { MEMBERS_TABLE_NAME } from "./tables/members.js";
+export type { QuarantineCursor } from "./log/quarantine.js";
 export { encodeBody } from "./rows/body-codec.js";
-export { decodeKey, encodeKey, rowHash } from "./rows/row-codec.js";
+export { decodeKey, encodeKey } from "./rows/row-codec.js";
 export { encodeState, NO_TABLE } from "./rows/state-codec.js";
 export type { Column } from "./tables/column-schema.js";
 export { parseSchema, type Schema } from "./tables/schema.js";
 export type { TableSchema } from "./tables/table-schema.js";
 export { scrub, type ScrubFinding } from "./check/scrub.js";
-export { assertReadStatement } from "./sql/read-statement.js";
 export { isWord, nameOf, quoteName, type Token, tokenize } from "./sql/tokens.js";
 export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.js";
 export { isSameValue } from "./tables/affinity.js";
@@ -97,14 +93,12 @@ export { ORDER_RECORDS } from "./records/cluster-records.js";
 export { TIME_MS_MAX } from "./records/detail-codecs.js";
 export { recordKindOf } from "./records/registry.js";
 export { compareFiles, differenceText } from "./tables/schema-files.js";
-export type { SchemaPlan } from "./tables/schema-plan.js";
 export { ReplicatedDatabase } from "./replicated-database.js";
-export type { DatabaseOptions } from "./database-options.js";
-export { isFatal, sqlError } from "./sqlite/sqlite-error.js";
+export { sqlError } from "./sqlite/sqlite-error.js";
 export { planChange, type PlannedSchema, type SchemaChange } from "./migration/trial.js";
 export { schemaLimits } from "./tables/schema-limits.js";
 export { assignmentsOf } from "./sql/assignments.js";
 export { numberParameters } from "./sql/parameters.js";
-export { type ColumnKind, kindOf } from "./tables/column-kind.js";
+export { kindOf } from "./tables/column-kind.js";
 export { columnValue, type TypedColumn } from "./tables/column-value.js";
 export { type TrialResult, TrialRunner } from "./write/trial-runner.js";

@@ -35,7 +35,7 @@ export interface DeltaLimits {
   readonly changesMax: number;
 }
 
-export const DEFAULT_DELTA_LIMITS: DeltaLimits = { changesMax: 200_000 };
+const DEFAULT_DELTA_LIMITS: DeltaLimits = { changesMax: 200_000 };
 
 export type Delta =
   | { readonly kind: "delta"; readonly facts: ImageFacts; readonly changes: number; readonly bytes: number }

@@ -120,12 +120,14 @@ export class Summary {
       transitions: this.#transitions,
       repaired: this.#repaired,
       suppressed: this.#suppressed,
+      // Due rows are withdrawn at once if the brake allows it, so any that remain are held.
       held: this.#removals.due.size,
     };
   }
 
   #onObserved(input: Extract<SummaryInput, { kind: "observed" }>, now: Now): void {
     const row = this.#rows.get(input.app);
+    // An observation without a class means that the region does not have the app.
     if (input.class === undefined) {
       if (row !== undefined) this.#onAppGone(row, input.highWater, input.deliberate === true, now);
       else this.#overflow.remove(input.app);
@@ -189,7 +191,9 @@ export class Summary {
 
   /**
    * Compares the index with this agent's data. A superfluous row is removed like any other, subject to the brake. A row
-   * that is newer than this agent's data is left alone, because this agent may be cut off from its region.
+   * that is newer than this agent's data is left alone, because this agent may be cut off from its region. To tell,
+   * each `IndexRow` has both the index's timestamp (`highWater`) and that of the local data (`detailHighWater`). The
+   * `highWater` of a `Row` is the one that this agent publishes. An `IndexRow` without a class is already withdrawn.
    */
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
     const indexed = new Map(rows.map((row) => [row.app, row]));

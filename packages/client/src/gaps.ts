@@ -33,7 +33,10 @@ export function isCurrent({ grade }: PlacedRegion): boolean {
   return grade !== "stale" && grade !== "expired";
 }
 
-/** Lists what a response lacks: the names of missing and stale regions, and the special gaps above. */
+/**
+ * Lists what a response lacks: the names of missing and stale regions, and the special gaps above. An expired region,
+ * though not current either, is a gap only if the agent reports it in `missing`.
+ */
 export function gapsOf({ complete, endpoints, missing = [], regions = [] }: Listing): string[] {
   const stale = regions.filter(({ grade }) => grade === "stale");
   const gaps = [...missing, ...stale].map(({ region }) => (region.startsWith("(") ? UNKNOWN_REGIONS : region));
@@ -55,6 +58,7 @@ function hasGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   if (gaps.includes(gap)) return true;
   if (gap === NO_LIST || !gaps.includes(UNKNOWN_REGIONS)) return false;
+  // No region is named like `INCOMPLETE`, so a watch with unnamed missing regions always counts as incomplete.
   return list.regions?.every(({ region }) => region !== gap) === true;
 }
 
@@ -73,6 +77,7 @@ export function compare(candidate: Listing, inUse: Listing, hasNear: boolean): "
   const isAtMostSlightlyYounger = youngerByMs <= YOUNGER_BY_MS;
   const isMoreComplete = closesGap(candidate, inUse);
 
+  // The candidate adds no gap. Keeping traffic nearby now matters most, then closing a gap, and age least.
   if (isClearlyOlder && !isMoreComplete) return "worse";
   if (!hasNear && drawsTrafficAway(candidate, inUse)) return "same";
   if (isMoreComplete) return "better";

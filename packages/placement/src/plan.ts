@@ -71,6 +71,7 @@ function chooseRegions(
   const awaitsWrite = options.wait !== undefined;
   // An `unheard` region responds to this router, but its updates to the index do not arrive here.
   const isUrgent = ({ region }: Ask): boolean => awaitsWrite || view.unheard?.includes(region) === true;
+  // Returns the chosen `asks`, and all the rest as `unasked`. Unlike the plan's `unasked`, that includes probes.
   const chooseBest = (candidates: readonly Ask[], max: number) =>
     limitAsks(sortByPreference(view, app, candidates, options.near), max);
 
@@ -81,6 +82,8 @@ function chooseRegions(
   const notUrgent = allProbes.filter((ask) => !isUrgent(ask));
   const secondRound = chooseBest(notUrgent, config.probesMax);
 
+  // Divide the regions that were left out among the plan's `unasked`, `missing` and `unverified`, in that order. The
+  // reason "index" means that the region has a route: the map is this router's copy of the global index.
   const skippedWithRoute = firstRound.unasked.filter(({ ask }) => ask.reason === "index");
   const alwaysMissing = skippedProbes([...firstRound.unasked, ...urgentProbes.unasked]);
   const missingIfFallingBack = skippedProbes(secondRound.unasked);

@@ -65,7 +65,8 @@ export class View {
     const cached = entry.snapshot;
     const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
     // If a machine is moving between this region and another, only the other region can tell whether it still counts
-    // here. A caller that needs only this region then gets all regions.
+    // here. A caller that needs only this region then gets all regions. An `own` snapshot lists no other region, so
+    // `regions[0]` is this one.
     const isMoving = need === "own" && Object.keys(snapshot.placement.regions[0]?.moves ?? {}).length > 0;
     return isMoving ? this.peek(app, "endpoints") : snapshot;
   }
@@ -99,15 +100,16 @@ export class View {
   }
 
   /**
-   * Resolves an app's name case-insensitively. If it returns undefined, wait for `settled` with the lower-case name.
+   * Resolves an app's name case-insensitively, preferring the exact spelling, then lower case, then any other. If it
+   * returns undefined, wait for `settled` with the lower-case name.
    */
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
     // The snapshot of `web` lists the apps with other spellings, such as `Web`, in `names.others`.
     const lower = name.toLowerCase();
     const { placement, names, isPending } = this.peek(lower, need);
     const hasLowerCaseApp = placement.regions.length > 0;
-    // Without a router, other spellings are unknown, but an app that is subscribed under exactly this name can still be
-    // found.
+    // "unknown" means that the app was neither found nor ruled out, as when no router is reachable. `names` may then
+    // lack spellings, but an app that is subscribed under exactly this name can still be found.
     const mayBeOtherSpelling = name !== lower && placement.result === "unknown";
     if (mayBeOtherSpelling && this.#isFollowedAndFound(name, need)) return name;
     // An exact match is final even while regions are awaited, because no other spelling could be preferred to it.

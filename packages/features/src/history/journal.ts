@@ -17,7 +17,7 @@ import { bootId } from "@patina/system";
  * - `runs` has the periods in which the agent was recording. The times between them are gaps.
  * - `complete` has the time at which the history begins.
  * - `level` has the fingerprint of the replica's rows at the last save: a text that changes whenever any machine
- *   row does. If the replica has the same fingerprint after a restart, the recorder need not scan it for changes.
+ *   row does. If the replica has the same fingerprint after a restart, the journal is level with it without a scan.
  */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
@@ -76,8 +76,9 @@ export class HistoryJournal {
   readonly #bootId: string;
   readonly #statements = new Map<string, PreparedStatement>();
   /**
-   * The fingerprint of the replica's rows that the journal contained when it was opened. If the journal may have been
-   * incomplete, this matches no real fingerprint.
+   * The fingerprint of the replica's rows that the journal contained when it was opened. It is undefined unless the
+   * previous run saved it since the host last booted, and "" if the journal lacked rows at that save. Neither matches a
+   * real fingerprint, so both make the recorder scan the replica.
    */
   readonly fingerprint: string | undefined;
 

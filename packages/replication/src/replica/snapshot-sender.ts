@@ -16,12 +16,17 @@ import { event, type ReplicaEffect } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 
 export type PieceWant = Extract<Frame, { kind: "piece-want" }>;
+/**
+ * Rows _depend_ on the versions that may have overwritten others. If version 9 overwrote a row of version 5, the
+ * snapshot has only the rest of version 5, so the peer is incomplete until it has version 9 too.
+ */
 type SenderState = Pick<SnapshotPiece, "holdings" | "dependencies">;
 
 /** The last piece that a peer was sent, and this replica's state at that time. */
 interface SentPiece {
   readonly number: number;
   readonly revision: number;
+  /** For each writer, the latest version whose tombstones were purged. */
   readonly purged: Heads;
 }
 
@@ -89,7 +94,10 @@ export class SnapshotSender {
     return sent.purged === this.#database.deletions.forgotten() ? sent : undefined;
   }
 
-  /** The `settled` frame adds the versions that this replica held in full when it purged. */
+  /**
+   * Tells the peer which of its rows it may delete if the snapshot lacks them: those from versions that this replica
+   * held in full when it purged (`settled`), and no newer than the latest purged tombstone (`horizon`).
+   */
   #purgeAnnouncement(): Frame[] {
     const { deletions } = this.#database;
     const purged = deletions.forgotten();
@@ -102,7 +110,10 @@ export class SnapshotSender {
     return { holdings, dependencies: this.#database.dependencies() };
   }
 
-  /** A continuation has no holdings, and lists only the dependencies that have changed or are missing here. */
+  /**
+   * A continuation has no holdings, and lists only the dependencies that have changed or are missing here. Pieces are
+   * read from the live rows, so a version that arrived since the last piece may have overwritten some, and counts too.
+   */
   #stateSince({ revision }: SentPiece): SenderState {
     const database = this.#database;
     const changed = database.held.changedSince(revision).map((it) => [it, latestVersion(database, it)] as const);

@@ -89,7 +89,7 @@ test("alerts and panels use only metrics that agents have", () => {
   expect(named.length).toBeGreaterThanOrEqual(expressions.length);
   const source = ["packages/telemetry/src", "packages/features/src"]
     .flatMap((dir) => readdirSync(join(root, dir), { recursive: true }).map((file) => join(root, dir, String(file))))
-    .filter((path) => /(metrics|feature)\.ts$/.test(path))
+    .filter((path) => /(metrics|gauges|feature)\.ts$/.test(path))
     .map((path) => readFileSync(path, "utf8"))
     .join("");
   expect(named.filter((name) => !source.includes(`"${name.replace(/_(bucket|count)$/, "")}"`))).toEqual([]);

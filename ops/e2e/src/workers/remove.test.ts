@@ -13,7 +13,7 @@ const WITHIN_MS = 60_000;
 
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 2 });
+  fleet = await startQuietFleet({ global: 1, iad: 2 });
   await fleet.addSigner(fleet.host("iad-1"));
 }, 120_000);
 afterAll(async () => fleet.stop());

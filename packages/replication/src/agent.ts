@@ -101,8 +101,6 @@ export class Agent {
       freshnessMonitor: this.#freshnessMonitor,
       joining: this.#joining,
       replica: this.#replica,
-      routeReplicaEffects: (effects) => this.#routeReplicaEffects(effects),
-      releaseWrites: (now) => this.#releaseWrites(now),
     });
   }
 
@@ -213,7 +211,10 @@ export class Agent {
       case "stream-opened":
         return this.#streams.onOpened(input.stream, input.direction, input.node);
       case "stream-frame":
-        return this.#frameRouter.onFrame(input.stream, input.bytes, now);
+        return this.#frameRouter.onFrame(input.stream, input.bytes, now, {
+          routeReplicaEffects: (effects) => this.#routeReplicaEffects(effects),
+          releaseWrites: () => this.#releaseWrites(now),
+        });
       case "stream-flushed": {
         // `caughtUp` is a peer whose overflowed send queue has now drained. It has missed changes, so compare with it.
         const { effects, caughtUp } = this.#streams.onFlushed(input.stream, input.bytes);

@@ -33,10 +33,14 @@ interface AgentParts {
   readonly freshnessMonitor: FreshnessMonitor;
   readonly joining: Joining;
   readonly replica: Replica;
+}
+
+/** These are passed with each frame. The state explorer copies agents, and a stored closure would act on the original. */
+interface AgentActions {
   /** Turns the replica's effects, which address members, into effects that address streams. */
   readonly routeReplicaEffects: (effects: readonly ReplicaEffect[]) => Effect[];
   /** Commits the local writes that have waited since a restart, if peers have now confirmed the database. */
-  readonly releaseWrites: (now: Now) => Effect[];
+  readonly releaseWrites: () => Effect[];
 }
 
 export class FrameRouter {
@@ -46,7 +50,7 @@ export class FrameRouter {
     this.#agent = agent;
   }
 
-  onFrame(stream: StreamId, bytes: Uint8Array, now: Now): Effect[] {
+  onFrame(stream: StreamId, bytes: Uint8Array, now: Now, actions: AgentActions): Effect[] {
     const { config, streams } = this.#agent;
     let frame;
     try {
@@ -55,11 +59,11 @@ export class FrameRouter {
       if (!(thrown instanceof MalformedError)) throw thrown;
       return this.#closeFaultyStream(stream, "malformed-frame", thrown.message);
     }
-    if (frame.kind === "hello") return this.#onHello(stream, frame, now);
+    if (frame.kind === "hello") return this.#onHello(stream, frame, now, actions);
     if (streams.isRefused(stream)) return [];
     if (streams.hasOwnNodeId(stream)) return this.#onFrameFromOwnNodeId(stream, frame, now);
     const from = streams.nodeOf(stream);
-    if (from !== undefined) return this.#onMemberFrame(from, stream, frame, now);
+    if (from !== undefined) return this.#onMemberFrame(from, stream, frame, now, actions);
     return this.#closeFaultyStream(stream, "no-greeting", `a ${frame.kind} frame before any greeting`);
   }
 
@@ -67,12 +71,12 @@ export class FrameRouter {
     return [...this.#agent.streams.close(stream, reason), refusalEvent(stream, { code, reason })];
   }
 
-  #onHello(stream: StreamId, hello: Extract<Frame, { kind: "hello" }>, now: Now): Effect[] {
-    const { streams, replica, routeReplicaEffects } = this.#agent;
+  #onHello(stream: StreamId, hello: Extract<Frame, { kind: "hello" }>, now: Now, actions: AgentActions): Effect[] {
+    const { streams, replica } = this.#agent;
     const { effects, node: connectedPeer, refused: refusal } = streams.onHello(stream, hello);
     if (refusal !== undefined) return [...effects, refusalEvent(stream, refusal)];
     if (connectedPeer === undefined) return effects;
-    return [...effects, ...routeReplicaEffects(replica.greet(connectedPeer, now))];
+    return [...effects, ...actions.routeReplicaEffects(replica.greet(connectedPeer, now))];
   }
 
   /** The other end claims this node's own id. Only the frames that settle which process is the later one matter. */
@@ -84,7 +88,7 @@ export class FrameRouter {
     return this.#onLaterProcessReported(stream, frame, now);
   }
 
-  #onMemberFrame(from: NodeId, stream: StreamId, frame: FrameAfterHello, now: Now): Effect[] {
+  #onMemberFrame(from: NodeId, stream: StreamId, frame: FrameAfterHello, now: Now, actions: AgentActions): Effect[] {
     const { peers, duplicatePeers, reachability, freshnessMonitor, joining, replica } = this.#agent;
     const member = peers.member(from);
     if (frame.kind === "start") return duplicatePeers.onStart(stream, from, frame, member);
@@ -108,8 +112,8 @@ export class FrameRouter {
     // Everything else is for the replica. Lists of a peer's transactions, and snapshot pieces, have a second reader.
     if (frame.kind === "holdings" || frame.kind === "recent") joining.onHoldings(frame.holdings);
     if (frame.kind === "piece") freshnessMonitor.noteSnapshotPiece(now);
-    const replicaEffects = this.#agent.routeReplicaEffects(replica.onFrame(from, frame, now));
-    return [...signOfLife, ...replicaEffects, ...this.#agent.releaseWrites(now)];
+    const replicaEffects = actions.routeReplicaEffects(replica.onFrame(from, frame, now));
+    return [...signOfLife, ...replicaEffects, ...actions.releaseWrites()];
   }
 
   #onLaterProcessReported(stream: StreamId, report: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {

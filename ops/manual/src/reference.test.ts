@@ -29,7 +29,7 @@ test("every route of the contract is listed", LINUX, () => {
 test("every metric in the source is listed", LINUX, () => {
   const named = ["packages/telemetry/src", "packages/features/src"]
     .flatMap((dir) => readdirSync(join(CHECKOUT, dir), { recursive: true }).map((file) => join(dir, String(file))))
-    .filter((path) => /(metrics|feature)\.ts$/.test(path))
+    .filter((path) => /(metrics|gauges|feature)\.ts$/.test(path))
     .flatMap((path) => readFileSync(join(CHECKOUT, path), "utf8").match(/(?<=")patina_\w+(?=")/g) ?? []);
   const listed = pages["metrics.md"]?.match(/(?<=^\| `)\w+/gm);
   expect(listed).toEqual([...new Set(named)].toSorted());

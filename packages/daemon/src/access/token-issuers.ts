@@ -55,8 +55,7 @@ function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: Toke
   const { revokedId, callerIds, signed } = transfer;
   const { by = "", at = 0, issuers = [], grant } = token.origin ?? {};
   const remainingIssuers = issuers.filter((issuer) => issuer !== revokedId);
-  const newIssuers = [...new Set([...remainingIssuers, ...callerIds])];
-  const unsigned = { by, at, issuers: limitIssuers(newIssuers) };
+  const unsigned = { by, at, issuers: joinIssuers(remainingIssuers, callerIds) };
   // Drop signatures that are not required. Earlier releases check only Ann's, and would reject the token because of it.
   if (!needsGrant(token, rules)) return unsigned;
   // `grant` is the creator's signature (Ann's), and `keeper` is that of the operator who takes over (Bob's).
@@ -69,10 +68,22 @@ function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: Toke
   return { ...unsigned, grant, keeper };
 }
 
+/**
+ * Combines two chains of issuers. If they are too long together, each is shortened separately, so that revoking the
+ * most recent or the original issuer of either chain still revokes the token.
+ */
+function joinIssuers(first: readonly string[], second: readonly string[]): readonly string[] {
+  const all = [...new Set([...first, ...second])];
+  if (all.length <= ISSUERS_MAX) return all;
+  const shortSecond = limitIssuers(second, ISSUERS_MAX / 2);
+  const shortFirst = limitIssuers(first, ISSUERS_MAX - shortSecond.length);
+  return [...new Set([...shortFirst, ...shortSecond])];
+}
+
 /** Expects the most recent issuer first, and the original issuer last. */
-export function limitIssuers(ids: readonly string[]): readonly string[] {
-  if (ids.length <= ISSUERS_MAX) return ids;
-  const mostRecent = ids.slice(0, ISSUERS_MAX - 1);
+export function limitIssuers(ids: readonly string[], countMax = ISSUERS_MAX): readonly string[] {
+  if (ids.length <= countMax) return ids;
+  const mostRecent = ids.slice(0, countMax - 1);
   const original = ids.slice(-1);
   return [...mostRecent, ...original];
 }

@@ -90,6 +90,17 @@ test.each([
   await expect(tokens.revokeCredential(idOf(operator), caller, [{ id: EXISTING }])).rejects.toThrow(reason);
 });
 
+test("a kept token with a long chain of issuers depends on both ends of the old chain and of the new one", async () => {
+  const oldChain = Array.from({ length: 32 }, (_, n) => certificateId(`a${n}`));
+  const newChain = [certificateId("b1"), certificateId("b2")];
+  const request = { name: "proxy", right: "read", expires_in_seconds: 60 } as const;
+  const { stored } = await tokens.create(request, { ...CALLER, ids: oldChain });
+  await tokens.revokeCredential(certificateId("a5"), { ...CALLER, ids: newChain }, [{ id: stored.id }]);
+  const issuers = tokens.list().find(({ id }) => id === stored.id)?.origin?.issuers;
+  expect(issuers).toHaveLength(32);
+  expect(issuers).toEqual(expect.arrayContaining([oldChain[0], oldChain[31], ...newChain]));
+});
+
 test.each([
   ["has expired", "4".repeat(16), expiredCa],
   ["was replaced", "5".repeat(16), await issuer.authority("iad")],

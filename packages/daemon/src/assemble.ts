@@ -41,18 +41,13 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const log = createLogger(config.log.level, `${tier.role}/${config.cluster.name}`);
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
+
   const data = await openData({ config, log, closing }, security);
-  const { agentStore, objects, generation, restoreCheck, dataDir, fallbackCopy } = data;
-  const blackBox = new BlackBox(); // Shared memory through which a watchdog sees whether the main thread is blocked.
-  const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
-  const database = openDatabase({ config, schemaFiles, dataDir, blackBox, generation });
-  closing.add(() => database.close());
-  // Before the first write, compare the database with the checkpoints in the object store (`objects`), in case the disk
-  // was reset to an older state.
-  if (objects !== undefined) await checkForOldDisk(database, objects, restoreCheck.whyUnread);
-  prepareForWrites(database, fallbackCopy);
+  const { agentStore, objects, restoreCheck, dataDir } = data;
+  const { database, schemaFiles, blackBox } = await openWritableDatabase(options, data, closing);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing }, log);
+
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
   const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
@@ -62,6 +57,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   closing.add(() => liveSecurity?.close());
   if (liveSecurity !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, liveSecurity, log);
   time.run({ driver, dataDir, objects, credentials: () => liveSecurity?.credentials, onFatal });
+
   const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, security: liveSecurity });
   const schemas = new SchemaWatch(database, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
@@ -73,6 +69,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const access = await Access.open({ config, node, driver, security: liveSecurity, metrics, log });
   closing.add(() => access.close());
   agentStore?.start(node, () => aliveIn(driver.members()));
+
   const findings = watchFindings(config, driver, backups, log, agentStore);
   const listeners = new Listeners({ config, guard: access.guard, security: liveSecurity, metrics, log, closing });
   watchComponents({ findings, access, listeners, security: liveSecurity, time, metrics }, schemas);
@@ -108,6 +105,22 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     findings,
     closing,
   };
+}
+
+async function openWritableDatabase(
+  { config, tier }: DaemonOptions,
+  { dataDir, generation, objects, restoreCheck, fallbackCopy }: Awaited<ReturnType<typeof openData>>,
+  closing: CleanupStack,
+): Promise<Pick<DaemonParts, "database" | "schemaFiles"> & { readonly blackBox: BlackBox }> {
+  const blackBox = new BlackBox(); // Shared memory through which a watchdog sees whether the main thread is blocked.
+  const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
+  const database = openDatabase({ config, schemaFiles, dataDir, blackBox, generation });
+  closing.add(() => database.close());
+  // Before the first write, compare the database with the checkpoints in the object store (`objects`), in case the disk
+  // was reset to an older state.
+  if (objects !== undefined) await checkForOldDisk(database, objects, restoreCheck.whyUnread);
+  prepareForWrites(database, fallbackCopy);
+  return { database, schemaFiles, blackBox };
 }
 
 function openMaintenance({

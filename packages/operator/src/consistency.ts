@@ -5,6 +5,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
+import { monotonicMs } from "@patina/system";
 import type { Fleet, FleetAgent } from "./fleet-file.js";
 import { checkIndex, isIndexCorrect } from "./index-check.js";
 
@@ -38,13 +39,18 @@ export function isEqual(digests: readonly AgentDigest[]): boolean {
 
 const POLL_MS = 250;
 
-/** Polls the condition. False if it was not met in time. */
+/**
+ * Polls the condition, and returns false if a check that began after `withinMs` still finds it unmet. The time that the
+ * checks take counts too, since each may wait seconds for an unresponsive agent.
+ */
 export async function waitUntil(condition: () => Promise<boolean>, withinMs: number): Promise<boolean> {
-  for (let waitedMs = 0; waitedMs <= withinMs; waitedMs += POLL_MS) {
+  const deadlineMs = monotonicMs() + withinMs;
+  for (;;) {
+    const isLastCheck = monotonicMs() >= deadlineMs;
     if (await condition()) return true;
+    if (isLastCheck) return false;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
-  return false;
 }
 
 /**

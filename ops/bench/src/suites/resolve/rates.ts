@@ -10,10 +10,19 @@ import type { Contender } from "./contenders.js";
 type Turn = Answered & { readonly cpuMs: number };
 type Results = Readonly<Record<string, readonly Turn[]>>;
 
+/**
+ * The uncounted first round is this many times as long as the others. An agent must have served each of the thousands of
+ * names once, or the counted rounds would measure a varying mixture of first and cached lookups.
+ */
+const WARM_UP_FACTOR = 4;
+
 export async function rateFigures(all: readonly Contender[], load: Load, rounds: RoundOptions): Promise<Figure[]> {
   const generatorOf = ({ target }: Contender): string => ("url" in target ? WRK : DNSPERF);
   const contenders = all.filter((contender) => isInstalled(generatorOf(contender)));
-  const turns = contenders.map((contender) => [contender.name, async () => turnOf(contender, load)] as const);
+  const warmUp = { ...load, durationMs: load.durationMs * WARM_UP_FACTOR };
+  const turns = contenders.map(
+    (contender) => [contender.name, async (round: number) => turnOf(contender, round === 0 ? warmUp : load)] as const,
+  );
   const results: Results = await interleave(Object.fromEntries(turns), rounds);
   const rate = (name: string): Measured =>
     measured(results, name, "answers/s", ({ answers, seconds }) => answers / seconds);

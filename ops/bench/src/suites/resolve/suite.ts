@@ -17,7 +17,7 @@ import { contendersOf, type Stage } from "./contenders.js";
 import { latencyFigures, ROUND_TRIP_MS } from "./far-app.js";
 import { rateFigures } from "./rates.js";
 
-const FULL = { small: 2000, large: 50, far: 500, rounds: 3, changes: 40 };
+const FULL = { small: 2000, large: 50, far: 500, rounds: 5, changes: 40 };
 const QUICK = { small: 200, large: 5, far: 50, rounds: 1, changes: 6 };
 const IN_FLIGHT = 32;
 /** Short turns in many rounds see the same noise. */

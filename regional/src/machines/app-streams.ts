@@ -51,7 +51,12 @@ export class AppStreams {
   async *#watch(app: string, limit: number, signal: AbortSignal): Lines {
     let previousLine = "";
     for await (const feedLine of feedLines(this.#inputs.watchFeed, { follow: app }, WATCH_KEEPALIVE_MS, signal)) {
-      const line = feedLine === QUIET ? previousLine : this.#toWatchLine(feedLine, limit);
+      // The feed yields `QUIET` if nothing has changed for the keepalive interval.
+      if (feedLine === QUIET) {
+        yield KEEPALIVE_LINE;
+        continue;
+      }
+      const line = this.#toWatchLine(feedLine, limit);
       if (line === undefined) return;
       yield line === previousLine ? KEEPALIVE_LINE : line;
       previousLine = line;
@@ -90,12 +95,13 @@ export class AppStreams {
   }
 }
 
-/** Reduces an app's state to at most `limit` machines, and to the fields that a watch sends. */
+/** Reduces an app's state to at most `limit` machines, and omits the workers' addresses (`nodes`). */
 function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, rules: EndpointRules): RegionPart {
   // A null class means that the region does not have the app.
   if (part.class === null) return part;
   const machines = truncateMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;
+  // The feed states an age only while this agent is behind its region, so the default is 0.
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 
@@ -104,9 +110,9 @@ function catalogEntry(app: string, { class: cls, machines, hosts, moves, out, le
   return {
     app,
     instances: machines.filter(({ state }) => state !== "destroyed"),
-    hosts,
-    moves,
-    out,
+    hosts, // The workers that are down.
+    moves, // The machines that are moving between regions.
+    out, // Other reasons to avoid machines, such as a drain.
     left_out: leftOut,
   };
 }

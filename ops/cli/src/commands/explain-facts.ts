@@ -1,11 +1,9 @@
 /**
  * Gathers the facts for `patina apps explain`: the app's endpoint list, each region's own report on the app, and the
- * app's recent history. The `kind` of the `ResolvingAgent` says who supplies them:
+ * app's recent history.
  *
- * - `routers`: one router collects the facts from all regions. This is the normal case.
- * - `standalone`: the fleet has one region and no routers, so a worker answers.
- * - `workers`: a worker answers in place of the routers. During a router outage, the `workers` field also has a client
- *   or a connection error for each region, and the regions are queried separately.
+ * Normally, one router (a global index server) collects the facts from all regions. Workers answer instead if the
+ * routers are out of reach, or if the fleet is standalone and has none. A `ResolvingAgent` records whom to ask.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem, messageOf } from "@patina/base";
@@ -56,26 +54,29 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
  * worker may still reach a router directly.
  */
 async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<ResolvingAgent> {
-  // `workers` is set if the routers have already been tried, and were unreachable.
-  if (resolving.kind !== "workers" || resolving.workers !== undefined) return resolving;
+  const { kind, workers: fallbackWorkers } = resolving;
+  const haveRoutersFailed = fallbackWorkers !== undefined;
+  if (kind !== "workers" || haveRoutersFailed) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
 }
 
 /** Never throws, because the rest of the explanation is useful without the history. */
-async function historyOf(fleet: Fleet, { agent, kind, workers }: ResolvingAgent, app: string): Promise<History> {
+async function historyOf(fleet: Fleet, resolving: ResolvingAgent, app: string): Promise<History> {
+  const { agent, kind, workers: fallbackWorkers } = resolving;
   const query = { since: `${HISTORY_DAYS}d`, limit: String(HISTORY_PAGE.max) };
   const ask = async (client: PatinaClient): Promise<History> => client.history(app, query, TIMEOUT_MS);
   const missing = (region: string, thrown: unknown): History => {
     return { changes: [], regions: [], missing: [{ region, reason: messageOf(thrown) }], more: false };
   };
-  // One agent normally returns the history of all regions. During a router outage, each region's worker is asked
-  // instead.
-  if (workers === undefined) {
+  if (fallbackWorkers === undefined) {
+    // One agent returns the whole history. A standalone worker's history has gaps for the times when it was down, in
+    // which case `askJournals` tries other workers.
     const pendingHistory = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
     return pendingHistory.catch((thrown: unknown) => missing("the fleet", thrown));
   }
-  const parts = [...workers].map(async ([region, worker]) =>
+  // The routers are down, so each region is asked separately. An unreachable region has an error in place of a worker.
+  const parts = [...fallbackWorkers].map(async ([region, worker]) =>
     worker instanceof AppError
       ? missing(region, worker)
       : ask(worker).catch((thrown: unknown) => missing(region, thrown)),

@@ -6,15 +6,13 @@
  * The commands first validate everything, then write the directory, and finally tell the operator what to do next. No
  * host is contacted: hosts receive the settings later, in their join bundles.
  */
-import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { openObjectStore, type RetentionName } from "@patina/checkpoint";
-import { shellWord } from "@patina/health";
-import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { FleetDir, type FleetPlan } from "@patina/provisioning";
-import { pc } from "../colours.js";
 import { note } from "../output.js";
 import { checkRegionNames, checkDns, checkRegister, locationIn, variableOf } from "./fleet-init-flags.js";
+import { noteNextSteps, noteOtherStore, noteRelistedHosts } from "./fleet-init-notes.js";
 import { type KeyFlags, keyForInit, makeKeyCurrent } from "./fleet-store-key.js";
 import { regionMissing } from "./region-option.js";
 
@@ -24,6 +22,7 @@ export interface InitFlags extends KeyFlags {
   readonly checkpoints?: string;
   readonly retention?: RetentionName | "none";
   readonly location: readonly string[];
+  /** A standalone fleet has one region, and no routers (the global servers that index where apps run). */
   readonly standalone?: boolean;
   /** Here and in the next two fields, false comes from the flag's `--no-` form, and removes the setting. */
   readonly dns?: string | false;
@@ -42,10 +41,14 @@ export async function addRegions(flags: InitFlags): Promise<void> {
 
 export async function init(flags: InitFlags): Promise<void> {
   const { region: regions = [], dir, checkpoints, retention, location, standalone, dns, register } = flags;
+
+  // Validate the flags on their own.
   if (typeof dns === "string") checkDns(dns);
   if (typeof register === "string") await checkRegister(register);
   if (checkpoints !== undefined) openObjectStore(checkpoints); // This only validates the URL.
   checkRegionNames(regions);
+
+  // Validate them against the existing fleet, if there is one.
   const fleet = new FleetDir(dir);
   if (fleet.isNew && regions.length === 0) throw regionMissing(false);
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
@@ -56,7 +59,8 @@ export async function init(flags: InitFlags): Promise<void> {
   const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);
   const key = await keyForInit(fleet, before, flags);
 
-  // The key is saved first. Otherwise an interruption could leave a fleet that appears to use no key.
+  // Write the directory. The key is saved first, so that an interruption cannot leave a fleet that appears to use no
+  // key. It becomes the current key only once the settings name its store.
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
   const after = await fleet.init(regions, settings);
@@ -73,14 +77,15 @@ export async function init(flags: InitFlags): Promise<void> {
  * operator is warned even then.
  */
 function checkSecondRegion(
-  { regions, existing_regions: existing, machines }: FleetPlan,
+  { regions, existing_regions: regionsOlderThanRouters, machines: hosts }: FleetPlan,
   added: readonly string[],
 ): void {
   const [onlyRegion = "", ...others] = regions;
-  // `existing_regions` lists the regions that were running before the fleet got routers.
-  const wasStandalone = others.length === 0 && existing?.includes(onlyRegion) === true;
-  if (!wasStandalone || added.every((region) => region === onlyRegion)) return;
-  if (machines.every(({ cluster }) => cluster !== GLOBAL_CLUSTER)) {
+  const wasStandalone = others.length === 0 && regionsOlderThanRouters?.includes(onlyRegion) === true;
+  const addsAnotherRegion = added.some((region) => region !== onlyRegion);
+  if (!wasStandalone || !addsAnotherRegion) return;
+  const hasRouter = hosts.some(({ cluster }) => cluster === GLOBAL_CLUSTER);
+  if (!hasRouter) {
     throw new AppError("bad-request", `${onlyRegion} ran standalone, and a second region needs routers`, {
       hint: "Add routers first: `patina fleet add router-1 --global --address HOST --ssh`.",
     });
@@ -94,40 +99,4 @@ function checkSecondRegion(
 function updatedVariables(fleet: FleetDir, env: readonly string[] | false): Record<string, string> {
   if (env === false) return {};
   return { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
-}
-
-function noteRelistedHosts(before: FleetPlan, after: FleetPlan): void {
-  const names = after.machines.filter(({ cluster }) => before.retired.includes(cluster)).map(({ name }) => name);
-  if (names.length > 0) note(`These hosts of a retired region are listed again: ${names.join(", ")}.`);
-}
-
-function noteOtherStore(former: string | undefined, next: string | undefined): void {
-  if (former === undefined || next === undefined || former === next) return;
-  note(
-    isSameStore(former, next)
-      ? "This is the same store with different parameters, so nothing needs to be moved."
-      : `Only the setting has changed: nothing was copied from ${former}. To move a running fleet, set --checkpoints back to that store, and run \`patina fleet move-store URL\`.`,
-  );
-}
-
-function noteNextSteps(fleet: FleetDir, { machines, standalone }: FleetPlan, flags: InitFlags): void {
-  const { region: regions = [], dir, checkpoints } = flags;
-  if (checkpoints !== undefined) {
-    note(
-      `The checkpoint store has not been tested. To test it, run \`patina checkpoint doctor ${shellWord(checkpoints)}\` on a host that has access to it.`,
-    );
-  }
-  if (regions.length === 0) return note(`${dir} is updated. Hosts get the new settings from \`patina fleet renew\`.`);
-  note(
-    `${dir} holds the CAs of the global tier and of ${regions.join(", ")}. Back it up, because you cannot add hosts without it.`,
-  );
-  if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
-    note(
-      "Run `patina fleet renew --global --ssh`, or join the routers again by hand, so that the global tier accepts the new regions.",
-    );
-  }
-  // A new fleet that is not standalone needs its routers first.
-  const cluster = standalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
-  note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
-  note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
 }

@@ -33,7 +33,7 @@ interface Damage {
   /** Whether this member holds the claim to take the replacement base. */
   hasClaim?: boolean;
   /** When this member first saw a newer base. */
-  replacedAtMs?: number;
+  replacementSeenAtMs?: number;
 }
 
 export class BackupRepair {
@@ -53,12 +53,13 @@ export class BackupRepair {
   }
 
   onDamageFound(reason: string, newestBase: string | undefined, nowMs: number): void {
-    const earlier = this.#damage;
-    if (earlier !== undefined) {
-      if (earlier.base === newestBase) return;
-      earlier.replacedAtMs ??= nowMs;
-      const mayBelongToOldBase = nowMs - earlier.replacedAtMs < FOLLOWED_WITHIN_MS;
-      if (mayBelongToOldBase) return;
+    const known = this.#damage;
+    if (known !== undefined) {
+      const isAlreadyRecorded = known.base === newestBase;
+      if (isAlreadyRecorded) return;
+      // The damaged base has been replaced. Blame its replacement only once the deltas have had time to switch to it.
+      known.replacementSeenAtMs ??= nowMs;
+      if (nowMs - known.replacementSeenAtMs < FOLLOWED_WITHIN_MS) return;
     }
     this.#damage = { reason, base: newestBase };
   }
@@ -83,13 +84,10 @@ export class BackupRepair {
   async testRestoreIfNeeded(announced: AnnouncedCheckpoints, nowMs: number): Promise<void> {
     const { base } = announced;
     if (this.#damageIn(base) !== undefined) return; // There is no replacement to test yet.
-    if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
-      this.#damage.replacedAtMs = nowMs;
-      // Test the new base at once. An operator may have taken it while our own attempts were backing off.
-      this.#backoff.reset();
-    }
+    this.#noticeReplacement(nowMs);
+
+    // Another member may already have tested this base. A successful test leaves a record (a proof) in the store.
     const { objects, cluster } = this.#options;
-    // A proof is the store's record of a successful test restore, perhaps another member's.
     const isAnnouncedAsVerified = base !== undefined && announced.verified?.manifest === base;
     const hasProofInStore = isAnnouncedAsVerified && (await readProofs(objects, cluster.name, base)).size > 0;
     if (hasProofInStore) this.#damage = undefined;
@@ -102,6 +100,14 @@ export class BackupRepair {
   }
 
   resetBackoff(): void {
+    this.#backoff.reset();
+  }
+
+  /** Lets a new base be tested at once. An operator may have taken it while our own attempts were backing off. */
+  #noticeReplacement(nowMs: number): void {
+    const damage = this.#damage;
+    if (damage === undefined || damage.replacementSeenAtMs !== undefined) return;
+    damage.replacementSeenAtMs = nowMs;
     this.#backoff.reset();
   }
 

@@ -59,23 +59,26 @@ export async function uploadContent(upload: Upload): Promise<ContentDescription>
   return { bytes: total, sha256: reader.sha256(), chunks };
 }
 
-/**
- * Writes the chunk, or reuses an intact copy. An existing object is read in full, because its size would not reveal a
- * flipped bit.
- */
+/** Tries today's copy numbers in order, until one is free or already holds a usable copy of the chunk. */
 async function putChunk(
   { objects, cluster, beganMs }: Upload,
   { id, bytes }: Chunk,
   { stored, codec }: PackedChunk,
 ): Promise<ChunkDescription> {
-  // `GRACE_MS` is one day, so each day has its own range of copy numbers.
+  // Pruning's grace period, `GRACE_MS`, is one day. Day 7 thus has the copy numbers 700 to 799.
   const firstCopyOfDay = Math.floor(beganMs / GRACE_MS) * COPIES_A_DAY;
   for (let copy = firstCopyOfDay; copy < firstCopyOfDay + COPIES_A_DAY; copy++) {
     const key = chunkKey(cluster, objects.contentName(id), copy);
+    // The manifest's format omits a copy number of 0.
     const described = { id, bytes, stored: stored.length, codec, ...(copy === 0 ? {} : { copy }) };
-    const mayBeNew = stored.length <= UNCHECKED_PUT_BYTES_MAX || (await objects.head(key)) === undefined;
-    if (mayBeNew && (await objects.putIfAbsent(key, stored)) === "created") return described;
-    if ((await objects.head(key))?.isArchived === true) continue; // A new checkpoint must be restorable at once.
+    const isSmall = stored.length <= UNCHECKED_PUT_BYTES_MAX;
+    const shouldSend = isSmall || (await objects.head(key)) === undefined;
+    if (shouldSend && (await objects.putIfAbsent(key, stored)) === "created") return described;
+
+    // The object already exists. An archived one is of no use, because a new checkpoint must be restorable at once.
+    const existing = await objects.head(key);
+    if (existing?.isArchived === true) continue;
+    // Read the object in full before reusing it, because its size would not reveal a flipped bit.
     const intactCopy = await intactObject(objects, key, described);
     if (intactCopy !== undefined) return intactCopy.described;
   }

@@ -1,18 +1,26 @@
 /**
- * Stores what a database must remember about the tombstones (records of deleted rows) that it has purged. A replica
- * that missed one of those deletions can no longer receive it, and has to merge all rows instead. Three facts are kept:
+ * Stores what a database must remember about the tombstones (records of deleted rows) that it has purged.
  *
- * - The latest purged version (transaction) of each origin (writer). A replica that lacks this version needs a merge.
- * - The horizon: the latest timestamp of any purged tombstone, or 0 if none was purged.
- * - The settled versions: for each origin, the versions that this database held in full when it purged.
+ * Each writer (origin) numbers its transactions as versions. `Heads` maps each origin to its latest version.
  */
 import { coversHeads, greatestHeads, type Heads, type Hlc, type OriginId } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { readMeta, writeMeta } from "../tables/layout.js";
 
-/** Keys in `_patina_meta`. */
+/**
+ * The metadata key for the latest timestamp of any purged tombstone. A recreated row must get a later timestamp than
+ * its deletion, even if the tombstone is gone.
+ */
 const HORIZON = "horizon";
+/** The metadata key for the versions of each origin that this database had received in full when it purged. */
 const SETTLED = "settled";
+
+/**
+ * `_patina_collected` has each origin's latest version with a purged tombstone. A replica that lacks this version can
+ * no longer receive the deletion, and has to merge all rows instead. Origins are stored by their local index, `idx`.
+ */
+const PURGED_VERSIONS =
+  "SELECT known.origin, gone.version FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin";
 
 /**
  * Fills in the horizon for a file from the first release, which purged tombstones without recording their timestamps.
@@ -30,12 +38,10 @@ const BACKFILL_HORIZON = `
 const BACKFILL_SETTLED = `
   INSERT OR REPLACE INTO _patina_meta SELECT '${SETTLED}', json_group_object(origin, head) FROM _patina_origins
   HAVING count(*) > 0`;
-const PURGED_VERSIONS =
-  "SELECT known.origin, gone.version FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin";
 
 export class PurgeHistory {
   readonly #db: Database;
-  readonly #noteCollected: PreparedStatement;
+  readonly #storePurgedVersion: PreparedStatement;
   /** Increases whenever more may have been purged, so that callers can invalidate their caches. */
   revision = 0;
 
@@ -45,18 +51,18 @@ export class PurgeHistory {
     const purged = new Map(db.prepare(PURGED_VERSIONS).raw().all() as [OriginId, number][]);
     // Every purged version should be among the settled ones. If it is not, an earlier release did the purging.
     if (!coversHeads(this.settled(), purged)) db.exec(BACKFILL_SETTLED);
-    this.#noteCollected = db.prepare(
+    this.#storePurgedVersion = db.prepare(
       "INSERT INTO _patina_collected VALUES (?, ?) ON CONFLICT DO UPDATE SET version = max(version, excluded.version)",
     );
   }
 
   /** Records that a tombstone of this version has been purged. Call it inside a transaction. */
-  recordPurged(origin: number | bigint, version: number | bigint): void {
+  recordPurged(originIndex: number | bigint, version: number | bigint): void {
     this.revision++;
-    this.#noteCollected.run(origin, version);
+    this.#storePurgedVersion.run(originIndex, version);
   }
 
-  /** The latest timestamp of any purged tombstone. */
+  /** The latest timestamp of any purged tombstone, or 0 if none was purged. */
   get horizon(): Hlc {
     return horizonOf(this.#db);
   }
@@ -70,7 +76,8 @@ export class PurgeHistory {
   raiseHorizon(horizon: Hlc, settled: Heads): void {
     this.revision++;
     const settledSoFar = this.settled();
-    if (!coversHeads(settledSoFar, settled))
+    const hasNewerVersions = !coversHeads(settledSoFar, settled);
+    if (hasNewerVersions)
       writeMeta(this.#db, SETTLED, JSON.stringify(Object.fromEntries(greatestHeads(settledSoFar, settled))));
     if (horizon > this.horizon) writeMeta(this.#db, HORIZON, String(horizon));
   }

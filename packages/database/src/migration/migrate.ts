@@ -1,11 +1,9 @@
 /**
  * Changes a database file to match a new schema, without losing any value. It runs when a database is opened, and when
- * a new schema version arrives. The steps are:
+ * a new schema version arrives.
  *
- * 1. Create, alter or hide each table whose definition differs. A hidden table has left the schema, but keeps its data.
- * 2. Where a dropped name is in use again, move the data from before the drop out of the users' sight.
- * 3. Move in the `unknownData` that fits the new schema. These are rows and values that wait in side tables, because
- *    they arrived before their table or column existed here, or because step 1 had to recreate it.
+ * A table or column that leaves the schema is only _hidden_, and keeps its data until an operator _drops_ it with
+ * `patina schema drop`. Data for which there is no table or column yet waits in side tables, as `unknownData`.
  */
 import type { Database } from "@patina/sqlite";
 import { hiddenTable, hide, tablesOf, WHOLE_TABLE } from "../tables/hidden.js";
@@ -36,10 +34,10 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
   const storedSql = readMeta(db, "schema");
   const drops = readDrops(db);
   const dropsFingerprint = drops.names
-    .map(({ name, before: drop, shownFrom }) => `${name}@${drop}@${shownFrom}`)
+    .map(({ name, before: droppedAt, shownFrom: addedAgainAt }) => `${name}@${droppedAt}@${addedAgainAt}`)
     .join(",");
   const isUnchanged = (): boolean => storedSql === schema.sql && dropsFingerprint === readMeta(db, MIGRATED_DROPS);
-  // A new system table needs step 3, because a member with a later release may already have sent rows for it.
+  // A new system table needs a migration too, because rows from a member with a later release may be waiting for it.
   if (missingSystemTables.length === 0 && isUnchanged()) return;
   const old = storedSql === undefined ? undefined : parseSchema(storedSql);
   const change = db.transaction(() => {
@@ -47,7 +45,10 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
     changeTables(db, old ?? { tables: [], indexes: [] }, schema, unknownData);
     for (const view of schema.views) db.exec(view.sql);
     const tables = rowsOf(db, tablesOf(db, schema), unknownData);
+    // If a column was dropped and then added again, the new column must not show the old column's values.
     moveStaleDataOut(db, tables, unknownData, drops.names);
+    // Move in the waiting data that now fits. It arrived before its table or column existed here, or was set aside when
+    // `changeTables` had to recreate that table or column.
     moveDataIn(db, tables, unknownData, new DroppedNames(drops));
     writeMeta(db, MIGRATED_DROPS, dropsFingerprint);
     writeMeta(db, "schema", schema.sql);

@@ -37,8 +37,12 @@ const sections = {
 export const consul: Feature<RegionalContext | GlobalContext, typeof sections> = {
   sections,
   async start(context, config) {
-    const open = lazy(async () => openApi(context));
-    const relay = lazy(async () => (await import("./relay.js")).relayTo(await open(), context.routers));
+    // Both are created on first use, so that an agent without Consul clients does not load them.
+    const getApi = lazy(async () => openApi(context));
+    const getRelay = lazy(async () => {
+      const { relayTo } = await import("./relay.js");
+      return relayTo(await getApi(), context.routers);
+    });
     serve(context.routes, API.relayConsul, async (c) => {
       const isRouter = "rib" in context; // Only a router has a `rib`, its index of apps.
       // A worker already has its region's machines. A router would have to fetch those of every region, so its operator
@@ -47,11 +51,11 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
         throw new AppError("switched-off", "this router does not answer Consul's clients", {
           hint: "Add the section [consul] to its configuration, or ask a regional agent.",
         });
-      const relayRequest = await relay();
+      const relayRequest = await getRelay();
       return await relayRequest(c.req.query("request"), leaseOf(c), c.req.raw.signal);
     });
     if (config.consul === undefined) return;
-    const [api, { consulListener }] = await Promise.all([open(), import("./listener.js")]);
+    const [api, { consulListener }] = await Promise.all([getApi(), import("./listener.js")]);
     await context.daemon.listen({
       name: "consul.address",
       ...config.consul,
@@ -60,7 +64,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
   },
 };
 
-/** Subscribes to the catalog of machines, and assembles everything that the Consul routes need. */
+/** Subscribes to the catalog of machines, and assembles everything that the Consul routes need, on any agent. */
 function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, gossip, worker = daemon.nodeId } = daemon.config;
@@ -74,13 +78,14 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   return {
     catalog,
     untilLoaded,
-    // A lookup waits for this worker's own registrations to reach the catalog, and then for any data that a stale
-    // worker is fetching from a router. The result is undefined if there is nothing to wait for.
+    // Returns a promise that a lookup must wait for, or undefined if it can be answered at once.
     follow: ({ service }) => {
-      const routerFallback = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
-      const ownRegistrations = registrations.pending(service);
-      if (ownRegistrations === undefined) return routerFallback;
-      return ownRegistrations.then(async () => routerFallback);
+      // If this worker's replica is stale, the app is fetched from a router.
+      const pendingFetch = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
+      // A service that was just registered on this worker may not have reached the catalog yet.
+      const pendingRegistration = registrations.pending(service);
+      if (pendingRegistration === undefined) return pendingFetch;
+      return pendingRegistration.then(async () => pendingFetch); // Waits for both.
     },
     answers,
     self,

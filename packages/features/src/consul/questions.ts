@@ -7,8 +7,9 @@
  */
 import { hasTags, type MachineRow } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
-import { ConsulError, type Self } from "@patina/consul-protocol";
+import type { Self } from "@patina/consul-protocol";
 import type { Question } from "./answer-cache.js";
+import { assertAnswerable } from "./answerable.js";
 import type { Answers } from "./answers.js";
 import type { Instance, NodeFacts } from "./documents.js";
 import type { Query } from "./query.js";
@@ -30,7 +31,10 @@ export interface CatalogApi {
   readonly mayHave: (region: string, app: string) => boolean;
 }
 
-/** `name` is the last segment of the path. Routes about a single app pass the same value as `service`. */
+/**
+ * `name` is the last segment of the path, which names a node or a service. `service` is set only in the second case:
+ * for `/v1/health/service/web`, both are `web`. A Consul service is an app in Patina.
+ */
 export function questionOf(api: CatalogApi, view: View, clientQuery: Query, name: string, service?: string): Question {
   // Naming the agent's own datacenter is the same as naming none.
   const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
@@ -42,47 +46,12 @@ export function questionOf(api: CatalogApi, view: View, clientQuery: Query, name
   };
 }
 
-/**
- * Throws status 500 if the catalog knows too little to respond. Clients keep their last list after that status, whereas
- * an empty list would make them drop all servers.
- */
-function assertAnswerable(api: CatalogApi, { dc, filter, key }: Query, app: string | undefined): void {
-  const { catalog } = api;
-  const regions = catalog.regions();
-  const hasRequestedRegion = dc === undefined ? regions.length > 0 : regions.includes(dc);
-  if (!hasRequestedRegion) throw new ConsulError(500, "No path to datacenter");
-  // The catalog omits long values from the rows of an oversized app, so a filter on `Meta` could give a wrong result.
-  // The cache key is searched because it contains the filter's text.
-  const filtersOnMeta = filter !== undefined && key.includes("Meta");
-  if (app !== undefined && filtersOnMeta && catalog.isShortened(app, dc))
-    throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
-  const areAllRegionsLoaded = catalog.regions("known").length === regions.length;
-  if (!areAllRegionsLoaded) assertNoRegionMissing(api, dc, app);
-}
-
-/** An unreachable region is an error only if there is nothing else to return, so that it does not hide the others. */
-function assertNoRegionMissing(api: CatalogApi, dc: string | undefined, app: string | undefined): void {
-  const { catalog, mayHave } = api;
-  const isRelevant = (region: string): boolean => {
-    if (dc !== undefined && dc !== region) return false;
-    return app === undefined || mayHave(region, app);
-  };
-  // A region that is still loading is no obstacle once the requested app has arrived from it.
-  const loading = catalog.regions("loading").filter((region) => isRelevant(region) && !catalog.hasArrived(region, app));
-  const down = catalog.regions("unknown", "lost").filter(isRelevant);
-  const isEmpty = (): boolean =>
-    app === undefined ? !catalog.regions("known").some(isRelevant) : catalog.machines(app, dc).length === 0;
-  if (loading.length > 0 || (down.length > 0 && isEmpty())) {
-    throw new ConsulError(500, `The machines of ${[...loading, ...down].join(", ")} are not known: try again`);
-  }
-}
-
 /** Lists the machines of one service, or of all, that match the query's region and tags. The views apply `filter`. */
 export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
   const { dc, tags } = query;
   const canReplace = replacementRule(query);
-  // With a tag, health is evaluated across all regions. Otherwise, a request for `primary` in one region could fail
-  // open to an unreachable former primary, although another region has the new one.
+  // If the catalog finds no healthy machine, it falls back to unreachable ones. With a tag, it must therefore look at
+  // all regions, or `?tag=primary&dc=iad` could return iad's unreachable former primary although fra has the new one.
   const evaluatedRegion = tags.length === 0 ? dc : undefined;
   const apps = service === undefined ? catalog.apps() : [service];
   return apps.flatMap((app) =>

@@ -66,7 +66,7 @@ export class LiveQueries {
   /** Tracks which callers use each query id, so that the limits can be shared fairly. */
   readonly callers = new FairShares<string>();
   readonly #options: LiveQueriesOptions;
-  /** What each query gets to use of this object. */
+  /** The state that all queries share, and the callbacks through which a query reaches this object. */
   readonly #context: QueryContext<LiveQuery>;
   readonly #queries = new Map<string, LiveQuery>();
   /** The same queries, by the hash of their text and parameters instead of their id. */
@@ -84,9 +84,9 @@ export class LiveQueries {
     addLiveFunctions(db, () => deadline.check());
     this.#context = {
       ...options,
-      index: new QueryIndex(db),
-      collecting: new Set(),
-      totals: this.#capacity.totals,
+      index: new QueryIndex(db), // Finds the queries that a changed row may affect.
+      collecting: new Set(), // The queries that are in a whole run.
+      totals: this.#capacity.totals, // The memory usage of all queries together.
       deadline,
       inOneSnapshot: schemaCheckingTransaction(db, () => this.onNewSchema()),
       publish: (query, run) => this.#publish([query], run),
@@ -195,21 +195,21 @@ export class LiveQueries {
 
   /** Runs the queries of a table again, because it has too many changed keys to list. */
   onUnknownChanges(table: string): void {
-    for (const query of this.#awake()) if (query.reads(table) || !query.isCurrent) query.runAgain();
+    for (const query of this.#nonDormantQueries()) if (query.reads(table) || !query.isCurrent) query.runAgain();
   }
 
   /** A schema change can drop or recreate tables without reporting their keys, and outdates every plan. */
   onNewSchema(): void {
     this.#options.db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema.
-    for (const query of this.#awake()) {
-      query.tracker.stop();
+    for (const query of this.#nonDormantQueries()) {
+      query.tracker.stop(); // Stops the updates by key.
       query.runAgain();
     }
   }
 
   /** Reruns the queries that read Patina's internal tables, whose changes are not reported. */
   poll(): void {
-    for (const query of this.#awake()) if (query.planned?.plan.isPolled === true) query.runAgain();
+    for (const query of this.#nonDormantQueries()) if (query.planned?.plan.isPolled === true) query.runAgain();
   }
 
   /** Runs a query as a whole, unless such a run is under way. */
@@ -229,7 +229,7 @@ export class LiveQueries {
 
     // To free the rows in memory, replace the `LiveQuery` with a new one, which starts out dormant. Closing the old
     // object stops its work, but leaves the journal as it is.
-    const { changeId, lastRowId } = result.take();
+    const { changeId, lastRowId } = result.take(); // The new object continues this numbering.
     this.#queries.delete(id); // Moves the id to the end of the map, so that older dormant queries are evicted first.
     query.close(unknownQuery(id));
     this.#add({ id, number, spec, columns, changeId, lastRowId });
@@ -262,7 +262,7 @@ export class LiveQueries {
     }
   }
 
-  #awake(): LiveQuery[] {
+  #nonDormantQueries(): LiveQuery[] {
     return [...this.#queries.values()].filter(({ isDormant }) => !isDormant);
   }
 

@@ -33,13 +33,13 @@ export async function refuseForeignStore(
   if (ownership === "unproven") throw foreignStore(objects, cluster);
   const hasOfferedCa = claimant.authorities.length > 0;
   if (hasOfferedCa) throw foreignStore(objects, cluster);
-  // An operator who has only an API token has no CA to offer, so the mismatch proves nothing.
+  // The verdict is `foreign`, but that proves nothing if the operator has only an API token, and no CA to offer.
   await haveAgentCheckStore(objects, cluster, running, isDryRun === true);
 }
 
 /**
- * Has an agent read its store's generation (a number that each restore increases), and throws if the agent cannot. If
- * there is no agent to ask, the store is accepted.
+ * Asks an agent to read its store's generation (a number that each restore increases). The agent checks the store's
+ * owner first, so the request fails for another fleet's store. If there is no agent to ask, the store is accepted.
  */
 async function haveAgentCheckStore(
   objects: ObjectStore,
@@ -55,32 +55,41 @@ async function haveAgentCheckStore(
 
 /** Throws unless the cluster is in the state that the request expects. */
 export async function assertClusterState(restore: RestoreCluster, running: readonly RunningAgent[]): Promise<void> {
-  const { fleet, cluster, mode, isDryRun, from } = restore;
-  const tunnelAgent = entryAgentOf(fleet);
-  if (mode === "rollback") {
-    // A request without `from` rebuilds the global index. Its dry run needs no agent.
-    const isRebuildPreview = isDryRun === true && from === undefined;
-    if (running.length > 0 || isRebuildPreview) return;
-    if (tunnelAgent !== undefined && tunnelAgent.cluster !== cluster) throw outOfReach(tunnelAgent, cluster);
-    throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
-      hint: "Are they running, and is the port open? `restore` works without them.",
-    });
-  }
-  if (isDryRun === true) return;
-  if (mode === "restore") {
-    // The routers (global index servers) may reach agents that this host cannot. `answersRouters` says whether the
-    // cluster responds to them, and is undefined if no router could be asked.
-    const isRunning = running.length > 0 || (await answersRouters(fleet, cluster));
-    const hasNobodyResponded = isRunning === undefined;
-    if (hasNobodyResponded && tunnelAgent !== undefined)
-      throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
-    if (isRunning === true) {
-      const who = namesOf(running) || "it answers the routers, though not this host";
-      throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
-        hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
-      });
-    }
-  }
+  if (restore.mode === "rollback") return assertClusterIsUp(restore, running);
+  if (restore.isDryRun === true) return;
+  if (restore.mode === "restore") await assertClusterIsDown(restore, running);
   // Checks the stopped agents' directories on this host. With `replace`, they may hold data, but must not be in use.
   refuseLocalData(restore, new Set(running.map(({ api }) => api)));
+}
+
+function assertClusterIsUp({ fleet, cluster, isDryRun, from }: RestoreCluster, running: readonly RunningAgent[]): void {
+  // A request without a checkpoint (`from`) rebuilds the global index. Its dry run needs no agent.
+  const isRebuildPreview = isDryRun === true && from === undefined;
+  if (running.length > 0 || isRebuildPreview) return;
+  const tunnelAgent = entryAgentOf(fleet);
+  if (tunnelAgent !== undefined && tunnelAgent.cluster !== cluster) throw outOfReach(tunnelAgent, cluster);
+  throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
+    hint: "Are they running, and is the port open? `restore` works without them.",
+  });
+}
+
+async function assertClusterIsDown(
+  { fleet, cluster }: RestoreCluster,
+  running: readonly RunningAgent[],
+): Promise<void> {
+  if (running.length > 0) throw stillRunningError(cluster, running);
+  const tunnelAgent = entryAgentOf(fleet);
+  // The routers (global index servers) may reach agents that this host cannot.
+  const respondsToRouters = await answersRouters(fleet, cluster);
+  if (respondsToRouters === true) throw stillRunningError(cluster, running);
+  const couldAskNoRouter = respondsToRouters === undefined;
+  if (couldAskNoRouter && tunnelAgent !== undefined)
+    throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
+}
+
+function stillRunningError(cluster: string, running: readonly RunningAgent[]): AppError {
+  const who = namesOf(running) || "it answers the routers, though not this host";
+  return new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
+    hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
+  });
 }

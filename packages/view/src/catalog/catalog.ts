@@ -37,6 +37,7 @@ export interface CatalogOptions {
 }
 
 interface Region {
+  /** Reads an app's state (`part`) from the cache (`mirror`) of the connection to the region (`link`). */
   readonly reader: RegionReader;
   /** Decides whether the region's machines are listed. */
   readonly listing: RegionListing;
@@ -61,7 +62,7 @@ export class Catalog {
   readonly #names = new AppNames();
   readonly #listeners = new Set<(app: string) => void>();
   #cancelCheck: Cancel | undefined;
-  #machineCount = 0;
+  #totalMachines = 0;
   #version: number;
 
   constructor(options: CatalogOptions) {
@@ -129,8 +130,10 @@ export class Catalog {
 
   /**
    * The app's machines, sorted by region and id because Traefik pairs two responses by position. With `region`, health
-   * is evaluated as if there were no other regions. `isAccepted` says which rows the caller will keep. Only those can
-   * take over the traffic of an unconfirmed worker, whose rows may be outdated.
+   * is evaluated as if there were no other regions.
+   *
+   * `isAccepted` matters only if a worker's rows may be outdated ("unconfirmed"). That worker's machines lose their
+   * traffic only to machines that the caller accepts, such as those with a requested tag.
    */
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     const appEntry = this.#apps.get(app);
@@ -144,10 +147,9 @@ export class Catalog {
       listMachines(byRegion, this.#options.rules, region, isAccepted)
         .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
-    // Only the unfiltered list is cached. `isAccepted` has no effect unless a worker is unconfirmed, so that list
-    // usually serves such callers too.
-    if (region !== undefined) return list();
-    if (isAccepted !== undefined && hasUnconfirmed(byRegion)) return list();
+    // Only the list that all callers share is cached.
+    const isSpecificToCaller = region !== undefined || (isAccepted !== undefined && hasUnconfirmed(byRegion));
+    if (isSpecificToCaller) return list();
     appEntry.machines ??= list();
     return appEntry.machines;
   }
@@ -174,7 +176,7 @@ export class Catalog {
     let oldestMs = 0;
     for (const { reader, sizes } of this.#regions.values()) {
       const isRelevant = app === undefined ? sizes.size > 0 : sizes.has(app);
-      if (isRelevant) oldestMs = reader.ageMs(app, oldestMs);
+      if (isRelevant) oldestMs = reader.ageMs(app, oldestMs); // Returns at least `oldestMs`.
     }
     return oldestMs;
   }
@@ -234,18 +236,18 @@ export class Catalog {
     const { clock, machinesMax } = this.#options;
     const machines = listing.isListed ? reader.machines(app) : undefined;
     if (machines === undefined) return this.#removeApp(region, app);
-    this.#machineCount += machines.instances.length - (sizes.get(app) ?? 0);
+    this.#totalMachines += machines.instances.length - (sizes.get(app) ?? 0);
     sizes.set(app, machines.instances.length);
     if (machines.leftOut === undefined) truncatedApps.delete(app);
     else truncatedApps.add(app);
     this.#publishChange(app, "present");
-    if (this.#machineCount > machinesMax) listing.refuse(clock.monotonicMs());
+    if (this.#totalMachines > machinesMax) listing.refuse(clock.monotonicMs());
   }
 
   #removeApp({ sizes, truncatedApps }: Region, app: string): void {
     const size = sizes.get(app);
     if (size === undefined) return;
-    this.#machineCount -= size;
+    this.#totalMachines -= size;
     sizes.delete(app);
     truncatedApps.delete(app);
     const runsElsewhere = [...this.#regions.values()].some((other) => other.sizes.has(app));

@@ -77,13 +77,16 @@ export class RegionAsker {
   /** The region's cached state, if it has whole rows, is still being updated, and is recent enough for the plan. */
   cachedAnswer({ app, keptMaxMs: cacheAgeMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
-    const entry = link.mirror.get(app);
+    const cache = link.mirror;
+    const entry = cache.get(app);
     const nowMs = this.#options.clock.monotonicMs();
     if (entry?.part === undefined) return undefined;
     const lacksColumns = entry.part.short === true;
     const predatesRestore = entry.part.generation < generation;
-    if (lacksColumns || predatesRestore || link.whyStale(entry, nowMs) !== undefined) return undefined;
-    const ageMs = link.mirror.ageMs(entry, nowMs);
+    if (lacksColumns || predatesRestore) return undefined;
+    const isStillUpdated = link.whyStale(entry, nowMs) === undefined;
+    if (!isStillUpdated) return undefined;
+    const ageMs = cache.ageMs(entry, nowMs);
     return ageMs <= cacheAgeMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
   }
 
@@ -110,7 +113,7 @@ export class RegionAsker {
 
   #toAnswer(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
     if (result.api === undefined) return this.#unreachableAnswer(plan, ask, result.failure);
-    const { reply, isUnsent, waited, staleMs, arrivedMs = nowMs } = result;
+    const { reply, isUnsent, waited: ownsAwaitedWrite, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
     if (reply?.part === undefined) {
       const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
       return this.#unreachableAnswer(plan, ask, reply?.failure ?? whyNoState);
@@ -118,11 +121,13 @@ export class RegionAsker {
     // A state from before the region's last restore does not count as an answer.
     const replacedReason = whyReplaced(ask, reply.part);
     if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
-    // The region has just responded, so the link adds no age. `staleMs` is how far the responding replica is behind.
-    const ages = { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs };
-    return answerOf(ask.region, partFor("rows", reply.part), ages, waited);
+    // An answer states how outdated it may be. The region has just responded, so the link adds nothing to that.
+    const ages = { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs: replicaLagMs };
+    // The client expects whole rows, so `partFor` flags the state if its rows are incomplete.
+    return answerOf(ask.region, partFor("rows", reply.part), ages, ownsAwaitedWrite);
   }
 
+  /** Includes the region's last known machines, unless they are older than `silentKeepMs`. */
   #unreachableAnswer({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
     const { clock, config, links } = this.#options;
     const link = links.find(ask.region);

@@ -1,0 +1,84 @@
+/**
+ * Reads a source database's schema history and user rows for `copyTables`, and encodes them as replication would.
+ *
+ * Data that users cannot see is included. A table or column is _hidden_ if it was removed from the schema, and
+ * _unknown_ if the source received data for it although its schema lacks it.
+ */
+import type { Hlc, SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { readPages, schemaAt, type Select } from "./copy-source.js";
+import type { RowChange } from "./rows/body-codec.js";
+import { encodeKey } from "./rows/row-codec.js";
+import { encodeState } from "./rows/state-codec.js";
+import { UnknownColumns } from "./rows/unknown-columns.js";
+import { isReserved } from "./sql/reserved.js";
+import { quoteName } from "./sql/tokens.js";
+import { tablesOf } from "./tables/hidden.js";
+import { createEngineTables, EPOCH_COLUMN, HLC_COLUMN, type Table } from "./tables/layout.js";
+import { parseSchema } from "./tables/schema.js";
+import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
+
+/**
+ * Yields the rows one page at a time, without those of the tables in `except`. `scratch` must be an empty database.
+ * Deletions come last, so that a row which is deleted during the copy stays deleted.
+ */
+export async function* readRowsToCopy(
+  select: Select,
+  except: readonly string[],
+  scratch: Database,
+): AsyncGenerator<RowChange[]> {
+  const isWanted = (table: string): boolean => !isReserved(table) && !except.includes(table);
+  await fillScratch(select, scratch);
+  const unknown = new UnknownColumns(scratch);
+  for (const table of tablesOf(scratch, parseSchema(await schemaAt(select)))) {
+    const isSchemaHistory = table.name === SCHEMAS_TABLE_NAME;
+    if (!isSchemaHistory && !isWanted(table.name)) continue;
+    const columns = [EPOCH_COLUMN, HLC_COLUMN, ...table.values.map(({ column }) => quoteName(column))];
+    const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
+    for await (const page of readPages(select, source)) {
+      const rows = page.map((values) => encodeRow(table, values, scratch, unknown));
+      // Schema versions are applied one by one, so that the tables and columns which a version hid become hidden in the
+      // copy too, and can still be dropped.
+      yield* isSchemaHistory ? rows.map((row) => [row]) : [rows];
+    }
+  }
+  // Rows of unknown tables (`_patina_aside`) and deletions are already stored in encoded form.
+  const where = `tbl NOT IN (${except.map((name) => `'${name}'`).join()})`;
+  const encodedSources = [
+    { from: "_patina_aside", columns: ["epoch", "hlc", "state"] },
+    { from: "_patina_tombstones", columns: ["epoch", "hlc", "NULL"] }, // A deletion is a row without a state.
+  ];
+  for (const { from, columns } of encodedSources) {
+    for await (const page of readPages(select, { from, key: ["tbl", "key"], columns, where }))
+      yield page.map(wrapEncodedRow).filter(({ table }) => isWanted(table));
+  }
+}
+
+/**
+ * Copies what is needed to encode complete rows into the scratch database: the definitions of hidden tables
+ * and columns, and the values of unknown columns.
+ */
+async function fillScratch(select: Select, scratch: Database): Promise<void> {
+  createEngineTables(scratch);
+  const hiddenDefinitions = { from: "_patina_hidden", key: ["tbl", "name"], columns: ["definition"] };
+  const unknownValues = { from: "_patina_extras", key: ["tbl", "key"], columns: ["state"] };
+  for (const source of [hiddenDefinitions, unknownValues]) {
+    const insert = scratch.prepare(`INSERT INTO ${source.from} VALUES (?, ?, ?)`);
+    for await (const page of readPages(select, source)) {
+      for (const row of page) insert.run(row);
+    }
+  }
+}
+
+/** Encodes a row that was selected as its key columns, its timestamp, and then its other columns. */
+function encodeRow(table: Table, values: readonly SqlValue[], scratch: Database, unknown: UnknownColumns): RowChange {
+  const key = encodeKey(values.slice(0, table.key.length));
+  const [epoch, hlc, ...columnValues] = values.slice(table.key.length);
+  const state = encodeState(table, columnValues, unknown.read(scratch, table.name, key));
+  return { table: table.name, key, epoch: Number(epoch), hlc: hlc as Hlc, state };
+}
+
+function wrapEncodedRow([table, key, epoch, hlc, state]: readonly SqlValue[]): RowChange {
+  const stamp = { epoch: Number(epoch), hlc: hlc as Hlc };
+  return { table: String(table), key: key as Uint8Array, ...stamp, state: (state as Uint8Array | null) ?? undefined };
+}

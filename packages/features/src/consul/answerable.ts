@@ -1,0 +1,46 @@
+/**
+ * Rejects a Consul request with status 500 if the catalog (the agent's in-memory list of machines) knows too little to
+ * respond. Clients keep their last list after that status, whereas an empty list would make them drop all servers.
+ */
+import { ConsulError } from "@patina/consul-protocol";
+import type { Catalog } from "@patina/view";
+import type { Query } from "./query.js";
+
+interface Sources {
+  readonly catalog: Catalog;
+  /** Whether the global index, which maps apps to regions, lists the app in this region. */
+  readonly mayHave: (region: string, app: string) => boolean;
+}
+
+/** Consul's datacenter (`dc`) is a region. If `dc` or `app` is undefined, the request covers all regions or apps. */
+export function assertAnswerable(sources: Sources, { dc, filter, key }: Query, app: string | undefined): void {
+  const { catalog } = sources;
+  const regions = catalog.regions();
+  const hasRequestedRegion = dc === undefined ? regions.length > 0 : regions.includes(dc);
+  if (!hasRequestedRegion) throw new ConsulError(500, "No path to datacenter");
+  // The catalog omits long values from the rows of an oversized app, so a filter on `Meta` could give a wrong result.
+  // The cache key is searched because it contains the filter's text.
+  const filtersOnMeta = filter !== undefined && key.includes("Meta");
+  if (app !== undefined && filtersOnMeta && catalog.isShortened(app, dc))
+    throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
+  const areAllRegionsLoaded = catalog.regions("known").length === regions.length;
+  if (!areAllRegionsLoaded) assertNoRegionMissing(sources, dc, app);
+}
+
+/** An unreachable region is an error only if there is nothing else to return, so that it does not hide the others. */
+function assertNoRegionMissing(sources: Sources, dc: string | undefined, app: string | undefined): void {
+  const { catalog, mayHave } = sources;
+  const isRelevant = (region: string): boolean => {
+    if (dc !== undefined && dc !== region) return false;
+    return app === undefined || mayHave(region, app);
+  };
+  // A region that is still loading is no obstacle once the requested app has arrived from it.
+  const loading = catalog.regions("loading").filter((region) => isRelevant(region) && !catalog.hasArrived(region, app));
+  // A region is `unknown` if it failed while loading, `known` once loaded, and `lost` after a long outage.
+  const down = catalog.regions("unknown", "lost").filter(isRelevant);
+  const isEmpty = (): boolean =>
+    app === undefined ? !catalog.regions("known").some(isRelevant) : catalog.machines(app, dc).length === 0;
+  if (loading.length > 0 || (down.length > 0 && isEmpty())) {
+    throw new ConsulError(500, `The machines of ${[...loading, ...down].join(", ")} are not known: try again`);
+  }
+}

@@ -9,9 +9,9 @@
  *   after one step   "gone to fra"                 unchanged
  *   after two steps  unchanged                     new row, "here, from iad" (closed)
  *
- * A "place" is one region's row and note for the machine's id. A step of the kind `stay` writes only the note.
+ * A "place" is one region's row and note for the machine's id.
  */
-import { homeOf, isOpenHere as isOpenArrival } from "@patina/endpoints";
+import { homeOf, isOpenHere as isOpenArrival, type MoveNote } from "@patina/endpoints";
 import { firstRegionOf, lacksGoneNote, planGoneNote } from "./gone-note.js";
 import type { MachineAt } from "./in-region.js";
 import {
@@ -35,12 +35,17 @@ import type { Survey } from "./survey.js";
 export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== arrival);
   const oldRowPlace = others.find((place) => hasRowOfSameMachine(place, arrival));
+
+  // Two kinds of conflict must be resolved before any row is deleted.
   if (oldRowPlace !== undefined && wasNewRowDeletedDuringMove(arrival)) return keepOldRow(survey, arrival, oldRowPlace);
   if (survey.notes.some((other) => isRivalMove(other, arrival))) return overruleRivalMove(survey, arrival);
-  if (oldRowPlace !== undefined) return planGoneNote(arrival, oldRowPlace, { deletesRow: true });
 
+  // The first step: iad notes "gone to fra", and deletes its old row if it still has one.
+  if (oldRowPlace !== undefined) return planGoneNote(arrival, oldRowPlace, { deletesRow: true });
   const withoutGoneNote = others.find((place) => lacksGoneNote(survey, place, arrival));
   if (withoutGoneNote !== undefined) return planGoneNote(arrival, withoutGoneNote, { deletesRow: false });
+
+  // The second step: fra closes the move, unless a new machine that reuses the id needs a note first.
   const hidden = others.find((place) => hasHiddenNewMachine(place, arrival));
   if (hidden !== undefined) return revealNewMachine(survey, arrival, hidden);
   return closeMove(survey, arrival);
@@ -55,6 +60,7 @@ function wasNewRowDeletedDuringMove(arrival: NotedAt): boolean {
 
 /** fra's row has been deleted, so iad's old row may be the machine's only one, and must not be deleted too. */
 function keepOldRow(survey: Survey, arrival: NotedAt, oldRowPlace: MachineAt): Settling {
+  // In this step, iad notes "here, from fra" with a higher number, as if the machine had come back.
   const revival = keepMachineAt(survey, arrival, oldRowPlace, arrival.region);
   // The machine may have come to iad in an earlier move. If both moves are open, lookups already return iad's row.
   const isOldRowListed = hasNote(oldRowPlace) && isOpenArrival(oldRowPlace) && isOpenArrival(arrival);
@@ -90,13 +96,19 @@ function hasHiddenNewMachine(place: MachineAt, arrival: NotedAt): boolean {
 /** Gives the new machine a note of its own. If the moved machine still exists, an operator must choose between them. */
 function revealNewMachine(survey: Survey, arrival: NotedAt, hidden: MachineAt): Settling {
   if (hasRowOfItsNote(arrival)) return { kind: "ambiguous", regions: [hidden.region, arrival.region] };
-  const note = firstNote(hidden, survey.nextNumber, "here", hidden.region);
-  return step({ ...stepAt(hidden, hidden.app), kind: "stay", note });
+  const fromRegion = hidden.region; // The new machine has never moved, so iad notes "here, from iad".
+  const note = firstNote(hidden, survey.nextNumber, "here", fromRegion);
+  return planNoteOnly(hidden, hidden.app, note);
 }
 
 function closeMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const { open, ...closedNote } = arrival.note;
   if (open !== true) return undefined;
   if (!survey.isWhole) return { kind: "unread" }; // A region that has not answered may still have an old row.
-  return step({ ...stepAt(arrival, appOfNote(arrival)), kind: "stay", note: closedNote });
+  return planNoteOnly(arrival, appOfNote(arrival), closedNote);
+}
+
+/** Plans a step that writes the place's note, and leaves its row as it is. */
+function planNoteOnly(place: MachineAt, app: string | undefined, note: MoveNote): Settling {
+  return step({ ...stepAt(place, app), kind: "stay", note });
 }

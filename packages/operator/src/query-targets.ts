@@ -29,24 +29,31 @@ export interface QueryTargets {
   readonly partialViewError?: AppError;
 }
 
-/**
- * Returns the best available agents, which may know only one region. A fleet without known routers counts as standalone
- * only if its workers confirm that now, because a file or a cached result may predate its routers.
- */
+/** Returns the best available agents, which may know only one region. */
 export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
   // An entry agent is the one at the other end of a tunnel or local socket, and may be the only one within reach.
   const entryAgent = entryAgentOf(fleet);
-  if (fleet.global.length > 0) {
-    if (entryAgent === undefined || entryAgent.cluster === GLOBAL_CLUSTER) return routersIn(fleet);
-    return {
-      kind: "workers",
-      agents: [entryAgent],
-      what: "the fleet",
-      partialViewError: outOfReach(entryAgent, "the global tier"),
-    };
-  }
+  if (fleet.global.length > 0) return targetsWithRouters(fleet, entryAgent);
   const workers = entryAgent === undefined ? Object.values(fleet.regions).flat() : [entryAgent];
-  const setups = await setupsOf(workers);
+  return targetsWithoutRouters(fleet, workers, await setupsOf(workers));
+}
+
+/** Chooses the routers, unless the command reaches the fleet through a worker. */
+function targetsWithRouters(fleet: Fleet, entryAgent: ReturnType<typeof entryAgentOf>): QueryTargets {
+  if (entryAgent === undefined || entryAgent.cluster === GLOBAL_CLUSTER) return routersIn(fleet);
+  const partialViewError = outOfReach(entryAgent, "the global tier");
+  return { kind: "workers", agents: [entryAgent], what: "the fleet", partialViewError };
+}
+
+/**
+ * Chooses workers. The fleet counts as standalone only if the `setups` that they have just reported confirm it, because
+ * a file or a cached result may predate the fleet's routers.
+ */
+function targetsWithoutRouters(
+  fleet: Fleet,
+  workers: readonly FleetAgent[],
+  setups: readonly WorkerSetup[],
+): QueryTargets {
   // Put the workers that have responded first, beginning with those that are ready.
   const respondingWorkers = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
   const chosen = { agents: [...new Set([...respondingWorkers, ...workers])], what: "the fleet" };
@@ -64,13 +71,14 @@ export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
 export async function wholeFleetTargets(fleet: Fleet): Promise<QueryTargets> {
   // A caller that needs a tunnel to a worker may still reach the routers directly.
   const targets = fleet.global.length > 0 ? routersIn(fleet) : await bestQueryTargets(fleet);
+  if (targets.kind === "routers" || targets.kind === "standalone") return targets;
   if (targets.partialViewError !== undefined) throw targets.partialViewError;
-  if (targets.kind !== "workers") return targets;
-  // No worker reported its setup, so retry to get an error with the cause. A denied request is tolerated: a `discover`
-  // token cannot read the setup, and workers do this check themselves on the routes that such a token can use.
+
+  // It is unknown whether the fleet is standalone, as no worker reported its setup. Ask again to learn the cause.
   const agent = await findAgent(targets.agents, targets.what);
   const setup = await agent.call(API.getFleet).catch(asAppError);
   if (setup instanceof AppError) {
+    // A `discover` token cannot read the setup. On the routes that it can use, workers do this check themselves.
     if (isDenied(setup)) return targets;
     throw setup;
   }

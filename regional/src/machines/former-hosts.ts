@@ -71,21 +71,17 @@ export class FormerHosts {
     return machines;
   }
 
-  /**
-   * The rows that `workers resume --adopt` takes over: former hosts' rows without traffic, unless an automatic removal
-   * is about to delete them. The rows of the host just before the present one are taken even then, because it may have
-   * been removed automatically while it was being re-imaged.
-   */
+  /** The former hosts' rows that `workers resume --adopt` gives to the present host. */
   adoptable(worker: string): WorkerRow[] {
     const hosts = this.#daemon.database.workerRows.hosts(worker);
-    // The holder at the time `Infinity` is the name's latest one.
-    const previous = previousHolder(hosts)?.nodes ?? [];
-    const present = holderAt(hosts, Infinity)?.nodes ?? [];
-    const isFromHost = (row: WorkerRow, host: readonly string[]): boolean =>
-      row.nodes.some((node) => host.includes(node));
+    const previousHost = previousHolder(hosts)?.nodes ?? [];
+    const presentHost = holderAt(hosts, Infinity)?.nodes ?? []; // The last host that has taken the name.
+    const isFrom = (row: WorkerRow, host: readonly string[]): boolean => row.nodes.some((node) => host.includes(node));
     return this.#rowsWithoutTraffic(worker).filter((row) => {
-      if (isFromHost(row, present)) return false;
-      return isFromHost(row, previous) || !this.#awaitsAutoDeletion(worker, row);
+      if (isFrom(row, presentHost)) return false;
+      // The previous host's rows always qualify, as it may have been removed automatically while being re-imaged.
+      if (isFrom(row, previousHost)) return true;
+      return !this.#awaitsAutoDeletion(worker, row);
     });
   }
 
@@ -107,12 +103,11 @@ export class FormerHosts {
     return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
   }
 
-  /**
-   * Whether an automatic removal is going to delete the row. If another worker wrote the row, it may belong to any host
-   * that had taken the name by then (`claimants`), so all those hosts must have been removed too.
-   */
+  /** Whether the row's host has been removed automatically, so that the row is going to be deleted. */
   #awaitsAutoDeletion(worker: string, { nodes, claimants }: WorkerRow): boolean {
     const administrativeState = this.#daemon.database.orders.of(worker);
+    // If iad-1 wrote a row for iad-2, the machine may be on any host that had been called iad-2 by then. These hosts
+    // are the row's `claimants`, and all of them must have been removed too.
     return areAutoRemoved(administrativeState, nodes) && areAllRemoved(administrativeState, claimants);
   }
 

@@ -25,8 +25,6 @@ const MACHINES_MAX = 500;
 /** The list of hosts is limited, because a name that an autoscaling group reuses can have had very many. */
 const HOSTS_MAX = 10;
 const TIMEOUT_MS = 1000;
-/** Less than any real duration, so that `Math.max` prefers a known one. */
-const UNKNOWN_MS = -1;
 
 export function addWorkerReportRoute(app: Hono, parts: Parts): void {
   serve(app, API.getWorkerReport, async (c) => {
@@ -48,18 +46,18 @@ async function hostsOf(
   const { monotonicMs } = daemon.now();
   const agents = workers.agentsOf(worker).filter(({ isFormerName }) => isFormerName !== true);
   const hosts = agents.map(({ node, departure }) => {
-    const absence = workers.absenceOf(node);
-    const observedAbsenceMs = absence === undefined ? UNKNOWN_MS : monotonicMs - absence.sinceMs;
-    const recordedAbsenceMs = departure?.agoMs ?? UNKNOWN_MS;
-    const absentMs = Math.max(recordedAbsenceMs, observedAbsenceMs);
-    // How long the host has been up or absent.
-    const forMs = node === reachableNode ? (agentStatus.upMs ?? UNKNOWN_MS) : absentMs;
+    const absentMs = absenceMs(workers.absenceOf(node)?.sinceMs, departure?.agoMs, monotonicMs);
+    // `forMs` is how long the host has been up or absent.
+    const { forMs, version } =
+      node === reachableNode
+        ? { forMs: agentStatus.upMs, version: agentStatus.readiness?.version }
+        : { forMs: absentMs, version: undefined };
     return {
       node,
       state: workers.stateOf(node),
-      forMs: forMs < 0 ? null : Math.round(forMs),
+      forMs: forMs === undefined ? null : Math.round(forMs),
       api: apis.get(node) ?? null,
-      version: (node === reachableNode ? agentStatus.readiness?.version : undefined) ?? null,
+      version: version ?? null,
     };
   });
   // The reachable host comes first, followed by the hosts that went away most recently.
@@ -70,6 +68,17 @@ async function hostsOf(
     reasons: agentStatus.readiness?.reasons ?? [],
     findings: reportedIn(agentStatus.readiness ?? {}).map(({ name, severity, text }) => ({ name, severity, text })),
   };
+}
+
+/** The longer of the absence that this agent has observed and the recorded one. Undefined if neither is known. */
+function absenceMs(
+  observedSinceMs: number | undefined,
+  recordedMs: number | undefined,
+  nowMs: number,
+): number | undefined {
+  const observedMs = observedSinceMs === undefined ? undefined : nowMs - observedSinceMs;
+  const known = [observedMs, recordedMs].filter((ms): ms is number => ms !== undefined && ms >= 0);
+  return known.length === 0 ? undefined : Math.max(...known);
 }
 
 async function fetchAgentStatus(api: string | undefined) {
@@ -91,10 +100,12 @@ function machinesOf(
 ): Pick<Report, "machines" | "leftOut"> {
   const { found, leftOut } = machinesOn(database, worker, MACHINES_MAX);
   const instances = found.map(({ row }) => row);
+  // A machine's health also depends on its host, and on what is `out` of service. The region's name plays no part.
   const { hosts, out } = workers.availability.about(instances, workerColumns(database));
   const region = { region: "", instances, hosts, ...(out && { out }) };
   const machines = found.map(({ app, row }) => {
     const address = row[rules.addressColumn];
+    // This is `passing`, the cause of a failure, or `idle` for a machine that is not meant to serve.
     const standing = troubleOf(region, row, rules) ?? "idle";
     return { id: machineIdOf(row, rules), app, address: typeof address === "string" ? address : "", standing };
   });

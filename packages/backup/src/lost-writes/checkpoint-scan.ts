@@ -6,8 +6,8 @@
  * 2. `withMissingWrites`, to select the checkpoints that matter,
  * 3. `markScanned`, once everything has succeeded. After a failure, the next scan thus covers the same checkpoints.
  *
- * A member announces each checkpoint that it takes by writing a note to the replicated database. The scan uses these
- * announcements to read fewer manifests.
+ * A member announces each checkpoint that it takes by writing a note to the replicated database. The watch calls
+ * `skipAnnounced` every few seconds, so that later scans need not read those checkpoints' manifests.
  */
 import { authoritiesOf, includes, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
@@ -50,11 +50,15 @@ export class CheckpointScan {
   async readNewManifests(nowMs: number): Promise<readonly Manifest[]> {
     const { objects, database } = this.#options;
     const { cluster } = database;
-    // Search from shortly before the previous scan, but not before the newest checkpoint that was known at startup.
-    const newestAtStartMs = newestAnnouncedMs(this.#atStart.notes, cluster.generation, nowMs);
-    const previousScanMs = Math.min(this.times.lastMs, nowMs);
-    const sinceMs = Math.max(newestAtStartMs, previousScanMs - OVERLAP_MS);
+    const sinceMs = this.#scanSinceMs(cluster.generation, nowMs);
     return readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#skippedIds });
+  }
+
+  /** A scan begins shortly before the previous one, but never before the newest checkpoint known at startup. */
+  #scanSinceMs(generation: number, nowMs: number): number {
+    const newestAtStartMs = newestAnnouncedMs(this.#atStart.notes, generation, nowMs);
+    const previousScanMs = Math.min(this.times.lastMs, nowMs); // The clock may have been set back.
+    return Math.max(newestAtStartMs, previousScanMs - OVERLAP_MS);
   }
 
   /**
@@ -65,14 +69,11 @@ export class CheckpointScan {
     const { objects, database } = this.#options;
     const aheadOfAgent = manifests.filter((manifest) => !holdsWrites(database, manifest));
     if (aheadOfAgent.length === 0) return [];
-    // A restore rejects checkpoints from a revoked host or a replaced (`ended`) CA, and those with future timestamps.
-    // `hasMembers: false` compares timestamps with the present, rather than with the checkpoint's own time.
-    const whyRejected = rejectionCheck({
-      clock: { nowMs, behindMs: 0 },
-      hasMembers: false,
-      revoked: revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name),
-      ended: (await authoritiesOf(objects, database.cluster.name)).ended,
-    });
+    const revokedHosts = revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name);
+    const replacedCas = (await authoritiesOf(objects, database.cluster.name)).ended;
+    // With these settings, a checkpoint may contain any timestamp up to `nowMs`.
+    const noFutureTimestamps = { clock: { nowMs, behindMs: 0 }, hasMembers: false };
+    const whyRejected = rejectionCheck({ ...noFutureTimestamps, revoked: revokedHosts, ended: replacedCas });
     const trusted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
     return this.#withDifferentRows(trusted);
   }

@@ -3,7 +3,7 @@
  *
  * 1. Download the first branch, which is a full checkpoint and its deltas, and turn it into a database file (`image`).
  * 2. Merge any other branches, such as the checkpoints from the other side of a network partition.
- * 3. Carry over from the old directory what a restore must not undo.
+ * 3. Carry over from the old directory what a restore must not undo, and save the rows that it loses to a file.
  * 4. Rename ("quarantine") the old directory, for example to `node.replaced-by-generation-3`, and move the new one in.
  *
  * A generation is the numbered period between two restores by an operator. A starting agent gets here through
@@ -59,7 +59,7 @@ export interface BeginFrom extends Pick<StartOptions, "nodeDir" | "say" | "onRes
  * directory, if there was one; its `salvage.ndjson` has the rows that the checkpoint lacks.
  */
 export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
-  const { objects, nodeDir, branches, opened, fence, say, onProgress } = begin;
+  const { objects, nodeDir, branches, opened, say, onProgress } = begin;
   const [chain] = branches;
   const newest = tipOf(chain);
   const generation = opened?.generation ?? newest.generation;
@@ -76,7 +76,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
     prepare: async (image, deltas) => {
       await buildDatabase(begin, image, deltas);
       await carryOver(begin, image);
-      if (fence !== undefined) salvageInto(nodeDir, fence, say, image);
+      saveLostRows(begin, image);
     },
     ...(onProgress === undefined ? {} : { onProgress }),
   });
@@ -87,17 +87,19 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
 
 /** Steps 1 and 2, after the download. */
 async function buildDatabase(begin: BeginFrom, image: string, deltas: readonly FetchedDelta[]): Promise<void> {
-  const { objects, branches, opened, guard, say } = begin;
+  const { objects, branches, opened, guard: search, say } = begin;
   adoptChain(image, branches[0], deltas, opened); // Applies the deltas to the full checkpoint, and verifies the result.
   const temporaryRestore = { objects, prefix: `${image}.branch-` };
-  await mergeBranches(image, branches, temporaryRestore, guard);
-  // A rejected checkpoint, such as a revoked host's, may have other members' writes. Merge those.
-  if (guard !== undefined) await mergeRelayed(image, guard, temporaryRestore);
-  // The rest goes to files, both for the checkpoints that this agent rejected and for those that the operator's
-  // restore command rejected and listed in its record.
-  const rejectedHere = begin.refused ?? guard?.refusedIds ?? [];
-  const rejectedByOperatorsRestore = opened?.refused ?? [];
-  await salvageRefused(objects, image, [...rejectedHere, ...rejectedByOperatorsRestore], say);
+  await mergeBranches(image, branches, temporaryRestore, search);
+  // A rejected checkpoint may also have other members' writes. Merge those, and save its remaining rows to files.
+  if (search !== undefined) await mergeRelayed(image, search, temporaryRestore);
+  await salvageRefused(objects, image, rejectedCheckpointIds(begin), say);
+}
+
+function rejectedCheckpointIds({ refused, guard: search, opened: generationRecord }: BeginFrom): string[] {
+  const byThisAgent = refused ?? search?.refusedIds ?? [];
+  const byRestoreCommand = generationRecord?.refused ?? [];
+  return [...byThisAgent, ...byRestoreCommand];
 }
 
 /** Step 3. Revoked tokens stay revoked, and the node keeps its rows and files. */
@@ -109,6 +111,10 @@ async function carryOver({ objects, nodeDir, say }: BeginFrom, image: string): P
   // If the region removed this worker automatically while it was away, the checkpoint lacks the worker's rows.
   keepOwnRows(nodeDir, image, say);
   await keepOwnFiles(nodeDir, dirname(image));
+}
+
+function saveLostRows({ nodeDir, fence: sinceCheckpoint, say }: BeginFrom, image: string): void {
+  if (sinceCheckpoint !== undefined) salvageInto(nodeDir, sinceCheckpoint, say, image);
 }
 
 async function keepOwnFiles(from: string, to: string): Promise<void> {

@@ -3,11 +3,8 @@
  * if an operator's restore has opened a newer generation (the numbered period between two such restores). A lost node,
  * a lost region and a rolled-back region therefore all recover by simply starting their agents.
  *
- * Each attempt asks the object store for the current generation, and restores it if necessary. If the store fails:
- *
- * 1. An empty node starts in the generation of its running seeds, and copies their data.
- * 2. A node that does not have to restore starts with what it has.
- * 3. Any other node retries indefinitely, because it cannot tell a lost region from a new one.
+ * Each attempt asks the object store for the current generation, and restores it if necessary (`startWithStore`). If
+ * the store fails, `startWithoutStore` decides whether the node starts anyway, or waits for the next attempt.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -73,10 +70,7 @@ class StartingNode {
   readonly #isEmpty: boolean;
   /** Whether the previous process exited because it learned that the cluster was restored. */
   readonly #expectsNewGeneration: boolean;
-  /**
-   * True from the outset for an empty node that is configured to start from a checkpoint (`bootstrap`). For any other
-   * node, it becomes true once the store has named a generation to restore, and stays true if that restore fails.
-   */
+  /** Whether the node is known to need a checkpoint, and so must not start with what it has. */
   #mustRestore: boolean;
   /** The generation that the latest attempt tried to restore. */
   #generationInStore = FIRST_GENERATION;
@@ -86,7 +80,7 @@ class StartingNode {
     this.#objects = objects;
     this.#localGeneration = generationIn(start.databasePath ?? join(start.nodeDir, DATABASE_FILE));
     this.#isEmpty = this.#localGeneration === undefined;
-    this.#mustRestore = this.#isEmpty && start.bootstrap;
+    this.#mustRestore = this.#isEmpty && start.bootstrap; // `bootstrap` tells an empty node to use a checkpoint.
     this.#expectsNewGeneration = takeGenerationOverMarker(start.nodeDir);
   }
 
@@ -112,6 +106,7 @@ class StartingNode {
       const seedGeneration = await seedGenerationIfStoreEmpty(start, objects);
       if (seedGeneration !== undefined) return seedGeneration;
     }
+    // Remember the store's response for `startWithoutStore`, in case the restore below fails.
     this.#mustRestore = true;
     this.#generationInStore = toRestore.generation;
     if (localGeneration === undefined) await restoreEmptyNode(start, objects, toRestore);
@@ -121,20 +116,23 @@ class StartingNode {
 
   /** How long to wait for the store to name the current generation. Undefined means no limit. */
   #storeTimeoutMs(isFirstAttempt: boolean): number | undefined {
-    const { generationAtSeeds, lookWithinMs: startWithLocalDataAfterMs } = this.#start;
-    const hasSeedsToAsk = generationAtSeeds !== undefined;
-    if (this.#mustRestore && isFirstAttempt && hasSeedsToAsk) return ASK_SEEDS_AFTER_MS;
+    if (this.#mustRestore) {
+      const hasSeedsToAsk = this.#start.generationAtSeeds !== undefined;
+      return isFirstAttempt && hasSeedsToAsk ? ASK_SEEDS_AFTER_MS : undefined;
+    }
     // A node without current data waits, because it would otherwise miss a restore whenever the store is slow.
-    const lacksCurrentData = this.#mustRestore || this.#isEmpty || this.#expectsNewGeneration;
-    return lacksCurrentData ? undefined : startWithLocalDataAfterMs;
+    if (this.#isEmpty || this.#expectsNewGeneration) return undefined;
+    return this.#start.lookWithinMs;
   }
 
   /** Returns the generation in which the node starts although the store has failed. */
   async startWithoutStore(error: AppError): Promise<number | "must-wait"> {
-    // A seed may have missed an operator's restore. Following it is acceptable, because the store will later reveal the
-    // newer generation. But if the fleet has moved to another store, this one never will, so the node waits.
-    const needsMovedStore = this.#mustRestore && error.code === "object-store-moved";
-    if (this.#isEmpty && !needsMovedStore) {
+    // A seed may have missed an operator's restore, which only the store can reveal later. If the fleet has moved to
+    // another store, this one never will, so the seeds are no substitute for a restore.
+    if (this.#mustRestore && error.code === "object-store-moved") return "must-wait";
+
+    // An empty node starts in the generation of its running seeds, and copies their data.
+    if (this.#isEmpty) {
       const seedGeneration = await this.#start.generationAtSeeds?.();
       // Never follow the seeds into an older generation than the store has already reported.
       if (seedGeneration !== undefined && seedGeneration >= this.#generationInStore) {
@@ -142,7 +140,10 @@ class StartingNode {
         return seedGeneration;
       }
     }
+    // The node retries indefinitely, because without the store it cannot tell a lost region from a new one.
     if (this.#mustRestore) return "must-wait";
+
+    // Any other node starts with what it has.
     const generation = this.#localGeneration ?? FIRST_GENERATION;
     this.#reportStartWithoutStore(generation, error);
     return generation;

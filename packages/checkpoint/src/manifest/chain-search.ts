@@ -1,7 +1,7 @@
 /**
  * Searches for the most complete checkpoints that can be restored when some may be damaged. A chain is a base (a full
- * checkpoint) and the deltas that follow it, and its last checkpoint is its tip. Each restore starts a new numbered
- * generation of the cluster, from a specially prepared initial checkpoint.
+ * checkpoint) and the deltas that follow it, and its last checkpoint is its tip. Checkpoints belong to a generation,
+ * the numbered period between two restores.
  *
  * Only an actual restore shows whether a chain is intact, so a restoring agent or command uses the search in a loop:
  *
@@ -75,8 +75,9 @@ export class ChainSearch {
     const candidates = await historyUpTo(objects, cluster, listed.toReversed(), newest);
     const search = new ChainSearch(objects, cluster, candidates);
     // The newest checkpoint in the listing is not really the latest if later ones have been deleted from the store.
-    const generation = partsOfId(newest)?.generation ?? INITIAL_CHECKPOINT_GENERATION;
-    if (which === "latest" && generation !== INITIAL_CHECKPOINT_GENERATION) await search.findVanished(generation);
+    const parts = partsOfId(newest);
+    if (which === "latest" && parts !== undefined && !isWrittenByRestore(parts))
+      await search.findVanished(parts.generation);
     return search;
   }
 
@@ -104,8 +105,8 @@ export class ChainSearch {
   }
 
   /**
-   * Returns the damaged checkpoints because of which a restore of these chains loses writes, and sets `lostTips`. Call
-   * it after the `next` that returned the chains.
+   * Returns the damaged checkpoints that cost this restore some writes. If [base, A, B, C] was cut to [base, A], it
+   * returns B, and sets `lostTips` to C. Call it after the `next` that returned the chains.
    */
   async lossesOf(restored: readonly Chain[]): Promise<Damaged[]> {
     const lostTipIds: string[] = [];
@@ -168,9 +169,9 @@ export class ChainSearch {
     const hasDamage = this.damaged.length > 0;
     if (candidates.kind === "single") return hasDamage ? [] : [candidates.id];
     const usable = hasDamage ? await this.#withoutDamage(candidates.newestFirst) : candidates.newestFirst;
-    // The initial checkpoints of all restores share one generation number, but are not branches of one history.
-    const isNewestInitial = usable[0]?.generation === INITIAL_CHECKPOINT_GENERATION;
-    const compared = isNewestInitial ? usable.slice(0, 1) : usable;
+    // The checkpoints that different restores have written are not branches of one history, so only the newest counts.
+    const [newest] = usable;
+    const compared = newest !== undefined && isWrittenByRestore(newest) ? [newest] : usable;
     return findTips(this.#objects, this.#cluster, compared, async (id) => this.#damage.checkUsable(id));
   }
 
@@ -202,4 +203,9 @@ export class ChainSearch {
     const [first, ...others] = chains;
     return first === undefined ? undefined : [first, ...others];
   }
+}
+
+/** A restore prepares the checkpoint from which the next generation starts. All of these share a reserved number. */
+function isWrittenByRestore({ generation }: { readonly generation: number }): boolean {
+  return generation === INITIAL_CHECKPOINT_GENERATION;
 }

@@ -1,7 +1,7 @@
 /**
  * Declares the API routes for service discovery, which say where an app runs now or ran earlier. A _machine_ is one
  * instance of an app, an _endpoint_ is the address of a machine that may receive traffic, and a _placement_ lists an
- * app's regions with their machines. `route.ts` explains the fields of a declaration.
+ * app's regions with their machines. The comments in the first route explain the fields of a declaration.
  */
 import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
@@ -49,8 +49,8 @@ export const appRoutes = declare({
     at: "GET /v1/apps/:app/placement",
     summary:
       "Resolves where an app runs now. A worker looks in other regions if its own region has no healthy machine.",
-    right: "discover",
-    guestsAt: "global",
+    right: "discover", // The permission that the caller needs.
+    guestsAt: "global", // The agents of this tier also let members of other clusters call the route.
     query: {
       near: NEAR,
       regions: REGIONS,
@@ -60,7 +60,8 @@ export const appRoutes = declare({
       wait_ms: WAIT_MS,
       everywhere: flag("At a worker: looks in all regions."),
     },
-    answer: placement,
+    answer: placement, // The schema of the response. A route that streams NDJSON has `lines` instead.
+    // The statuses in `answers` also come with that response. Its field `result` tells it from an error's body.
     knownBy: "result",
     answers: { 404: "The app runs nowhere.", 503: "No region could answer for the app. Retry later." },
   },
@@ -151,6 +152,7 @@ export const appRoutes = declare({
       }),
     ),
   },
+  // The next two routes share a path. Regional agents serve the first, and routers the second.
   listRegionApps: {
     at: "GET /v1/apps",
     summary: "Lists the apps of this region.",

@@ -9,9 +9,7 @@
  *   present           it keeps its current value
  *   deleted           it is deleted
  *
- * Several kinds can share a table, because the form of a row's key tells its kind. For example, the key `n1/gone` in
- * the members table matches `<node>/gone`, so that row is the `departure` of the node n1. A placeholder that ends in
- * dots may contain slashes. `lifetime` is only documentation. In it, a "generation" lasts until the next restore.
+ * `lifetime` is only documentation. In it, a "generation" lasts until the next restore.
  *
  * The records in the token table are declared in `access-records.ts`.
  */
@@ -45,6 +43,8 @@ export function eventField(name: string): string {
   return `iif(json_valid(db), db ->> '$.${name}', NULL)`;
 }
 
+// Several kinds can share a table, because the form of a row's key tells its kind. For example, a row with `n1/gone` in
+// the column `node` has the form `<node>/gone`. A placeholder that ends in dots may contain slashes.
 const inMembersTable = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
 const inWorkersTable = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
 /** A cancelled order keeps its row, which is marked as inactive. */
@@ -74,6 +74,8 @@ export const MEMBER_RECORDS = {
     restore: "in-same-store",
   },
   /**
+   * A period in which workers or regions were down.
+   *
    * The key begins with `event/` for the sake of version 0.3.0. That release does not count such rows as members,
    * preserves them in a restore, and does not list a key with this many parts as an event.
    */
@@ -95,7 +97,10 @@ export const NAME_RECORDS = {
   formerName: { ...inWorkersTable("<node>/<name...>"), lifetime: "for ever", restore: "as-checkpointed" },
 } as const satisfies Record<string, RecordKind>;
 
-/** Administrative state, with its details in the column `detail`. */
+/**
+ * Administrative state, with its details in the column `detail`. For example, `patina workers drain iad-2` writes a row
+ * with the worker `iad-2` and the kind `drain`, and `patina workers resume iad-2` (a "resume") cancels it.
+ */
 export const ORDER_RECORDS = {
   drain: { ...inOrdersTable("drain"), details: emptyCodec, lifetime: "until a resume or a removal" },
   shutdown: { ...inOrdersTable("shutdown"), details: textCodec, lifetime: "until its host boots, or a successor runs" },

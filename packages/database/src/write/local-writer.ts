@@ -129,22 +129,29 @@ export class LocalWriter {
     return { ok: true, rowsAffected, change, rows: pending.map(changedRow) };
   }
 
-  /** Throws unless this worker may write the row. A claim is a write that takes a row over from its owner. */
+  /** Throws unless this worker may write the row. */
   #authorize(db: Database, row: PendingRow, wallMs: number): PendingRow {
     const { owners, moves, dropped } = this.#parts;
-    const { worker } = owners.self;
-    const { rows: tableRows, key, values, isClaim = false } = row;
-    const isClaimForOtherWorker = isClaim && (tableRows.ownerOf(values) ?? worker) !== worker;
-    const isClaimForThisWorker = isClaim && !isClaimForOtherWorker;
-    const isDeletion = row.state === undefined;
-    const isCreation = row.before === undefined && !isDeletion;
+    const { rows: tableRows, key, values } = row;
+    const claim = claimOf(row, owners.self.worker);
     // A machine that has moved to another region must not be recreated here, unless this worker claims it for itself.
-    const needsMoveCheck = isCreation && !isClaimForThisWorker;
+    const needsMoveCheck = isCreation(row) && claim !== "for-this-worker";
     if (needsMoveCheck) moves.assertHere(tableRows.table.name, key, tableRows.appOf(key, values) ?? "", wallMs);
     const withoutDroppedColumns = dropped.removeFrom(row);
-    if (isClaimForOtherWorker) return claimForOther(owners, db, withoutDroppedColumns);
+    if (claim === "for-other-worker") return claimForOther(owners, db, withoutDroppedColumns);
     return owners.authorize(db, withoutDroppedColumns);
   }
+}
+
+/** A claim is a write that takes a row over from its owner. */
+function claimOf(row: PendingRow, thisWorker: string): "none" | "for-this-worker" | "for-other-worker" {
+  if (row.isClaim !== true) return "none";
+  const newOwner = row.rows.ownerOf(row.values) ?? thisWorker;
+  return newOwner === thisWorker ? "for-this-worker" : "for-other-worker";
+}
+
+function isCreation({ before, state: after }: PendingRow): boolean {
+  return before === undefined && after !== undefined;
 }
 
 /**

@@ -105,14 +105,11 @@ export class Answers {
    */
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
     const recordCounts = this.#recordsPerRegion(ordered, seats);
-    // In a region with 3 seats, a record that represents half of the region's traffic has a share of 1.5.
     const sharesByRegion = ordered.map((services, regionAt) => {
       const recordCount = recordCounts[regionAt];
       // Without a traffic split, a region's share is its number of records, so that the average record has 1.
-      const regionShare = seats?.[regionAt] ?? recordCount ?? 1;
-      // If only some machines fit, they also carry the traffic of the omitted ones: their fractions add up to 1.
-      const representatives = pickRepresentatives(services, recordCount ?? 0);
-      return representatives.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));
+      const regionShare = seats?.[regionAt] ?? recordCount;
+      return divideShare(services, recordCount, regionShare);
     });
     const chosen = interleave(sharesByRegion, this.#recordsMax);
     const weights = srvWeights(chosen.map(({ share }) => share));
@@ -133,13 +130,26 @@ export class Answers {
 }
 
 /**
+ * Picks a region's records, and divides the region's whole share of the traffic among them. For example, if two of ten
+ * equal machines fit, and the region's share is 3, each of the two gets 1.5.
+ */
+function divideShare(
+  services: readonly Service[],
+  recordCount = 0,
+  regionShare = 1,
+): { service: Service; share: number }[] {
+  const picked = pickRepresentatives(services, recordCount);
+  return picked.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));
+}
+
+/**
  * Builds the additional section, which saves clients an address query for each SRV target. A target is included only if
  * all its addresses fit.
  */
 function addressesOfTargets(services: readonly Service[], { offset, room }: ReplyLayout): Bytes[] {
   let bytesLeft = services.reduce((bytes, { record }) => bytes - record.length, room);
   let recordOffset = offset;
-  const additionals: Bytes[] = [];
+  const additionals: Bytes[] = []; // `Bytes` is a string with one character per byte.
   for (const service of services) {
     const { record, host, addresses } = service;
     const bytes = addresses.reduce((sum, { length }) => sum + POINTER_BYTES + length, 0);

@@ -92,29 +92,36 @@ export class LagEvaluator {
   }
 
   #describeLateMember(node: NodeId, watermark: Watermark, nowMs: number): LateMember {
-    const progressMs = Math.max(watermark.progressMs, this.lastSnapshotPieceMs);
-    // Allow half a round to fetch a transaction that a third member has (offers). A replica that is already stale gets
-    // no such grace, or it would count as current the instant that a network partition heals.
-    const isReplicaStale = this.freshness.staleSinceMs !== undefined;
-    const graceMs = isReplicaStale ? 0 : LATE_AFTER_ROUNDS * this.roundLengthMs - this.roundLengthMs;
-    const { offeredSinceMs } = watermark;
+    const lastProgressMs = Math.max(watermark.progressMs, this.lastSnapshotPieceMs);
     return {
       node,
-      currentAtMs: watermark.currentAtMs ?? watermark.assumedMs,
+      currentAtMs: watermark.currentAtMs ?? watermark.assumedMs, // An assumed time stands in until the first proof.
       kind: this.#classify(node, watermark),
-      isOffered: offeredSinceMs !== undefined && nowMs - offeredSinceMs >= graceMs,
-      isStalled: nowMs - progressMs >= this.#agent.config.stalledAfterMs * this.slowdown,
+      isOffered: this.#couldHaveFetchedElsewhere(watermark, nowMs),
+      isStalled: nowMs - lastProgressMs >= this.#agent.config.stalledAfterMs * this.slowdown,
     };
   }
 
-  /** A late member is unknown or has exited (`ended`), is running (`asked`), or is dead or suspected (`silent`). */
+  /** Whether a third member has offered the missing transaction, and there has been time to fetch it from there. */
+  #couldHaveFetchedElsewhere({ offeredSinceMs }: Watermark, nowMs: number): boolean {
+    if (offeredSinceMs === undefined) return false;
+    // Fetching may take half a round. A replica that is already stale gets no such grace, or it would count as current
+    // the instant that a network partition heals.
+    const isReplicaStale = this.freshness.staleSinceMs !== undefined;
+    const graceMs = isReplicaStale ? 0 : LATE_AFTER_ROUNDS * this.roundLengthMs - this.roundLengthMs;
+    return nowMs - offeredSinceMs >= graceMs;
+  }
+
+  /** A late member is unknown or has exited (`ended`), can be asked directly (`asked`), or is `silent`. */
   #classify(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
     const member = this.#findMember(node);
     if (member === undefined) return "ended";
     const isAlive = isUpFor("work", member.state);
     const hasExited = !isAlive && hasEnded === true;
     if (hasExited) return "ended";
-    return this.#members.askable.has(node) && isUp(member) ? "asked" : "silent";
+    const isDirectPeer = this.#members.askable.has(node);
+    const isAliveOrSuspected = isUp(member);
+    return isDirectPeer && isAliveOrSuspected ? "asked" : "silent";
   }
 
   #findMember(node: NodeId): Member | undefined {
@@ -140,18 +147,16 @@ export class LagEvaluator {
    * Decides whether a refused connection means that the member's process has exited. An exiting process closes its
    * streams immediately, so the refusal comes before the member is late. Behind a firewall that rejects packets, the
    * streams go silent long before a new connection is refused, and the process may still be running.
-   *
-   * The first refusal decides, and the result stays in `hasEnded`. That is undefined while there is no refusal.
    */
   detectExit(node: NodeId, watermark: Watermark): void {
     const isProofOutstanding = watermark.outstandingSinceMs !== undefined;
     const address = isProofOutstanding ? this.#findMember(node)?.address : undefined;
     if (address === undefined || !this.#agent.streams.hasRefused(address)) {
-      watermark.hasEnded = undefined;
+      watermark.hasEnded = undefined; // Without a refusal, the question is open again.
       return;
     }
-    const isFirstRefusal = watermark.hasEnded === undefined;
-    if (!isFirstRefusal) return;
+    const wasDecidedAtEarlierRefusal = watermark.hasEnded !== undefined;
+    if (wasDecidedAtEarlierRefusal) return;
     const hasEverGivenProof = watermark.currentAtMs !== undefined;
     const wentSilentBeforeRefusal = hasEverGivenProof && this.freshness.late.has(node);
     watermark.hasEnded = !wentSilentBeforeRefusal;

@@ -39,9 +39,9 @@ export class FullLoad {
 
   get canAdvance(): boolean {
     if (this.#remaining === undefined || !this.#output.hasRoomForLoad) return false;
-    if (this.#remaining.size > 0) return true;
-    if (this.#deferred.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX;
-    // A subscription's `mustSend` stays set until its initial state has been sent completely.
+    if (this.#remaining.size > 0) return true; // Phase 1.
+    if (this.#deferred.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX; // Phase 2.
+    // Phase 3. A subscription's `mustSend` stays set until its initial state has been sent completely.
     return [...this.#transfers.keys()].every((app) => this.#subscriptions.get(app)?.mustSend !== true);
   }
 
@@ -56,11 +56,18 @@ export class FullLoad {
       return false;
     }
     queue.delete(app);
+    this.#sendOrDefer(app);
+    return true;
+  }
+
+  #sendOrDefer(app: string): void {
     const subscription = this.#subscriptions.getOrAdd(app);
     subscription.mustSend = true;
-    const isBusy = this.#transfers.size >= LOADING_TRANSFERS_MAX && !this.#transfers.has(app);
-    if (isBusy && this.#subscriptions.joinTopic(app, subscription)?.isLarge() === true) this.#deferred.add(app);
+    const hasRoomForTransfer = this.#transfers.size < LOADING_TRANSFERS_MAX || this.#transfers.has(app);
+    if (hasRoomForTransfer) return this.#sendApp(app);
+    // Only a small app can be sent now. Its size is known to its topic, which the app's subscribers share.
+    const topic = this.#subscriptions.joinTopic(app, subscription);
+    if (topic?.isLarge() === true) this.#deferred.add(app);
     else this.#sendApp(app);
-    return true;
   }
 }

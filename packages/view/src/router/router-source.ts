@@ -1,12 +1,7 @@
 /**
  * Works out where an app runs, for a router's in-memory cache of apps (its view). The router's index says only that
- * `shop` is in iad and fra, so the machines have to be fetched over the links to those regions. `compose` does that
- * each time the view rebuilds its result for the app (the snapshot):
- *
- * 1. Plan the lookup. The regions that the index lists for the app become the plan's `asks`.
- * 2. Subscribe to the app in those regions, and collect the states that have arrived.
- * 3. If the app has no healthy machine there, do the same in the `fallback` regions, where the index may be outdated.
- * 4. Unsubscribe everywhere else, and combine the states into one result, the placement.
+ * `shop` is in iad and fra, so the router subscribes to `shop` over its links to those regions, and each region sends
+ * the app's state there. The view calls `compose` to combine those states whenever the app may have changed.
  */
 import {
   type Ask,
@@ -61,23 +56,22 @@ export class RouterSource implements ViewSource {
     });
   }
 
-  /** Builds the data for the app's snapshot, and adjusts the regions in which the app is subscribed. */
+  /** Builds the view's entry for the app, and adjusts the regions in which the app is subscribed. */
   compose(app: string, need: Need): Composed {
     const { clock, viewConfig, onCorrection } = this.#options;
     const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
     const collected = new CollectedRegions(app, need, this.#options);
     if (plan.unasked.length > 0) collected.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
-    for (const ask of plan.asks) this.#subscribeAndCollect(app, ask, collected);
+    const indexedRegions = plan.asks;
+    for (const ask of indexedRegions) this.#subscribeAndCollect(app, ask, collected);
+    const fallbackRegions = this.#chooseFallbackRegions(app, plan, collected);
+    for (const ask of fallbackRegions) this.#subscribeAndCollect(app, ask, collected);
 
-    const hasHealthyMachine = !needsFallback(plan, collected.answers);
-    if (hasHealthyMachine) this.#appsNeedingFallback.delete(app);
-    else this.#appsNeedingFallback.add(app);
-    // A region whose first state is still awaited may have a healthy machine, so the fallback waits for it.
-    const fallback = hasHealthyMachine || collected.awaited.size > 0 ? [] : plan.fallback;
-    for (const ask of fallback) this.#subscribeAndCollect(app, ask, collected);
-
-    const neededRegions = [...plan.asks, ...fallback].map(({ region }) => region);
+    // Record these subscriptions, and cancel those in all other regions.
+    const neededRegions = [...indexedRegions, ...fallbackRegions].map(({ region }) => region);
     this.#subscriptions.subscribeIn(app, neededRegions);
+
+    // A region that has not sent its first state yet is reported as missing.
     const settledPlan = collected.withoutAwaited(plan);
     const now = clock.now();
     const placement = mergeRegions(settledPlan, collected.answers, now);
@@ -92,6 +86,7 @@ export class RouterSource implements ViewSource {
     };
   }
 
+  /** Decides from the index which regions to ask about the app. */
   plan(app: string, options: ResolveOptions, overrides: Partial<RouterConfig> = {}): Plan {
     const { clock, config, links, switches } = this.#options;
     // An operator can turn off asking regions that the index does not list (`probe`), and using the cache (`kept`).
@@ -107,7 +102,19 @@ export class RouterSource implements ViewSource {
     collected.add(ask, link);
   }
 
-  /** Sets how much of the app is needed, or unsubscribes from it if `need` is undefined. */
+  /** An app without a healthy machine is also looked for in the regions for which the index may be outdated. */
+  #chooseFallbackRegions(app: string, plan: Plan, collected: CollectedRegions): readonly Ask[] {
+    const hasHealthyMachine = !needsFallback(plan, collected.answers);
+    if (hasHealthyMachine) {
+      this.#appsNeedingFallback.delete(app);
+      return [];
+    }
+    this.#appsNeedingFallback.add(app);
+    // A region whose first state is still awaited may have a healthy machine, so the fallback waits for it.
+    return collected.awaited.size > 0 ? [] : plan.fallback;
+  }
+
+  /** Sets whether clients need the app's whole `rows` or only its endpoints. Undefined unsubscribes from the app. */
   want(app: string, need: Need | undefined): void {
     const subscriptions = this.#subscriptions;
     if (need === "rows") subscriptions.needingRows.add(app);
@@ -148,6 +155,7 @@ export class RouterSource implements ViewSource {
       const routed = this.#regionsByApp.lookup(app).map(({ region }) => region);
       this.#subscriptions.subscribeIn(app, routed);
     }
+    // A change to `Api.Shop` also affects lookups of the related names `api.shop` and `shop`.
     for (const name of [app, ...relatedNames(app)]) for (const listener of this.#listeners) listener(name);
   }
 
@@ -174,10 +182,10 @@ export class RouterSource implements ViewSource {
     const nowMs = clock.monotonicMs();
     return this.#subscriptions.regions(app).some((region) => {
       const link = links.find(region);
-      const entry = link?.mirror.get(app);
-      // A state without a `class` says that the region does not have the app.
-      if (link?.failure === undefined || !entry?.part?.class) return false;
-      return link.mirror.ageMs(entry, nowMs) <= config.silentKeepMs;
+      const cached = link?.mirror.get(app); // A link's mirror holds the last state that the region sent.
+      if (link?.failure === undefined) return false; // The link has not failed.
+      if (!cached?.part?.class) return false; // The region has not reported that it has the app.
+      return link.mirror.ageMs(cached, nowMs) <= config.silentKeepMs;
     });
   }
 

@@ -12,13 +12,7 @@ import type { MirrorEntry, Mirror } from "../link/mirror.js";
 import type { Composed } from "../app-snapshot.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
-/**
- * A function `(nowMs, wanted, linkOnlyRegions) => ageMs`.
- * - `wanted` lists the regions that count, or is undefined for all. An empty list is special: it asks for the age of
- *   all links, without that of any region.
- * - A region's data is also old if it has late workers, whose changes have not all reached the sending agent. A caller
- *   that leaves out those workers lists the region in `linkOnlyRegions`, so that only the age of its link counts.
- */
+/** A function `(nowMs, wanted, linkOnlyRegions) => ageMs`. `wanted` lists the regions that count, by default all. */
 type AgeOf = Composed["ageMs"];
 
 /**
@@ -54,24 +48,32 @@ export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntr
 }
 
 function countsLinkTo(region: string, wanted: readonly string[] | undefined): boolean {
-  return wanted === undefined || wanted.length === 0 || wanted.includes(region);
+  return wanted === undefined || asksForLinksOnly(wanted) || wanted.includes(region);
+}
+
+/** A caller passes an empty list to get the age of all links, without that of any region's data. */
+function asksForLinksOnly(wanted: readonly string[]): boolean {
+  return wanted.length === 0;
 }
 
 /**
- * Combines the ages of a snapshot built at `builtAtMs`. `linkAges` has the age functions of the links that are sending
- * changes.
+ * Returns the age function of a whole snapshot, which was built at `builtAtMs`. `linkAges` has the age functions of the
+ * links that are sending changes.
  */
 export function ageAt(regions: readonly PlacedRegion[], builtAtMs: number, linkAges: readonly AgeOf[]): AgeOf {
   // A region that is known only from the index has no machines that could be out of date.
-  const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
+  const oldRegions = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   // With one link and no old region, there is nothing to combine.
   const [onlyLinkAge] = linkAges;
-  if (ageing.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
+  if (oldRegions.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
   return (nowMs, wanted, linkOnlyRegions) => {
     let oldestMs = 0;
-    for (const { region, ageMs } of ageing) {
-      const isLeftOut = wanted?.includes(region) === false || linkOnlyRegions?.includes(region) === true;
-      if (!isLeftOut) oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
+    for (const { region, ageMs } of oldRegions) {
+      if (wanted !== undefined && !wanted.includes(region)) continue;
+      // A region's data can be old merely because some workers' changes are late. A caller that leaves out those
+      // workers lists the region here, so that only its link counts.
+      if (linkOnlyRegions?.includes(region) === true) continue;
+      oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
     }
     for (const ageOf of linkAges) oldestMs = Math.max(oldestMs, ageOf(nowMs, wanted));
     return oldestMs;

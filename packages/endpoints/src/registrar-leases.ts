@@ -8,9 +8,9 @@
  * 3. `due` to get the leases that differ from those in the database (`stored`), and writes them;
  * 4. `unwritten` to get the expiries that its disk has not accepted, and tells the other agents directly.
  */
+import { expiryMask } from "./expiry-mask.js";
 import { isAlreadyStored, LEASE_TICKS, type RegistrarReport, type RegistrarState } from "./registrar-state.js";
 import { isSchedulerLease } from "./scheduler-leases.js";
-import { encodeLapses, SCHEDULERS } from "./unwritten-lapses.js";
 
 const NEVER = -Infinity;
 const AGENT_START_TICK = 0;
@@ -64,15 +64,14 @@ export class RegistrarLeases {
   }
 
   /**
-   * Returns the expiries that are not stored yet, as a bit mask. `docker`, `file` and `consul` have one bit each, and
-   * all schedulers share a fourth, `SCHEDULERS`. The mask is partial, so more expiries may follow, while a registrar
-   * still has time to reconnect to its restarted agent.
+   * Returns the expiries that are not stored yet, as a bit mask. `isPartial` says that more may follow, because a
+   * registrar still has time to reconnect to its restarted agent.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const unstoredExpiries = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
-    const lapsed = unstoredExpiries.map(({ source }) => source);
-    if (this.#shouldReportSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
-    return { leases: encodeLapses(lapsed), isPartial: this.#isAwaitingReconnection(stored) };
+    const expired = unstoredExpiries.map(({ source }) => source);
+    const leases = expiryMask(expired, stored, this.#tick - this.#lastDiskFailureTick);
+    return { leases, isPartial: this.#isAwaitingReconnection(stored) };
   }
 
   #isAwaitingReconnection(stored: readonly RegistrarState[]): boolean {
@@ -109,17 +108,5 @@ export class RegistrarLeases {
     // An expired lease keeps its stored boot id, so a reboot alone does not change its state.
     const boot = isLapsed && stored !== undefined ? stored.boot : this.#boot;
     return { source, isLapsed, boot, report: renewal?.report ?? stored?.report ?? "" };
-  }
-
-  /** Whether to set the one bit of the mask that all of this worker's schedulers share. */
-  #shouldReportSchedulers(stored: readonly RegistrarState[], lapsed: readonly string[]): boolean {
-    // While most hosts report an expiry, agents ignore all such reports, so as not to hide the whole region's machines.
-    // A scheduler can die on most hosts at once, and would then drown out the reports about other registrars. It is
-    // therefore reported only if the disk has failed. With a working disk, its expiry is simply written.
-    const hasDiskFailedRecently = this.#tick - this.#lastDiskFailureTick <= 2 * LEASE_TICKS;
-    if (!hasDiskFailedRecently) return false;
-    // All schedulers' leases must have expired, so that a dead scheduler never takes traffic from a running one.
-    const storedAsRunning = stored.filter(({ source, isLapsed }) => !isLapsed && isSchedulerLease(source));
-    return storedAsRunning.length > 0 && storedAsRunning.every(({ source }) => lapsed.includes(source));
   }
 }

@@ -46,9 +46,9 @@ export type AgentTimer =
   | { readonly kind: "due" }
   /** Start a round of anti-entropy, the periodic comparison with a peer. */
   | { readonly kind: "sync" }
-  /** The agent has waited `aloneAfterMs` for its peers. */
+  /** Check whether the agent is still alone, now that it has waited long enough for its peers. */
   | { readonly kind: "alone" }
-  /** Check whether the replica is stale, and start the dials that are waiting. */
+  /** Measure how far this replica lags behind its peers, and open the streams that are waiting to be dialed. */
   | { readonly kind: "marks" }
   /** Close this stream if its greeting has not arrived. */
   | { readonly kind: "greeting"; readonly stream: StreamId }
@@ -56,9 +56,8 @@ export type AgentTimer =
 
 export type Input =
   | { readonly kind: "start" }
-  /** Reports whether the cluster that this empty agent would create seems to exist already. */
+  /** An empty agent may found a new cluster. `isDoubted` says that the routers know of members, so one may exist. */
   | { readonly kind: "doubted"; readonly isDoubted: boolean }
-  /** News from the node's membership: see `MembershipEffect`. */
   | MemberInput
   | RefusedInput
   | {
@@ -82,6 +81,7 @@ export type Input =
   /** Writes that arrived together share one transaction. Each is answered by an `outcome` with its ticket. */
   | { readonly kind: "write"; readonly writes: readonly TicketedWrite[] };
 
+/** News from the failure detector. */
 export type MemberInput =
   /** A name lookup has shown that this seed is the node itself. */
   | { readonly kind: "own-seed"; readonly seed: string }
@@ -90,6 +90,7 @@ export type MemberInput =
   | { readonly kind: "forgotten"; readonly node: NodeId }
   /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
+  /** A member is unfit while its thread lags, or while it keeps dying and returning. */
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean };
 
 /**
@@ -143,11 +144,29 @@ export type Effect =
   | { readonly kind: "outcome"; readonly ticket: number; readonly outcome: WriteOutcome }
   | { readonly kind: "event"; readonly event: AgentEvent };
 
-/** Why a member merges a snapshot of a peer's rows. `replica/merge.ts` explains each reason. */
-export type MergeReason = "behind" | "outdated" | "lost-writer" | "differing";
+/** Why a member merges a snapshot of a peer's rows. */
+export type MergeReason =
+  /** So many versions are missing that the snapshot is smaller than they are. */
+  | "behind"
+  /** The member has missed a deletion whose tombstone the peer has already purged. */
+  | "outdated"
+  /** The member needs versions that will never arrive, because their writer is gone. */
+  | "lost-writer"
+  /** Both hold the same versions, but have different rows. */
+  | "differing";
 
-/** Why a database switches to a new origin id. See `replica/stale-disk-check.ts`. */
-export type RenewReason = "old-copy" | "moved" | "unconfirmed" | "forked" | "evicted";
+/** Why a database switches to a new origin id, usually so that it cannot issue a version number twice. */
+export type RenewReason =
+  /** Its disk was restored from an old copy. */
+  | "old-copy"
+  /** It has started at another address or in another directory, so it may be a clone. */
+  | "moved"
+  /** Its peers or the backup store have not confirmed in time that its disk is current. */
+  | "unconfirmed"
+  /** It has already issued a version number twice. */
+  | "forked"
+  /** The cluster has evicted its previous id. */
+  | "evicted";
 
 /** Events for logs, metrics and subscriptions. The agent itself neither logs nor counts. */
 export type AgentEvent =
@@ -185,8 +204,8 @@ export type AgentEvent =
   /** This member's disk has lost rows, so it has rejected the peer's request for a snapshot. */
   | { readonly kind: "rows-missing"; readonly peer: NodeId }
   /**
-   * This member has stopped waiting for versions whose writers are gone. It has recovered the affected rows instead,
-   * by merging either `one` member that had them all, or `all` members.
+   * The `lost-writer` merges are finished, so this member no longer waits for the versions of these origins. It has
+   * recovered their rows either from `one` member that had them all, or from `all` members.
    */
   | { readonly kind: "restituted"; readonly origins: readonly OriginId[]; readonly from: "one" | "all" }
   /** The database issues its next versions under a new id. */

@@ -9,28 +9,19 @@
  *
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
-import { bodyOf, serve, toValues } from "@patina/api";
-import {
-  AppError,
-  hlcToMs,
-  type RowCondition,
-  type RowWrite,
-  type SqlValue,
-  valueToJson,
-  safeWallMsOf,
-} from "@patina/base";
+import { bodyOf, serve } from "@patina/api";
+import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { API, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
-import { isExpired, isUnfinished, type MachineAt } from "@patina/moves";
+import { isUnfinished, type MachineAt } from "@patina/moves";
 import { quoteName, rowsTable } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
-import { appOf, assertMovable, assertRowUnchanged, assertSameId, type NotedStep, type Step } from "./step-checks.js";
+import { appOf, assertMovable } from "./step-checks.js";
+import { stepWrites } from "./step-writes.js";
 
 const MOVES = "_patina_moves";
-/** The most expired notes that one step deletes. */
-const EXPIRED_NOTES_MAX = 100;
 /** A move that stays in one state for longer than this is reported in `unfinished-moves`. */
 const UNFINISHED_AFTER_MS = 600_000;
 const NAMED_MAX = 5;
@@ -42,7 +33,8 @@ export function addMoveRoutes(app: Hono, daemon: Daemon): void {
   serve(app, API.getMove, (c) => moveResponse(daemon, c.req.query("table") ?? MOVED_TABLE, c.req.param("id")));
   serve(app, API.stepMove, async (c) => {
     const step = await bodyOf(c, API.stepMove);
-    const outcome = await daemon.write({ kind: "rows", rows: stepWrites(daemon, step) });
+    const machine = readMachine(daemon.database, step.table, step.id);
+    const outcome = await daemon.write({ kind: "rows", rows: stepWrites(daemon.database, step, machine) });
     if (!outcome.ok) throw outcome.error;
     return moveResponse(daemon, step.table, step.id);
   });
@@ -51,8 +43,8 @@ export function addMoveRoutes(app: Hono, daemon: Daemon): void {
 
 function moveResponse({ database }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
   const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = readMachine(database, table, id);
-  const column = database.apps.worker(table, WORKER_COLUMN);
-  const worker = column === undefined ? undefined : row?.[column];
+  const workerColumn = database.apps.worker(table, WORKER_COLUMN);
+  const worker = workerColumn === undefined ? undefined : row?.[workerColumn];
   return {
     region,
     row: row ?? null,
@@ -65,7 +57,7 @@ function moveResponse({ database }: Daemon, table: string, id: string): GivenAns
     note_app: noteApp,
     noted_at: notedMs,
     now: nowMs,
-    worker_column: column,
+    worker_column: workerColumn,
     app_column: database.apps.column(table),
   };
 }
@@ -87,57 +79,6 @@ function readMachine(database: AgentDatabase, table: string, id: string): Machin
     notedMs: noteValues && Number(noteValues["at"]),
     nowMs: Math.floor(systemNow().wallMs),
   };
-}
-
-/**
- * Translates a step into writes:
- *
- * - `take` gives a row of this region to this worker, and needs no note.
- * - `arrive` writes a row that comes from another region, and a note.
- * - `depart` deletes the row, and writes a note.
- * - `leave` and `stay` write only a note.
- */
-function stepWrites({ database }: Daemon, step: Step): RowWrite[] {
-  const { table, id } = step;
-  const machine = readMachine(database, table, id);
-  assertSameId(step);
-  const current = database.readObject(table, { id });
-  const column = database.apps.worker(table, WORKER_COLUMN);
-  const ownerValues = column === undefined ? {} : { [column]: database.owners.self.worker };
-  // With `claim`, this worker may write a row that another worker owns. The conditions make the write fail if the row
-  // changes between this read and the commit.
-  const guardedRowWrite = (values: Values): RowWrite => {
-    if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
-    if (current.tag === undefined) return { table, values, claim: true };
-    return { table, values, claim: true, condition: { kind: "at", tags: [current.tag] } };
-  };
-  if (step.kind === "take") {
-    if (current === undefined) throw new AppError("row-absent", `${table} has no machine ${id}`);
-    return [guardedRowWrite({ ...current.values, ...toValues(step.set), ...ownerValues })];
-  }
-  assertRowUnchanged(database, step, machine);
-  if (step.kind === "arrive") {
-    const notes = noteWrites(database, step, appOf(database, table, step.row));
-    return [guardedRowWrite({ ...toValues(step.row), ...ownerValues }), ...notes];
-  }
-  const app = step.app ?? machine.app ?? machine.noteApp ?? "";
-  const notes = noteWrites(database, step, app);
-  if (step.kind === "depart") return [{ ...guardedRowWrite({ id }), deleted: true }, ...notes];
-  return notes;
-}
-
-/** Stores the step's note, and deletes some that have expired. */
-function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
-  const { wallMs: atMs } = systemNow();
-  const noteWrite = moves.writing({ table, id, app, atMs, note: note as MoveNote });
-  // `seen` is the version tag of the note that the command has read, or null if there was none.
-  const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
-  const expiredNoteDeletions = moves
-    .all()
-    .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table))
-    .slice(0, EXPIRED_NOTES_MAX)
-    .map((move) => moves.forgetting(move));
-  return [{ ...noteWrite, condition }, ...expiredNoteDeletions];
 }
 
 function toJson(values: Values): Record<string, unknown> {

@@ -27,62 +27,81 @@ export interface StandaloneCheckOptions {
   readonly onResult: (isConfirmed: boolean) => void;
 }
 
-/** Runs until the agent stops. */
-export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: StandaloneCheckOptions): void {
-  const rng = new Rng(newSeed());
-  let nextCheckMs = AS_SOON_AS_POSSIBLE;
-  let isAsking = false;
-  let hasPeerConfirmed = false;
-  const isUpToDate = (): boolean => agent.hasSynced && agent.freshness.staleSinceMs === undefined;
+type Agent = StandaloneCheckOptions["agent"];
+type Peer = ReturnType<Agent["members"]>[number];
 
-  const check = async (): Promise<void> => {
+/** Runs until the agent stops. */
+export function checkStandalone(options: StandaloneCheckOptions): void {
+  const { agent } = options;
+  const check = new StandaloneCheck(options);
+  agent.onEvent(({ kind }) => {
+    if (kind === "synced" || kind === "freshness" || kind === "member") queueMicrotask(() => void check.run());
+  });
+  agent.onStop(everySeconds(1, () => void check.run()));
+  void check.run();
+}
+
+class StandaloneCheck {
+  readonly #options: StandaloneCheckOptions;
+  readonly #rng = new Rng(newSeed());
+  #nextCheckMs = AS_SOON_AS_POSSIBLE;
+  #isAsking = false;
+  #hasPeerConfirmed = false;
+
+  constructor(options: StandaloneCheckOptions) {
+    this.#options = options;
+  }
+
+  async run(): Promise<void> {
+    const { agent, isStandalone, onResult } = this.#options;
     if (!isStandalone()) return;
-    if (!isUpToDate()) {
-      nextCheckMs = AS_SOON_AS_POSSIBLE;
-      hasPeerConfirmed = false;
-      return onResult(false);
-    }
-    if (isAsking || systemNow().monotonicMs < nextCheckMs) return;
+    if (!isUpToDate(agent)) return this.#withdrawConfirmation();
+    if (this.#isAsking || systemNow().monotonicMs < this.#nextCheckMs) return;
     // These are the peers that may be running, including suspected ones.
     const peers = agent.members().filter(({ state }) => isUpFor("presence", state));
-    if (!hasPeerConfirmed) {
-      // Without a peer's confirmation, only a region's sole member may trust the setting. Peers that stopped before
-      // this worker did may be running again behind a partition.
-      onResult(peers.length === 0 && isSoleMember(agent));
-    }
-    if (peers.length === 0) return;
-    isAsking = true;
-    const chosenPeers = rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
-    const responded = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
-    isAsking = false;
-    if (!responded.includes(true) || !isUpToDate()) return;
-    // A peer has responded. The first confirmation must also wait until `isUpToDate` is reliable.
-    const peerNodes = peers.map(({ nodeId }) => nodeId);
-    if (!hasPeerConfirmed && !isLagMeasured(agent, peerNodes)) return;
-    hasPeerConfirmed = true;
-    nextCheckMs = systemNow().monotonicMs + CHECK_EVERY_MS;
-    onResult(true);
-  };
+    // Without a peer's confirmation, only a region's sole member may trust the setting. Seeing no peers is not enough,
+    // because stopped peers may be running again behind a partition.
+    if (!this.#hasPeerConfirmed) onResult(peers.length === 0 && isSoleMember(agent));
+    if (peers.length > 0) await this.#askForRouters(peers);
+  }
 
-  agent.onEvent(({ kind }) => {
-    if (kind === "synced" || kind === "freshness" || kind === "member") queueMicrotask(() => void check());
-  });
-  agent.onStop(everySeconds(1, () => void check()));
-  void check();
+  async #askForRouters(peers: readonly Peer[]): Promise<void> {
+    const { agent, learnFrom } = this.#options;
+    this.#isAsking = true;
+    const chosenPeers = this.#rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
+    const responded = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
+    this.#isAsking = false;
+    if (!responded.includes(true) || !isUpToDate(agent)) return;
+    // A region's first host has no seeds to wait for, so it seems up to date as soon as it starts. The first
+    // confirmation therefore waits until the replication lag has really been measured.
+    if (this.#hasPeerConfirmed || isLagMeasured(agent, peers)) this.#confirm();
+  }
+
+  #confirm(): void {
+    this.#hasPeerConfirmed = true;
+    this.#nextCheckMs = systemNow().monotonicMs + CHECK_EVERY_MS;
+    this.#options.onResult(true);
+  }
+
+  #withdrawConfirmation(): void {
+    this.#hasPeerConfirmed = false;
+    this.#nextCheckMs = AS_SOON_AS_POSSIBLE;
+    this.#options.onResult(false);
+  }
+}
+
+function isUpToDate(agent: Agent): boolean {
+  return agent.hasSynced && agent.freshness.staleSinceMs === undefined;
 }
 
 /** The roster lists the region's members whether they are running or not. */
-function isSoleMember(agent: StandaloneCheckOptions["agent"]): boolean {
+function isSoleMember(agent: Agent): boolean {
   return agent.database.members.roster().every((node) => node === agent.nodeId);
 }
 
-/**
- * Whether this worker knows, for each other member, either that it has that member's writes or that they are late.
- *
- * Until then, `isUpToDate` can be wrong after a start. A region's first host has no seeds to wait for, so it counts as
- * synced at once, and its replica counts as stale only once a member is found to be late.
- */
-function isLagMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {
+/** Whether this worker knows, for each other member, either that it has that member's writes or that they are late. */
+function isLagMeasured(agent: Agent, peers: readonly Peer[]): boolean {
+  const running = peers.map(({ nodeId }) => nodeId);
   const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
   const membersNotRecordedAsGone = agent.database.members.voters();
   return [...membersNotRecordedAsGone, ...running]

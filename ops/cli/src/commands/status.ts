@@ -13,16 +13,15 @@ import {
   nextStepOf,
   SEVERITIES,
   type Severity,
-  uncheckedText,
-  type UnhealthyApps,
   withEffects,
 } from "@patina/health";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
-import type { ClusterFigures, ClusterStatus } from "./status-cluster.js";
+import type { ClusterFigures } from "./status-cluster.js";
 import { gatherFleetStatus } from "./status-fleet.js";
+import { uncheckedRegionsText } from "./status-footnote.js";
 import { allOnSameFleet } from "./suggestions.js";
 
 interface StatusFlags extends CommonOptions {
@@ -34,7 +33,6 @@ const LABELS: Readonly<Record<Severity, string>> = {
   warning: pc.yellow("warning"),
   note: pc.yellow("note   "),
 };
-const WHOLE_FLEET_UNCHECKED = { region: "this fleet", reason: "the router that answered runs an older release" };
 const INDENT = " ".repeat("warning  ".length);
 
 export function addStatus(program: Command): void {
@@ -46,16 +44,16 @@ export function addStatus(program: Command): void {
 
 async function status(options: StatusFlags): Promise<void> {
   const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await fleetToRead(options));
-  const findings = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
-  // `findings` has the root causes, with their consequences nested inside. Only the causes are printed, but the exit
+  const rootCauses = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
+  // Each root cause has the findings for its effects nested inside. Only the causes are printed, but the exit
   // status and the JSON's lists of problems and warnings cover both.
-  const causesAndEffects = withEffects(findings);
-  const clusters = statuses.map(({ figures }) => clusterJson(figures, findings, causesAndEffects));
+  const causesAndEffects = withEffects(rootCauses);
+  const clusters = statuses.map(({ figures }) => clusterJson(figures, rootCauses, causesAndEffects));
   print(options.output, clusters, () => {
-    const appFindings = findings.filter(({ subject }) => subject === APPS);
-    const otherFindings = findings.filter(({ subject }) => subject !== APPS);
+    const appFindings = rootCauses.filter(({ subject }) => subject === APPS);
+    const otherFindings = rootCauses.filter(({ subject }) => subject !== APPS);
     const render = (group: readonly Finding[]): string => group.map((it) => findingText(it, options)).join("");
-    const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
+    const healthy = rootCauses.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
     const footer = healthy + uncheckedRegionsText(statuses, unhealthyApps, causesAndEffects);
     const sections = [render(appFindings), clusterTable(clusters), render(otherFindings), footer];
     return sections.filter((section) => section !== "").join("\n");
@@ -66,31 +64,14 @@ async function status(options: StatusFlags): Promise<void> {
 }
 
 /** Builds a cluster's entry in `-o json`. */
-function clusterJson(figures: ClusterFigures, findings: readonly Finding[], causesAndEffects: readonly Finding[]) {
+function clusterJson(figures: ClusterFigures, rootCauses: readonly Finding[], causesAndEffects: readonly Finding[]) {
   const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
   // `emptied-apps` names apps that recently lost their last endpoint. It is left out, because scripts treat any entry
   // of `warnings` as something to fix, and scaling an app to zero must not fail them.
   const toFix = causesAndEffects.filter((it) => isInCluster(it) && it.name !== "emptied-apps");
   const problems = toFix.filter(({ severity }) => severity === "problem").map(({ text }) => text);
   const warnings = toFix.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
-  return { ...figures, problems, warnings, findings: findings.filter(isInCluster) };
-}
-
-/**
- * Builds the footnote about regions that could not be checked for "emptied" apps, which have recently lost their last
- * endpoint. A router of an older release omits `emptied` from its report, and the whole fleet is then unchecked.
- */
-function uncheckedRegionsText(
-  statuses: readonly ClusterStatus[],
-  routerReport: UnhealthyApps | undefined,
-  findings: readonly Finding[],
-): string {
-  const fromRouter = routerReport === undefined ? [] : (routerReport.emptied?.unchecked ?? [WHOLE_FLEET_UNCHECKED]);
-  const fromRegions = statuses.flatMap(({ facts }) => facts.emptied?.unchecked ?? []);
-  // An unreachable region is left out here, because it is already reported as a finding.
-  const lostRegions = findings.filter(({ name }) => name === "lost-region").map(({ cluster }) => cluster);
-  const unchecked = [...fromRouter, ...fromRegions].filter(({ region }) => !lostRegions.includes(region));
-  return unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
+  return { ...figures, problems, warnings, findings: rootCauses.filter(isInCluster) };
 }
 
 function findingText(finding: Finding, options: CommonOptions): string {

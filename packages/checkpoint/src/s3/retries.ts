@@ -43,19 +43,22 @@ export class Retries {
       } catch (thrown) {
         const error = explain(thrown, earlier);
         earlier = thrown;
-        // Two kinds of failure are retried: a one-off failure of this request, and an outage of the store.
-        const isOneOff = isOneOffFailure(thrown); // For example, a write conflict or bytes corrupted in transit.
-        if (!isOneOff && !isOutage(error)) throw error;
-        const hasAttemptsLeft = count < this.#attemptsMaxAfter(thrown);
+        const isTemporary = isOneOffFailure(thrown) || isOutage(error);
+        if (!isTemporary) throw error;
         outageDeadline ??= AbortSignal.timeout(this.#limits.outageMs); // Counts from the first failure.
-        // If an outage lasts too long, later requests, such as those that clean up, must not wait for it again.
-        const isOutageTooLong = !isOneOff && outageDeadline.aborted;
-        if (isOutageTooLong) this.#expectsRecovery = false;
-        const isWaitingOutOutage = !isOneOff && this.#expectsRecovery;
-        if (!hasAttemptsLeft && !isWaitingOutOutage) throw error;
+        if (!this.#shouldRetry(thrown, count, outageDeadline)) throw error;
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
     }
+  }
+
+  #shouldRetry(thrown: unknown, attemptCount: number, outageDeadline: AbortSignal): boolean {
+    const hasAttemptsLeft = attemptCount < this.#attemptsMaxAfter(thrown);
+    // A one-off failure affects only this request, such as a write conflict or bytes corrupted in transit.
+    if (isOneOffFailure(thrown)) return hasAttemptsLeft;
+    // The store is down. If that lasts too long, later requests, such as those that clean up, must not wait again.
+    if (outageDeadline.aborted) this.#expectsRecovery = false;
+    return hasAttemptsLeft || this.#expectsRecovery;
   }
 
   /** A working server may close a keep-alive connection at any time, so that gets a retry even if retries are off. */

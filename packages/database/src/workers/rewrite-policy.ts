@@ -1,14 +1,9 @@
 /**
  * Decides whether this host gets back a row that another member has deleted or overwritten. The host saved a copy of
- * the row when that change arrived, and `DroppedRows` asks about each copy. The row is rewritten in two cases:
+ * the row when that change arrived. The copy is written back only if the change came from a removed host, or from the
+ * automatic removal of a host. Any other change stands, such as a user's deletion.
  *
- * 1. A removed host replaced it. For example, machine m1 ran on iad-1, which was removed, and now runs here. Then a
- *    late write of m1 arrives from iad-1.
- * 2. The region deleted ("dropped") it in an automatic removal of a host. Such a transaction also writes a drop record,
- *    which lists the hashes of the deleted keys.
- *
- * Any other change stands, such as a user's deletion. `hlc` is a write's timestamp, `origin` is its writer, and a row's
- * `epoch` rises whenever a new owner claims the row.
+ * `hlc` is a write's timestamp, and `origin` is its writer.
  */
 import { holds, type RowWrite } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -48,6 +43,7 @@ export class RewritePolicy {
     const currentRow = tableRows.read(key, keyBytes);
     const lastWrite = currentRow?.clock ?? tombstone;
 
+    // For example, machine m1 ran on iad-1, which was removed, and now runs here. Then iad-1's old write of m1 arrives.
     const wasReplacedByRemovedHost =
       isFromThisHost &&
       lastWrite !== undefined &&
@@ -58,22 +54,32 @@ export class RewritePolicy {
     }
     if (currentRow !== undefined) return "forget"; // Any other overwrite stands.
 
-    const wasClaimedSince = (tombstone?.epoch ?? 0) > saved.epoch;
-    const wasStillOurs = isFromThisHost && !wasClaimedSince;
-    const keyHash = hashKey(table, keyBytes);
-    const wasDropped = drops.some((drop) => {
-      // During a network partition, the removal of another host may drop a key that has meanwhile become ours.
-      const concernsThisHost = wasStillOurs || drop.nodes.includes(this.#context.owners.self.node);
-      return concernsThisHost && isAtDeletion(drop, saved, tombstone) && drop.hashes.has(keyHash);
-    });
-    // `asOwner` writes the row back without counting as a change of owner.
-    if (wasDropped) {
+    if (this.#wasDeletedByHostRemoval(saved, tombstone, drops, isFromThisHost)) {
+      // `asOwner` writes the row back without counting as a change of owner.
       return { table, values: savedValues(tableRows, saved), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     }
 
-    // One transaction can arrive in several pieces, so a drop record may still follow the tombstone.
+    // One transaction can arrive in several pieces, so the record of a removal may still follow the tombstone.
     if (tombstone !== undefined && !this.#hasWholeTransactionOf(tombstone)) return "wait";
     return "forget";
+  }
+
+  /** Each automatic removal leaves a record (`drop`) of the removed nodes, and of the hashes of the deleted keys. */
+  #wasDeletedByHostRemoval(
+    saved: KeptRow,
+    tombstone: Clock | undefined,
+    drops: readonly DropRecord[],
+    isFromThisHost: boolean,
+  ): boolean {
+    const hasChangedOwnerSince = (tombstone?.epoch ?? 0) > saved.epoch; // Each new owner raises a row's epoch.
+    const wasOursWhenDeleted = isFromThisHost && !hasChangedOwnerSince;
+    const keyHash = hashKey(saved.table, saved.key);
+    return drops.some((drop) => {
+      // This host's own removal always counts. Another host's counts if the row was ours, because a removal behind a
+      // network partition may delete a row that has meanwhile moved here.
+      const concernsThisHost = wasOursWhenDeleted || drop.nodes.includes(this.#context.owners.self.node);
+      return concernsThisHost && isAtDeletion(drop, saved, tombstone) && drop.hashes.has(keyHash);
+    });
   }
 
   #hasWholeTransactionOf({ origin, version: transactionNumber }: Clock): boolean {

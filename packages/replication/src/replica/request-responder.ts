@@ -1,12 +1,9 @@
 /**
- * Serves a peer that is catching up, for example after a restart. The peer can make two requests:
+ * Serves a peer that is catching up, for example after a restart. Each writer (origin) numbers its transactions, which
+ * are called versions. The peer requests either specific versions, such as "writer A's 5 to 9", or the next piece of a
+ * snapshot of all rows.
  *
- * - `answer`: specific versions, such as "writer A's 5 to 9". Each writer (origin) numbers its transactions, and those
- *   are its versions. A long response is read in steps, between which other work runs. Until then it is a draft.
- * - `piece`: the next piece of a snapshot of all rows.
- *
- * A deleted row leaves a marker (tombstone), which is eventually purged. If version 7's tombstone has been purged, the
- * response cannot include that deletion, so it begins by warning the peer of the purge.
+ * Reading many versions would block the thread, so the response is drafted in short steps, and sent after the last one.
  */
 import type { Heads, NodeId, Now, OriginId } from "@patina/base";
 import type { OriginRanges } from "@patina/gossip";
@@ -17,6 +14,9 @@ import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
 import { ResponseDraft } from "./response-draft.js";
 import { type PieceWant, SnapshotSender } from "./snapshot-sender.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
+
+/** The step limit for a response that must be sent at once. */
+const SINGLE_STEP = 1;
 
 export class RequestResponder {
   readonly #database: DatabasePort;
@@ -32,9 +32,8 @@ export class RequestResponder {
   }
 
   /**
-   * Responds to a request for versions. All steps are sent together, because each further response would cost the peer
-   * two round trips. If the steps run out, the response says that it is incomplete. After a database error, nothing is
-   * sent, which is safer than a response that breaks off.
+   * Responds to a request for versions. The results of all steps are sent together, because each further response would
+   * cost the peer two round trips. After a database error, nothing is sent, which is safer than breaking off.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const database = this.#database;
@@ -43,14 +42,14 @@ export class RequestResponder {
     return catchDatabaseErrors(() => this.#readStep(from, new ResponseDraft(database, gossip, wants, steps)));
   }
 
+  /** A draft that reaches this limit is sent as it is, and tells the peer if versions are still missing. */
   #allowedSteps(peer: NodeId): number {
     // Only one draft is kept for each peer, so a second request must be answered at once.
-    if (this.#drafts.has(peer)) return 1;
-    // If version 9 has overwritten a row of version 5, the response omits that row, and says "you also need 9". This
-    // list of dependencies is read at the last step, and must cover the earlier steps too. While this replica is itself
-    // waiting for dependencies, the list could shrink between steps.
-    const isWaitingForDependencies = !this.#database.isComplete;
-    return isWaitingForDependencies ? 1 : this.#config.gossip.repairStepsMax;
+    if (this.#drafts.has(peer)) return SINGLE_STEP;
+    // The last step adds notes such as "you also need version 9, which overwrote a row of version 5". A replica that
+    // itself waits for such versions could drop a note between two steps, although the earlier step needs it.
+    if (!this.#database.isComplete) return SINGLE_STEP;
+    return this.#config.gossip.repairStepsMax;
   }
 
   /** Performs the next step of one draft. Drafts take turns. */
@@ -59,10 +58,11 @@ export class RequestResponder {
     if (next === undefined) return [];
     const [to, draft] = next;
     this.#drafts.delete(to);
-    // A draft is outdated if tombstones were purged since it began, because it might bring a deleted row back at the
-    // peer. Its replacement finishes in a single step.
-    const freshDraft = (): ResponseDraft => new ResponseDraft(this.#database, this.#config.gossip, draft.wants, 1);
-    return catchDatabaseErrors(() => this.#readStep(to, draft.isOutdated ? freshDraft() : draft));
+    return catchDatabaseErrors(() => {
+      if (!draft.isOutdated) return this.#readStep(to, draft);
+      // Tombstones were purged since the draft began, so it might bring a deleted row back at the peer. Start over.
+      return this.#readStep(to, new ResponseDraft(this.#database, this.#config.gossip, draft.wants, SINGLE_STEP));
+    });
   }
 
   /** Reads one step of the draft. It sends the response if that is ready, and otherwise schedules the next step. */
@@ -73,6 +73,7 @@ export class RequestResponder {
       return [{ kind: "wake", afterMs: 0, timer: { kind: "answer" } }];
     }
     const response = draft.frames();
+    // The response cannot include a deletion whose tombstone has been purged, so it begins by announcing such purges.
     const { deletions } = this.#database;
     const lastPurgedByWriter = deletions.forgotten();
     const purged = purgesAffecting(draft.wants, lastPurgedByWriter);

@@ -27,7 +27,8 @@ const COOLDOWN_MIN_MS = 20;
 const COOLDOWN_MAX_MS = { usual: 400, large: 4000 };
 const LARGE_MACHINES = 5000;
 
-/** The value of an app in `#coolingDown` until it changes again. */
+/** When the first change that an app's subscribers have not received was made, if there is such a change. */
+type WaitingSinceMs = number | undefined;
 const NO_CHANGE_WAITING = undefined;
 
 function hasInitialState(topic: Topic<TopicReader>): boolean {
@@ -35,37 +36,37 @@ function hasInitialState(topic: Topic<TopicReader>): boolean {
 }
 
 export class Topics {
-  /** The subscribers to all apps. */
+  /** The subscribers that list all apps. They belong to no topic, and are told of every app's changes. */
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
   readonly #backlog: Backlog;
-  /** The apps in their cooldown, each with the time of its first waiting change, if it has one. */
-  readonly #coolingDown = new Map<string, number | undefined>();
+  /** The apps in their cooldown. Their changes wait here instead of in the backlog. */
+  readonly #coolingDown = new Map<string, WaitingSinceMs>();
   /**
-   * The apps whose subscribers keep an earlier state while the source waits for another region, each with the time of
-   * its first change since.
+   * The apps that have changed, but whose new state the source cannot give yet, for example because a router still
+   * waits for a region. This map schedules nothing: it only keeps the time of the first change for `waiting`.
    */
-  readonly #withheld = new Map<string, number>();
+  readonly #waitingForSource = new Map<string, number>();
 
   constructor(options: FeedOptions) {
     this.#options = options;
     this.#backlog = new Backlog({
       clock: options.clock,
       rests: true, // The backlog pauses between its rounds, but passes on an isolated change at once.
-      work: (app, sinceMs) => this.#passOnChange(app, sinceMs, false),
+      work: (app, sinceMs) => this.#passOnChange(app, sinceMs, "on-time"),
     });
   }
 
-  /** How long the oldest change has waited, apart from those of `waiting`. */
+  /** How long the oldest change in the backlog has waited. */
   get lagMs(): number {
     return this.#backlog.lagMs;
   }
 
-  /** The apps that are cooling down or withheld, each with the time of its first waiting change. */
-  *waiting(): Iterable<readonly [string, number | undefined]> {
+  /** The apps whose changes wait outside the backlog, and which `lagMs` therefore does not cover. */
+  *waiting(): Iterable<readonly [app: string, WaitingSinceMs]> {
     yield* this.#coolingDown;
-    yield* this.#withheld;
+    yield* this.#waitingForSource;
   }
 
   join(app: string, format: AppFormat, reader: TopicReader): Topic<TopicReader> {
@@ -81,7 +82,7 @@ export class Topics {
   leave(topic: Topic<TopicReader>, reader: TopicReader): void {
     if (!topic.readers.delete(reader) || topic.readers.size > 0) return;
     const others = this.#byApp.get(topic.app)?.filter((it) => it !== topic) ?? [];
-    if (!others.some(({ isWithheld }) => isWithheld)) this.#withheld.delete(topic.app);
+    if (!others.some(({ isWithheld }) => isWithheld)) this.#waitingForSource.delete(topic.app);
     if (others.length === 0) this.#byApp.delete(topic.app);
     else this.#byApp.set(topic.app, others);
   }
@@ -95,7 +96,10 @@ export class Topics {
       if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
     }
     const needsUpdate = this.listers.size > 0 || topics.some(hasInitialState);
-    if (!needsUpdate) return;
+    if (needsUpdate) this.#queueUpdate(app);
+  }
+
+  #queueUpdate(app: string): void {
     if (this.#coolingDown.has(app)) {
       const firstChangeMs = this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs();
       this.#coolingDown.set(app, firstChangeMs);
@@ -111,7 +115,7 @@ export class Topics {
   /** Passes on a waiting change immediately, because a subscriber has asked for the app's current state. */
   flush(app: string): void {
     const sinceMs = this.#backlog.take(app) ?? this.#coolingDown.get(app);
-    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, true);
+    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, "late");
   }
 
   close(): void {
@@ -120,7 +124,8 @@ export class Topics {
   }
 
   /** Reads a changed app again, notifies its subscribers, and starts its cooldown if the work was costly. */
-  #passOnChange(app: string, sinceMs: number, isLate: boolean): void {
+  #passOnChange(app: string, sinceMs: number, timing: "on-time" | "late"): void {
+    const isLate = timing === "late";
     const topics = this.#byApp.get(app) ?? [];
     let workMs = 0;
     for (const topic of topics) {
@@ -129,16 +134,16 @@ export class Topics {
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
-    this.#updateWithheld(app, topics, sinceMs);
+    this.#noteIfWaitingForSource(app, topics, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
     this.#startCooldown(app, topics, workMs);
   }
 
-  /** A topic `isWithheld` if reading it gave no new state, for example because a router still waits for a region. */
-  #updateWithheld(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
+  /** A topic `isWithheld` if the source could not give its new state. */
+  #noteIfWaitingForSource(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
     const keepsEarlierState = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
-    if (!keepsEarlierState) this.#withheld.delete(app);
-    else if (!this.#withheld.has(app)) this.#withheld.set(app, sinceMs);
+    if (!keepsEarlierState) this.#waitingForSource.delete(app);
+    else if (!this.#waitingForSource.has(app)) this.#waitingForSource.set(app, sinceMs);
   }
 
   #startCooldown(app: string, topics: readonly Topic<TopicReader>[], workMs: number): void {
@@ -154,6 +159,6 @@ export class Topics {
   #endCooldown(app: string): void {
     const sinceMs = this.#coolingDown.get(app);
     this.#coolingDown.delete(app);
-    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, true);
+    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, "late");
   }
 }

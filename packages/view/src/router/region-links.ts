@@ -1,18 +1,10 @@
 /**
- * Keeps a router connected to every region. A router learns about a region in two independent ways: the region
- * publishes heartbeats and its list of apps to the routers' index (`map()`), and the router fetches machines over its
- * own connection (link) to the region's agents. The index is "reliable" for a region if neither suggests that it lacks
- * apps.
+ * Keeps a router connected to every region. Each region publishes heartbeats and its list of apps to the routers' index
+ * (`map()`). The router fetches the apps' machines over its own connection (link) to the region's agents.
  *
  * A lookup's result can change although no app has: if fra's heartbeats stop, fra is ranked lower. So four times a
- * second, `reconcile` compares the links with the index, and tells the listeners which cached apps to rebuild:
- *
- * 1. It opens and closes links as regions come and go.
- * 2. If a region's rank has changed, it reports that region's apps.
- * 3. If the index has become reliable or unreliable for any region, it reports that without naming an app.
- * 4. If a region has come, gone or moved, it reports all apps, because their regions are ordered by distance.
- *
- * Each change is detected by comparing a string of the relevant values (a fingerprint) with the previous one.
+ * second, `reconcile` looks for such changes, and tells the listeners which cached apps to rebuild. It detects a change
+ * by comparing a string of the relevant values (a fingerprint) with the previous one.
  */
 import {
   gradeOf,
@@ -72,7 +64,10 @@ export class RegionLinks {
   /** A fingerprint of everything that decides for which regions the index can be trusted. */
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
-  /** While the index is stale, the regions that respond on their links but whose heartbeats are not arriving. */
+  /**
+   * The regions that respond on their links, but whose heartbeats are not reaching this router's stale index. A region
+   * is in `all` as soon as that is suspected, and also in `overdue` once its next heartbeat should have arrived.
+   */
   unheard: Unheard = { all: [], overdue: [] };
   /** A fingerprint of the regions and their locations. */
   #locationsFingerprint = "";
@@ -149,16 +144,15 @@ export class RegionLinks {
     // `expected` has all regions that may publish to the index, even those that have never sent a heartbeat.
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#closeLink(region, link);
+
+    // Collect everything that tells lookups whether they can rely on the index to list all of a region's apps.
     const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
       const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);
       const linked = this.#linked.get(region) ?? this.#openLink(region);
       this.#updateLink(linked, view.regions.get(region), heartbeatGrade);
-      // A region is partial if the index does not have as many of its apps as its heartbeat counts.
-      const isFullyPublished = heartbeatGrade === "fresh" && !isPartial(view, region);
-      // The link distrusts the index if it sees silence or replication lag in the region.
-      const isIndexReliable = isFullyPublished && !linked.link.isIndexUnreliable;
-      reliability.push(region, view.regions.has(region), isIndexReliable);
+      const hasAllApps = heartbeatGrade === "fresh" && seemsFullyIndexed(view, region, linked.link);
+      reliability.push(region, view.regions.has(region), hasAllApps);
     }
     this.#notifyIfReliabilityChanged(reliability.join());
     this.#updateLocations(view);
@@ -172,19 +166,16 @@ export class RegionLinks {
   /** Reacts to a region's last heartbeat. `grade` says how recent that heartbeat is. */
   #updateLink(linked: Linked, heartbeat: LastHeartbeat, grade: HeartbeatGrade): void {
     const { link } = linked;
-    // A restore increases the region's generation, and its old machines stay listed for a limited time. The first call
-    // with that generation starts this time, so call it now instead of waiting for a lookup. The result is not needed.
-    link.handoverEndMs(heartbeat?.generation ?? 0);
-
+    startGracePeriodIfRestored(link, heartbeat);
     const agentsFingerprint = JSON.stringify([heartbeat?.generation, heartbeat?.apis, grade === "fresh"]);
-    // A request without an app only tests the link.
-    if (agentsFingerprint !== linked.agentsFingerprint && heartbeat !== undefined) link.ask(undefined, () => undefined);
+    if (agentsFingerprint !== linked.agentsFingerprint && heartbeat !== undefined) ping(link);
     const rankFingerprint = JSON.stringify([heartbeat?.generation, grade, rttRank(link.rttMs)]);
     if (rankFingerprint !== linked.rankFingerprint) this.#invalidateApps(link);
     linked.agentsFingerprint = agentsFingerprint;
     linked.rankFingerprint = rankFingerprint;
   }
 
+  /** If a region has come, gone or moved, all apps are rebuilt, because their regions are ordered by distance. */
   #updateLocations(view: RouterView): void {
     const locations = locationsOf(view.regions);
     if (JSON.stringify(locations) === this.#locationsFingerprint) return;
@@ -249,6 +240,24 @@ export class RegionLinks {
   #notify(app: string | undefined): void {
     for (const listener of this.#appListeners) listener(app);
   }
+}
+
+/** The index has as many apps as the region's heartbeat counts, and the link sees no silence or lag in the region. */
+function seemsFullyIndexed(view: RouterView, region: string, link: RegionLink): boolean {
+  return !isPartial(view, region) && !link.isIndexUnreliable;
+}
+
+/**
+ * A restore raises a region's generation, and its old machines stay listed for a grace period. The link starts that
+ * period when it is first asked for its end, which would otherwise wait for a lookup.
+ */
+function startGracePeriodIfRestored(link: RegionLink, heartbeat: LastHeartbeat): void {
+  link.handoverEndMs(heartbeat?.generation ?? 0);
+}
+
+/** Tests the link with a request that names no app. */
+function ping(link: RegionLink): void {
+  link.ask(undefined, () => undefined);
 }
 
 function locationsOf(regions: RouterView["regions"]): (readonly [string, Location | undefined])[] {

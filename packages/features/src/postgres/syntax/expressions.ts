@@ -17,7 +17,10 @@ import type { Expression, Query } from "./tree.js";
 import { readTypeName } from "./type-names.js";
 
 const SYNONYMS: Readonly<Record<string, string>> = { "==": "=", "!=": "<>", regexp: "~", "~~": "like", "~~*": "ilike" };
-/** The JSON operators, as in `meta ->> 'k'`. Their right side is called the key. */
+/**
+ * The JSON operators, whose right side is called the key. In PostgreSQL they bind less tightly than arithmetic. Where
+ * that could never be valid, they bind more tightly here, as in SQLite: `1 + meta ->> 'k'` is `1 + (meta ->> 'k')`.
+ */
 const ARROW = /^->>?$/;
 /** Reading at this level stops before any arithmetic operator, since a sign, as in `-x`, binds more tightly. */
 const ABOVE_ARITHMETIC = PRECEDENCE.sign;
@@ -46,7 +49,7 @@ export class ExpressionReader implements ExpressionParser {
     return this.cursor.deeper(() => {
       let left = readOperand(this);
       const isOperandOfArithmetic = levelMin > PRECEDENCE.additive;
-      if (isOperandOfArithmetic) left = this.#readArrowsEarly(left);
+      if (isOperandOfArithmetic) left = this.#extendWithJsonAccess(left);
       for (let level = nextOperatorLevel(this.cursor); level >= levelMin; level = nextOperatorLevel(this.cursor)) {
         left = this.#readOperation(left, level + 1);
       }
@@ -63,16 +66,24 @@ export class ExpressionReader implements ExpressionParser {
     return this.cursor.take(...words) ? this.read() : undefined;
   }
 
-  /**
-   * Lets an operand of arithmetic take the arrows after it, although their precedence is lower. Like SQLite, this reads
-   * `1 + meta ->> 'k'` as `1 + (meta ->> 'k')`, because PostgreSQL's `(1 + meta) ->> 'k'` is never valid.
-   */
-  #readArrowsEarly(operand: Expression): Expression {
+  /** In `1 + meta ->> 'k'`, this extends the operand `meta` to `meta ->> 'k'`. */
+  #extendWithJsonAccess(operand: Expression): Expression {
     // In `meta -> 'a' ->> 'b'`, the second arrow applies to `meta -> 'a'`, so the key 'a' must not take it.
     if (this.#isInJsonKey) return operand;
     let result = operand;
     while (ARROW.test(this.cursor.word())) result = this.#readOperation(result, ABOVE_ARITHMETIC);
     return result;
+  }
+
+  /** In `meta ->> 'k' * 2`, the key ends before the `*`, because text cannot be multiplied. */
+  #readJsonKey(rightLevel: number): Expression {
+    const next = this.cursor.peek();
+    const isTextKey = next?.kind === "string" && Number.isNaN(Number(next.value));
+    const wasInKey = this.#isInJsonKey;
+    this.#isInJsonKey = true;
+    const key = this.read(isTextKey ? ABOVE_ARITHMETIC : rightLevel);
+    this.#isInJsonKey = wasInKey;
+    return key;
   }
 
   /** Parses an operator and its right side. `rightLevel` is the lowest precedence that the right side may contain. */
@@ -117,7 +128,7 @@ export class ExpressionReader implements ExpressionParser {
   /** After an operand, NOT is followed by NULL, or by an operator of its own level such as BETWEEN, IN or LIKE. */
   #readAfterNot(operand: Expression, rightLevel: number): Expression {
     if (this.cursor.take("null")) return binary("is", operand, { kind: "null" });
-    const levelOfNot = rightLevel - 1;
+    const levelOfNot = rightLevel - 1; // `read` puts a right side one level above its operator.
     const isNegatable = nextOperatorLevel(this.cursor) === levelOfNot && this.cursor.word() !== "not";
     if (!isNegatable) throw this.cursor.unexpected();
     return this.#readOperation(operand, rightLevel);
@@ -166,18 +177,5 @@ export class ExpressionReader implements ExpressionParser {
       return { kind: "in-array", operand, array: this.read() };
     });
     return quantifier === "all" ? not(test) : test;
-  }
-
-  /**
-   * Parses a JSON key. `'k' * 2` is never valid, so `meta ->> 'k' * 2` is read as `(meta ->> 'k') * 2`, like SQLite.
-   */
-  #readJsonKey(rightLevel: number): Expression {
-    const next = this.cursor.peek();
-    const wasInKey = this.#isInJsonKey;
-    this.#isInJsonKey = true;
-    const isTextKey = next?.kind === "string" && Number.isNaN(Number(next.value));
-    const key = this.read(isTextKey ? ABOVE_ARITHMETIC : rightLevel);
-    this.#isInJsonKey = wasInKey;
-    return key;
   }
 }

@@ -1,7 +1,10 @@
 /**
- * The inputs and effects of `Summary`, the state machine that keeps one row per app for a region's part of the global
- * index. A row has the app's class (serving or standby) and a timestamp (`highWater`). When an app disappears, its row
- * stays for a "hold-down" period, and a "brake" holds back mass removals until an operator confirms them.
+ * The inputs and effects of `Summary`, the state machine that tells the global index which apps a region runs. The
+ * index has one row per app and region. `Summary` publishes the row when the app appears, and withdraws it a while
+ * after the app disappears. It also audits the index regularly, by reading the rows back and repairing any differences.
+ *
+ * A row's `class` is `serving` if one of the app's machines is started, and otherwise `standby`. Its `highWater` is a
+ * timestamp: of two changes to a row, the index keeps the later one.
  */
 import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass } from "./rows.js";
@@ -12,13 +15,14 @@ export interface SummaryTimer {
   readonly atMs: number;
 }
 
+/** A row that an audit has read back from the index. */
 export interface IndexRow {
   readonly app: string;
   /** Undefined for a removed row whose timestamp is still known. */
   readonly class: PlacementClass | undefined;
-  /** The row's timestamp in the index, or 0 if it is from an older generation. */
+  /** The row's timestamp in the index, or 0 if the region has been restored from a backup since. */
   readonly highWater?: Hlc;
-  /** The latest timestamp of the app's rows at this agent. If it is lower than `highWater`, this agent is behind. */
+  /** When the app last changed in this agent's own database. If that is before `highWater`, this agent is behind. */
   readonly detailHighWater?: Hlc;
   /** The row must be published again, even if its class is right. */
   readonly isOutdated?: boolean;
@@ -27,7 +31,7 @@ export interface IndexRow {
 export type SummaryInput =
   /**
    * The app's present class, or undefined if the region lacks it. `deliberate` means that it was deleted on purpose,
-   * and skips the hold-down.
+   * so its row is withdrawn without the usual delay.
    */
   | {
       readonly kind: "observed";
@@ -37,13 +41,17 @@ export type SummaryInput =
       readonly deliberate?: boolean;
     }
   /**
-   * The region's rows in the index, to be audited regularly and after every change of role. Removed rows are included,
-   * because a change with an earlier timestamp would lose against them. With `parts`, only those parts were read.
+   * The rows to audit, which arrive regularly and after every `role` input. Removed rows are included, because a change
+   * with an earlier timestamp would lose against them. With `parts`, only those hash buckets of app names were read.
    */
   | { readonly kind: "index"; readonly rows: readonly IndexRow[]; readonly parts?: IndexParts | undefined }
-  /** Set `publishing` only with complete data, because every row would otherwise look superfluous. */
+  /**
+   * Whether this agent is the one that publishes for its region. Set `publishing` only with complete data, because
+   * every row would otherwise look superfluous.
+   */
   | { readonly kind: "role"; readonly publishing: boolean }
   | { readonly kind: "wake"; readonly timer: SummaryTimer }
+  /** If too many apps disappear at once, their rows stay until an operator confirms the removal with this input. */
   | { readonly kind: "confirm-withdrawals" };
 
 export type SummaryEffect =
@@ -51,11 +59,11 @@ export type SummaryEffect =
   | { readonly kind: "withdraw"; readonly app: string; readonly highWater: Hlc }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: SummaryTimer }
   /**
-   * The brake is holding back the removal of `apps` rows out of `of`, which needs an alert. `apps` is 0 once none is
-   * held.
+   * A mass removal is waiting for an operator, which needs an alert. `{ apps: 80, of: 100 }` means 80 of the 100 rows.
+   * `apps` is 0 once none is waiting.
    */
   | { readonly kind: "held"; readonly apps: number; readonly of: number }
-  /** An audit found missing, wrong or outdated rows, and rows of absent apps. */
+  /** An audit found missing, wrong or outdated rows (`missing`), and rows of absent apps (`ghosts`). */
   | { readonly kind: "repair"; readonly missing: number; readonly ghosts: number }
   /** The app is not published, since the region already has `appsMax` rows. */
   | { readonly kind: "refused"; readonly app: string };
@@ -63,10 +71,10 @@ export type SummaryEffect =
 export interface SummaryCounts {
   /** Published changes. */
   readonly transitions: number;
-  /** Rows republished after an audit found them missing, wrong, or of an older generation. */
+  /** Rows republished after an audit found them missing, wrong, or from before a restore. */
   readonly repaired: number;
   /** Cancelled removals of apps that returned. */
   readonly suppressed: number;
-  /** Removals stopped by the brake. */
+  /** Removals that had to wait for an operator. */
   readonly held: number;
 }

@@ -18,7 +18,7 @@ const SHORTENED = "its rows are too large to be sent in full";
 
 const BEHIND = "its agents are still catching up";
 
-/** One region's contribution to a placement. It can be both listed and missing, or neither. */
+/** One region's contribution to a placement. It can be both listed (`placed`) and missing, or neither. */
 type Contribution = { readonly placed?: PlacedRegion; readonly missing?: Missing };
 
 export function contributionFromAnswer(
@@ -49,12 +49,16 @@ function contributionFromMachines(
   const { region, machines, ageMs, isBehind = false } = answer;
   if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, answer.lack ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
-  const reported = { region, class: ask.class, ageMs, ...freshnessFields(ageMs, isBehind), instances: machines };
-  const placed = withAtMost(
-    { ...reported, ...presentDetails(answer), ...failoverFields(ask, plan) },
-    plan.instancesMax,
-    plan.endpointRules,
-  );
+  const withAllMachines: PlacedRegion = {
+    region,
+    class: ask.class, // `serving` if the index knows of a started machine, or else `standby`.
+    ageMs,
+    ...freshnessFields(ageMs, isBehind),
+    instances: machines,
+    ...presentDetails(answer),
+    ...failoverFields(ask, plan),
+  };
+  const placed = withAtMost(withAllMachines, plan.instancesMax, plan.endpointRules);
   // `lack` is the region's own explanation of why it may have further machines.
   const { lack: whyIncomplete } = answer;
   if (whyIncomplete === undefined) return { placed: withTruncationNote(placed) };
@@ -80,11 +84,11 @@ function contributionFromCache(
   { reason, last }: Extract<RegionAnswer, { outcome: "unreachable" }>,
 ): Contribution | undefined {
   if (last === undefined || plan.requireLive || last.ageMs > plan.maxAgeMs) return undefined;
-  const { region, class: cls, grade } = ask;
+  const { region, grade } = ask; // The grade is `fresh`, `stale` or `expired`, by the region's last heartbeat.
   const { machines, ageMs } = last;
   const placed: PlacedRegion = {
     region,
-    class: cls,
+    class: ask.class,
     grade,
     ageMs,
     source: "kept",
@@ -134,13 +138,13 @@ function freshnessFields(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "
 
 /** Copies the optional fields that are set, so that the result has no undefined keys. */
 function presentDetails({ hosts, moves, out, leftOut = 0, shortened, lateWorkers }: RegionDetails): RegionDetails {
-  const cuts = { ...(leftOut > 0 && { leftOut }), ...(shortened && { shortened }) };
   return {
-    ...(hosts && { hosts }),
-    ...(moves && { moves }),
-    ...(out && { out }),
-    ...(lateWorkers && { lateWorkers }),
-    ...cuts,
+    ...(hosts && { hosts }), // The workers that are down.
+    ...(moves && { moves }), // The machines that are moving between regions.
+    ...(out && { out }), // What is out of service, such as drained workers.
+    ...(lateWorkers && { lateWorkers }), // The workers whose machines may be out of date.
+    ...(leftOut > 0 && { leftOut }),
+    ...(shortened && { shortened }),
   };
 }
 

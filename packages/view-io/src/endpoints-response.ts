@@ -32,7 +32,7 @@ export interface PreparedResponse {
   readonly tooOld: readonly TooOld[];
   /** The regions that count towards the list's age, or undefined for all. */
   readonly regions: readonly string[] | undefined;
-  /** The regions whose late workers were omitted, and so do not count towards the age. */
+  /** The regions in `tooOld`. Their age is measured without their late workers, which the list omits. */
   readonly withoutLate: readonly string[];
   /** The text up to the age, which comes last. */
   readonly head: string;
@@ -69,18 +69,23 @@ export function prepareResponse(
  * were requested.
  */
 function regionsForAge(
-  { endpoints, regions }: CallerList,
-  query: ListQuery,
-  tooOld: readonly TooOld[],
+  { endpoints, regions: regionsOfApp }: CallerList,
+  { regions: requestedRegions, nearest }: ListQuery,
+  omissions: readonly TooOld[],
 ): Pick<PreparedResponse, "regions" | "withoutLate"> {
-  if (endpoints === undefined || endpoints.length === 0) return { regions: query.regions, withoutLate: [] };
-  const withoutLate = tooOld.map(({ region }) => region);
-  if (query.nearest !== undefined) return { regions: [...new Set(endpoints.map(({ region }) => region))], withoutLate };
-  if (tooOld.length === 0) return { regions: query.regions, withoutLate };
-  // An entry of `tooOld` without `workers` excludes its whole region.
-  const isListed = (name: string): boolean => !tooOld.some((it) => it.region === name && it.workers === undefined);
-  const listed = regions.map(({ region }) => region).filter(isListed);
-  return { regions: listed, withoutLate };
+  if (endpoints === undefined || endpoints.length === 0) return { regions: requestedRegions, withoutLate: [] };
+  const withoutLate = regionNames(omissions);
+  // If the client wants the three nearest machines, and all are in iad, then only the age of iad matters.
+  if (nearest !== undefined) return { regions: [...new Set(regionNames(endpoints))], withoutLate };
+  if (omissions.length === 0) return { regions: requestedRegions, withoutLate };
+  // An omission that names no workers covers its whole region.
+  const omittedRegions = regionNames(omissions.filter(({ workers }) => workers === undefined));
+  const remainingRegions = regionNames(regionsOfApp).filter((name) => !omittedRegions.includes(name));
+  return { regions: remainingRegions, withoutLate };
+}
+
+function regionNames(items: readonly { readonly region: string }[]): string[] {
+  return items.map(({ region }) => region);
 }
 
 /** Whether what `max_age` excluded has changed. A briefly slow link recovers without any change to the app. */

@@ -61,11 +61,11 @@ export class Workers {
   #isReplaced = false;
   #lastMemberCount = 0;
 
-  constructor(daemon: Inputs, routerReports: Pick<RouterReports, "roll">, silent: SilentNodes) {
+  constructor(daemon: Inputs, routerReports: Pick<RouterReports, "roll">, savedDownNodes: SilentNodes) {
     this.#daemon = daemon;
     this.#routerReports = routerReports;
-    this.#savedDownNodes = silent;
-    this.#health = new WorkerHealth(silent.read());
+    this.#savedDownNodes = savedDownNodes;
+    this.#health = new WorkerHealth(savedDownNodes.read());
     this.#scope = new RefreshScope(daemon);
   }
 
@@ -109,17 +109,14 @@ export class Workers {
     this.#lastMemberCount = memberCount;
 
     const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
-    const certainlyDownBefore = this.#health.surelySilent;
-    const down = this.#health.evaluate(agents, nowMs, () => this.#routerReports.roll());
-    const certainlyDown = this.#health.surelySilent;
-    // Save these nodes, so that they are still known to be down after a restart.
-    if (!isDeepStrictEqual(certainlyDownBefore, certainlyDown)) this.#savedDownNodes.keep(certainlyDown);
-
-    const byWorker = new Map([...selection.workers].map((worker): [string, AgentSeen[]] => [worker, []]));
-    for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
+    const down = this.#findDownWorkers(agents, nowMs);
     const changed: string[] = [];
-    for (const [worker, workerAgents] of byWorker) {
-      const hasChanged = this.#storeResult(worker, workerAgents, down.get(worker), wallMs);
+    for (const [worker, workerAgents] of groupByWorker(selection.workers, agents)) {
+      const whyDown = down.get(worker);
+      this.#storeAgents(worker, workerAgents, wallMs);
+      const isDownAndEvicted = whyDown !== undefined && workerAgents.every(({ isEnlisted }) => !isEnlisted);
+      if (workerAgents.length === 0 || isDownAndEvicted) this.#scope.skipUntilChanged(worker);
+      const hasChanged = this.#storeAbsence(worker, workerAgents, whyDown);
       if (hasChanged) changed.push(worker);
     }
 
@@ -132,16 +129,25 @@ export class Workers {
       for (const listener of this.#cutOffListeners) listener();
   }
 
+  /** Also saves the nodes that are certainly down, so that this is still known after a restart. */
+  #findDownWorkers(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
+    const certainlyDownBefore = this.#health.surelySilent;
+    const down = this.#health.evaluate(agents, nowMs, () => this.#routerReports.roll());
+    const certainlyDown = this.#health.surelySilent;
+    if (!isDeepStrictEqual(certainlyDownBefore, certainlyDown)) this.#savedDownNodes.keep(certainlyDown);
+    return down;
+  }
+
+  #storeAgents(worker: string, agents: readonly AgentSeen[], wallMs: number): void {
+    if (agents.length === 0) this.#byWorker.delete(worker);
+    else this.#byWorker.set(worker, { agents, wallMs });
+  }
+
   /**
    * `absence` says why the worker is down, and is undefined if it is up. Returns whether the absence of the worker, or
    * of one of its hosts, has changed.
    */
-  #storeResult(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined, wallMs: number): boolean {
-    if (agents.length === 0) this.#byWorker.delete(worker);
-    else this.#byWorker.set(worker, { agents, wallMs });
-    const isDownAndEvicted = absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted);
-    if (agents.length === 0 || isDownAndEvicted) this.#scope.skipUntilChanged(worker);
-
+  #storeAbsence(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined): boolean {
     const absentHostsKey = agents
       .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))
       .sort()
@@ -262,4 +268,11 @@ export class Workers {
   onCutOff(listener: () => void): void {
     this.#cutOffListeners.add(listener);
   }
+}
+
+/** Lists the agents of each of these workers. A worker without agents gets an empty list. */
+function groupByWorker(workers: Iterable<string>, agents: readonly AgentSeen[]): Map<string, AgentSeen[]> {
+  const byWorker = new Map([...workers].map((worker): [string, AgentSeen[]] => [worker, []]));
+  for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
+  return byWorker;
 }

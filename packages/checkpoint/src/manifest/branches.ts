@@ -32,8 +32,8 @@ export const COMPARED_MAX = 1000;
 /** Their total size is limited too, because manifests grow with the number of members. */
 const COMPARED_BYTES_MAX = 32 * 2 ** 20;
 /**
- * The last checkpoint before each of this many bases is compared too. An agent that starts empty begins with a base, so
- * the checkpoint before that base may be the last one with the real data.
+ * An agent that starts empty begins with a full checkpoint (a base), so the checkpoint before a base may be the last
+ * one with the real data. That checkpoint is therefore compared too, for this many bases.
  */
 const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
@@ -57,15 +57,21 @@ export async function findTips(
   const initialId = generation > 1 ? await initialCheckpointOf(objects, cluster, generation) : undefined;
   if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
+  const manifests = await readableManifests(objects, cluster, ids);
+  const isNewestReadable = manifests[0]?.id === ids[0];
+  if (!isNewestReadable) return ids.slice(0, 1);
+  return tipsOf(manifests).map(({ id }) => id);
+}
+
+/** Returns the manifests in the order of `ids`, without those that cannot be read. */
+async function readableManifests(objects: ObjectStore, cluster: string, ids: readonly string[]): Promise<Manifest[]> {
   const manifestsById = new Map<string, Manifest | undefined>();
   await forEachConcurrent(
     ids,
     READS_AT_ONCE,
     async (id) => void manifestsById.set(id, await tryReadManifest(objects, cluster, id)),
   );
-  const manifests = ids.flatMap((id) => manifestsById.get(id) ?? []);
-  const isNewestReadable = manifests[0]?.id === ids[0];
-  return isNewestReadable ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
+  return ids.flatMap((id) => manifestsById.get(id) ?? []);
 }
 
 /** Reading every manifest would take too long, so this picks the recent ones, and older ones that may be tips. */
@@ -85,12 +91,19 @@ async function selectForComparison(
   // thousand newer checkpoints before an operator reacts to the warning.
   const notes = await readLostWrites(objects, cluster, newest.generation);
   const idsWithMissingWrites = new Set(notes.filter(({ cause }) => cause === "ahead").map(({ id }) => id));
+  const recent = newestWithinLimits(sameGeneration);
+  return sameGeneration.filter((it) => recent.has(it) || beforeBases.has(it) || idsWithMissingWrites.has(it.id));
+}
+
+function newestWithinLimits(newestFirst: readonly CatalogEntry[]): Set<CatalogEntry> {
+  const taken = new Set<CatalogEntry>();
   let bytes = 0;
-  return sameGeneration.filter((entry, at) => {
-    const isRecent = at < COMPARED_MAX && bytes <= COMPARED_BYTES_MAX;
+  for (const entry of newestFirst.slice(0, COMPARED_MAX)) {
+    if (bytes > COMPARED_BYTES_MAX) break;
+    taken.add(entry);
     bytes += entry.manifestBytes;
-    return isRecent || beforeBases.has(entry) || idsWithMissingWrites.has(entry.id);
-  });
+  }
+  return taken;
 }
 
 /** Returns undefined if the manifest is missing, damaged, forged or archived. Other store errors are thrown. */

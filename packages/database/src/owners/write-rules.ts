@@ -20,6 +20,8 @@ import type { Origins } from "../log/origins.js";
 import type { PendingRow } from "../rows/pending-row.js";
 import type { Clock } from "../rows/row-clock.js";
 
+const NO_OWNER = undefined;
+
 export class WriteRules {
   readonly #self: Self;
   readonly #marks: OwnershipMarks;
@@ -33,31 +35,40 @@ export class WriteRules {
 
   /** Assigns a local write its epoch and ownership mark. Throws `not-owner` if this worker may not make the write. */
   authorize(db: Database, row: PendingRow): PendingRow {
-    const { rows: tableRows, before: existingStamp, keyBytes, hlc: explicitTimestamp } = row;
+    const { rows: tableRows, keyBytes, hlc: explicitTimestamp } = row;
     const { table } = tableRows;
     // A table without an owner column has no rules to enforce, so the write just keeps any mark that the row has.
     if (!tableRows.hasOwners) return withMark(row, this.#marks.read(db, table.name, keyBytes, row.epoch));
     if (explicitTimestamp !== undefined) throw explicitTimestampError(table.name);
 
-    const exists = existingStamp !== undefined;
     const tombstone = row.hasTombstone ? tableRows.tombstone(keyBytes) : undefined;
-    const lastWrite = existingStamp ?? tombstone;
-    const storedMark = lastWrite && this.#marks.read(db, table.name, keyBytes, lastWrite.epoch);
-    // Nobody owns a deleted row, so any worker may recreate it. Its mark still names the last owner, because recreating
-    // the row for a different worker is a change of owner.
-    const currentOwner = exists ? row.ownerBefore : undefined;
-    const lastOwner = exists ? currentOwner : storedMark?.owner;
-    const nextOwner = this.#ownerAfter(row, lastOwner);
-
-    // Patina itself may delete any row, for example when it removes the worker.
-    const deletesOnOwnersBehalf = exists && isDeletion(row) && row.asOwner === true;
-    if (deletesOnOwnersBehalf) return withMark(row, storedMark);
-    this.#assertAllowed(row, currentOwner, nextOwner);
-
+    if (row.before !== undefined) return this.#authorizeExisting(db, row, row.before);
+    if (tombstone !== undefined) return this.#authorizeDeleted(db, row, tombstone);
     // A key without any history starts in the first epoch, and needs no mark.
-    if (lastWrite === undefined) return row;
-    const needsNewEpoch = nextOwner !== lastOwner || row.isClaim === true;
-    if (needsNewEpoch) return this.#inNewEpoch(row, lastWrite);
+    this.#assertAllowed(row, NO_OWNER, this.#ownerAfter(row, NO_OWNER));
+    return row;
+  }
+
+  #authorizeExisting(db: Database, row: PendingRow, lastWrite: Clock): PendingRow {
+    const storedMark = this.#marks.read(db, row.rows.table.name, row.keyBytes, lastWrite.epoch);
+    // Patina itself may delete any row on its owner's behalf, for example when it removes the worker.
+    if (isDeletion(row) && row.asOwner === true) return withMark(row, storedMark);
+    const nextOwner = this.#ownerAfter(row, row.ownerBefore);
+    this.#assertAllowed(row, row.ownerBefore, nextOwner);
+    if (nextOwner !== row.ownerBefore || row.isClaim === true) return this.#inNewEpoch(row, lastWrite);
+    return withMark({ ...row, epoch: lastWrite.epoch }, storedMark);
+  }
+
+  /**
+   * Nobody owns a deleted row, so any worker may recreate it. Its mark still names the last owner, because recreating
+   * the row for a different worker is a change of owner.
+   */
+  #authorizeDeleted(db: Database, row: PendingRow, lastWrite: Clock): PendingRow {
+    const storedMark = this.#marks.read(db, row.rows.table.name, row.keyBytes, lastWrite.epoch);
+    const lastOwner = storedMark?.owner;
+    const nextOwner = this.#ownerAfter(row, lastOwner);
+    this.#assertAllowed(row, NO_OWNER, nextOwner);
+    if (nextOwner !== lastOwner || row.isClaim === true) return this.#inNewEpoch(row, lastWrite);
     return withMark({ ...row, epoch: lastWrite.epoch }, storedMark);
   }
 
@@ -91,7 +102,9 @@ function isDeletion(row: PendingRow): boolean {
 /** Attaches the hand-over timestamp to a write. A deletion also gets the last owner, since it has no owner column. */
 function withMark(row: PendingRow, mark: Pick<OwnershipMark, "cut"> | undefined): PendingRow {
   const owner = isDeletion(row) ? row.ownerBefore : undefined;
-  return owner === undefined && mark?.cut === undefined ? row : { ...row, mark: { cut: mark?.cut, owner } };
+  const handoverStamp = mark?.cut;
+  if (owner === undefined && handoverStamp === undefined) return row;
+  return { ...row, mark: { cut: handoverStamp, owner } };
 }
 
 function notOwner({ rows, key }: PendingRow, owner: string, verb: "is" | "would be"): AppError {

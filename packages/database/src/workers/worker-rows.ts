@@ -14,6 +14,7 @@ import { encodeKey } from "../rows/row-codec.js";
 import type { Clock } from "../rows/row-clock.js";
 import type { StoredRow, TableRows } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
+import type { Table } from "../tables/layout.js";
 import type { WorkerOrders } from "../tables/orders.js";
 import type { Workers } from "../tables/workers.js";
 
@@ -32,47 +33,49 @@ export interface WorkerRow {
   readonly claimants: readonly string[];
 }
 
+type SelectedRow = [hlc: Hlc, origin: bigint, ...keyValues: SqlValue[]];
+
 export class WorkerRows {
   readonly #context: DatabaseContext;
-  readonly #names: Workers;
-  readonly #orders: WorkerOrders;
+  readonly #workerNames: Workers;
+  readonly #adminState: WorkerOrders;
 
   constructor(context: DatabaseContext, names: Workers, orders: WorkerOrders) {
     this.#context = context;
-    this.#names = names;
-    this.#orders = orders;
+    this.#workerNames = names;
+    this.#adminState = orders;
   }
 
   /** Returns the hosts that have used this worker name, oldest first. */
   hosts(worker: string): NamedHost[] {
-    return hostsOf(this.#orders.of(worker), this.#names.nodesNamed(worker));
+    return hostsOf(this.#adminState.of(worker), this.#workerNames.nodesNamed(worker));
   }
 
   /** Returns the worker's rows in all tables. */
   of(worker: string): WorkerRow[] {
-    const { engine, plain, guard } = this.#context;
+    const { engine } = this.#context;
     const hosts = this.hosts(worker);
-    return [...engine.tables.values()].flatMap(({ name: table, key: columns, rowsTable }) => {
-      const column = engine.rows.get(table)?.workerColumn;
-      if (column === undefined) return [];
-      // Rows without a hash were inserted directly into the file, and have no known writer.
-      const sql = `SELECT _patina_hlc, _patina_origin, ${columns.map(quoteName).join()} FROM ${quoteName(rowsTable)}
-        WHERE ${quoteName(column)} = ? AND _patina_hash IS NOT NULL`;
-      const rows = guard.read(() => plain.prepare(sql).raw().safeIntegers(true).all(worker));
-      return (rows as [Hlc, bigint, ...SqlValue[]][]).map(([hlc, origin, ...keyValues]) => {
-        const key = Object.fromEntries(columns.map((name, at) => [name, keyValues[at] ?? null]));
-        const writer = originNode(this.#context.origins.originOf(Number(origin)));
-        const claimants = claimantsOfRow(hosts, writer, hlcToMs(hlc)).flatMap(({ nodes }) => nodes);
-        return {
-          table,
-          key,
-          keyValues,
-          hlc,
-          nodes: this.#nodesOfSourceHost(hosts, { hlc, origin: Number(origin) }),
-          claimants,
-        };
-      });
+    return [...engine.tables.values()].flatMap((table) => {
+      const workerColumn = engine.rows.get(table.name)?.workerColumn;
+      if (workerColumn === undefined) return [];
+      return this.#selectRows(table, workerColumn, worker).map((row) => this.#attributeToHost(table, row, hosts));
     });
+  }
+
+  #selectRows({ key: columns, rowsTable }: Table, workerColumn: string, worker: string): SelectedRow[] {
+    const { plain: db, guard } = this.#context;
+    // Rows without a hash were inserted directly into the file, and have no known writer.
+    const sql = `SELECT _patina_hlc, _patina_origin, ${columns.map(quoteName).join()} FROM ${quoteName(rowsTable)}
+        WHERE ${quoteName(workerColumn)} = ? AND _patina_hash IS NOT NULL`;
+    return guard.read(() => db.prepare(sql).raw().safeIntegers(true).all(worker)) as SelectedRow[];
+  }
+
+  #attributeToHost(table: Table, [hlc, origin, ...keyValues]: SelectedRow, hosts: readonly NamedHost[]): WorkerRow {
+    const key = Object.fromEntries(table.key.map((name, at) => [name, keyValues[at] ?? null]));
+    const writerNode = originNode(this.#context.origins.originOf(Number(origin)));
+    const claimants = claimantsOfRow(hosts, writerNode, hlcToMs(hlc)).flatMap((host) => host.nodes);
+    const nodes = this.#nodesOfSourceHost(hosts, { hlc, origin: Number(origin) });
+    return { table: table.name, key, keyValues, hlc, nodes, claimants };
   }
 
   /**
@@ -97,13 +100,13 @@ export class WorkerRows {
   ): boolean {
     const { worker } = this.#context.owners.self;
     if (clock === undefined) return false;
-    const isOnlyHostWithName = this.#names.nodesNamed(worker).length < 2;
+    const isOnlyHostWithName = this.#workerNames.nodesNamed(worker).length < 2;
     if (isOnlyHostWithName) return false;
     return rows.workerOf(key, values) === worker && !this.isOwn(clock);
   }
 
   /**
-   * Whether this node wrote or deleted a row with this key later than every change it has received from other nodes.
+   * Whether this node wrote or deleted a row with the primary key `id` after every change it has from other nodes.
    * An agent that has restarted during a network partition uses this to recognise the writes it made while isolated.
    */
   wasWrittenAlone(id: string): boolean {

@@ -44,39 +44,38 @@ export class VersionWriter {
     const { origins, owners, clock, self, log } = this.#parts;
     const version = origins.holding(self).head + 1;
     const hlc = clock.tick(wallMs);
-    const origin = origins.indexOf(self, db);
+    const originIndex = origins.indexOf(self, db); // Tables store this small number instead of the long id.
     // A row has an `hlc` of its own only if the client gave it an explicit timestamp.
-    const hashes = pending.map((row) => this.#writeRow(row, row.hlc ?? hlc, origin, version));
+    const hashes = pending.map((row) => this.#writeRow(row, row.hlc ?? hlc, originIndex, version));
     for (const row of pending) owners.noteWritten(db, row);
     const keys = pending.map(({ rows, keyBytes }) => ({ table: rows.table.name, key: keyBytes }));
-    log.append(db, origin, version, keys);
+    log.append(db, originIndex, version, keys);
     // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
     this.#updateDigestAndRowCount(pending, hashes);
     origins.hold(self, Ranges.of(version, version), hlc, db);
     return this.#extendHashChain(db, version, hlc, encodeRows(pending, hlc));
   }
 
-  /** Writes the row with its timestamp, and returns its new hash. `origin` is the local index of `self`. */
-  #writeRow(row: PendingRow, hlc: Hlc, origin: number, version: number): bigint {
-    // `state` is the encoded form of `values`. `todo` is the statement that the table still needs: an insert, a delete
-    // or an update of some columns. It is "stamp" if the values are in place, for example because a user's SQL has run.
-    const { rows, key, keyBytes, epoch, state, values, todo } = row;
-    const isDeletion = state === undefined || values === undefined;
+  /** Writes the row with its timestamp, and returns its new hash. */
+  #writeRow(row: PendingRow, hlc: Hlc, originIndex: number, version: number): bigint {
+    const { rows: tableRows, key, keyBytes, epoch, state: encodedValues, values, todo: neededStatement } = row;
+    const isDeletion = encodedValues === undefined || values === undefined;
     if (isDeletion) {
-      if (todo === "delete") rows.delete(key);
-      rows.clearUnknown(keyBytes);
-      rows.putTombstone(keyBytes, { epoch, hlc, origin, version }, row.appBefore);
+      if (neededStatement === "delete") tableRows.delete(key); // A user's SQL may have deleted the row already.
+      tableRows.clearUnknown(keyBytes); // Data that the schema has no place for is kept outside the table.
+      tableRows.putTombstone(keyBytes, { epoch, hlc, origin: originIndex, version }, row.appBefore);
       return NO_ROW_HASH;
     }
-    const hash = rowHash(rows.table.name, keyBytes, { epoch, hlc, origin: this.#parts.self, version }, state);
-    const clock = { epoch, hlc, origin, version, hash };
-    if (todo === "insert") rows.upsert(key, values, clock);
-    else if (typeof todo === "object") rows.update(key, todo.update, values, clock);
-    else rows.stamp(key, clock);
-    // Replace any data of this row that is stored outside the table because the schema has no place for it.
-    rows.clearUnknown(keyBytes, row.unknownColumns);
+    const { self } = this.#parts;
+    const hash = rowHash(tableRows.table.name, keyBytes, { epoch, hlc, origin: self, version }, encodedValues);
+    const metadata = { epoch, hlc, origin: originIndex, version, hash };
+    const updatesSomeColumns = typeof neededStatement === "object";
+    if (updatesSomeColumns) tableRows.update(key, neededStatement.update, values, metadata);
+    else if (neededStatement === "insert") tableRows.upsert(key, values, metadata);
+    else tableRows.stamp(key, metadata); // The values are in place, for example because a user's SQL has run.
+    tableRows.clearUnknown(keyBytes, row.unknownColumns); // Replaces the data that is kept outside the table.
     recordIfAppChanged(row, hlc);
-    if (row.hasTombstone) rows.dropTombstone(keyBytes);
+    if (row.hasTombstone) tableRows.dropTombstone(keyBytes);
     return hash;
   }
 

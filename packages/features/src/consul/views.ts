@@ -39,20 +39,11 @@ export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
 
 export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/services": tagsByService,
-  "/v1/catalog/nodes": (instances, query, _name, ownNodes) =>
-    filtered(onePerNode([...instances, ...ownNodes]).map(nodeOf), query),
-  "/v1/catalog/node/:name{.+}": (instances, query, name, ownNodes) => {
-    const { Node, Services } = nodeServices(instances, query, name, ownNodes);
-    return Node === null ? null : { Node, Services: byId(Services) };
-  },
+  "/v1/catalog/nodes": allNodes,
+  "/v1/catalog/node/:name{.+}": nodeServicesById,
   "/v1/catalog/node-services/:name{.+}": nodeServices,
-  "/v1/health/node/:name{.+}": (instances, query, name, ownNodes) =>
-    filtered(nodeAndServiceChecks(onNode(instances, name), onNode(ownNodes, name)), query),
-  "/v1/health/state/:name": (instances, query, name, ownNodes) =>
-    filtered(
-      nodeAndServiceChecks(instances, ownNodes).filter(({ Status }) => name === "any" || Status === name),
-      query,
-    ),
+  "/v1/health/node/:name{.+}": checksOnNode,
+  "/v1/health/state/:name": checksInState,
 };
 
 /** Keeps the machines that lookups return, which includes those that Patina fails open to. */
@@ -77,11 +68,30 @@ function tagsByService(instances: readonly Instance[], { filter }: Query): Recor
   return Object.fromEntries([...services].map(([name, tags]) => [name, [...tags].sort()]));
 }
 
+/** Each instance also describes its node. The agent's own node is listed even if it has no instances. */
+function allNodes(instances: readonly Instance[], query: Query, _name: string, ownNodes: readonly NodeFacts[]) {
+  return filtered(onePerNode([...instances, ...ownNodes]).map(nodeOf), query);
+}
+
+function nodeServicesById(instances: readonly Instance[], query: Query, name: string, ownNodes: readonly NodeFacts[]) {
+  const { Node, Services } = nodeServices(instances, query, name, ownNodes);
+  return Node === null ? null : { Node, Services: byId(Services) };
+}
+
 function nodeServices(instances: readonly Instance[], query: Query, name: string, ownNodes: readonly NodeFacts[]) {
   const services = onNode(instances, name);
   const node = services[0] ?? onNode(ownNodes, name)[0];
   if (node === undefined) return { Node: null, Services: null };
   return { Node: nodeOf(node), Services: filtered(services.map(serviceOf), query) };
+}
+
+function checksOnNode(instances: readonly Instance[], query: Query, name: string, ownNodes: readonly NodeFacts[]) {
+  return filtered(nodeAndServiceChecks(onNode(instances, name), onNode(ownNodes, name)), query);
+}
+
+function checksInState(instances: readonly Instance[], query: Query, state: string, ownNodes: readonly NodeFacts[]) {
+  const checks = nodeAndServiceChecks(instances, ownNodes).filter(({ Status }) => state === "any" || Status === state);
+  return filtered(checks, query);
 }
 
 function nodeAndServiceChecks(
@@ -97,7 +107,11 @@ export function onNode<T extends NodeFacts>(instances: readonly T[], name: strin
 
 /** Keeps the first instance of each node, sorted by region and node name. */
 function onePerNode(instances: readonly NodeFacts[]): NodeFacts[] {
-  const nodes = new Map(instances.toReversed().map((it) => [`${it.region} ${nodeName(it)}`, it]));
+  const nodes = new Map<string, NodeFacts>();
+  for (const instance of instances) {
+    const key = `${instance.region} ${nodeName(instance)}`;
+    if (!nodes.has(key)) nodes.set(key, instance);
+  }
   return [...nodes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);
 }
 

@@ -67,15 +67,18 @@ export class Eviction {
   /** Returns the departures and evictions that this member should write now. */
   due(seen: MembersSeen, now: Now): RowWrite[] {
     const round = this.#beginRound(seen, now);
-    return [...this.#absences.absentSince].flatMap(([node, sinceMs]) => {
-      if (!this.#isOurTurn(sinceMs, round)) return [];
-      const mayBeReachedByPeer = !seen.heardOf.has(node) && !seen.isGone(node);
-      if (mayBeReachedByPeer) return [];
-      const hasMajority = hasHeardMajoritySince(sinceMs, round);
-      const mayEvict = round.rank === 0 && hasMajority;
-      if (mayEvict && this.#isEvictionDue(node, round)) return this.#database.members.eviction(node) ?? [];
-      return this.#dueDeparture(node, hasMajority, round) ?? [];
-    });
+    return [...this.#absences.absentSince].flatMap(([node, sinceMs]) => this.#dueRecord(node, sinceMs, round) ?? []);
+  }
+
+  #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
+    if (!this.#isOurTurn(absentSinceMs, round)) return undefined;
+    // Leave a node alone if it looks down from here, but another member may still reach it.
+    const { heardOf: live, isGone: isUnreachableForAll } = round.seen;
+    if (!live.has(node) && !isUnreachableForAll(node)) return undefined;
+    const hasMajority = hasHeardMajoritySince(absentSinceMs, round);
+    const hasLowestId = round.rank === 0;
+    if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return this.#database.members.eviction(node);
+    return this.#dueDeparture(node, hasMajority, round);
   }
 
   /** Updates which members are absent, and gathers the facts about the cluster. */
@@ -97,6 +100,7 @@ export class Eviction {
     return { seen, now, self, voters, isSmallCluster, isPastStartup, rank };
   }
 
+  /** The time that a member needs to learn of all live members. */
   get #settleMs(): number {
     return Math.min(this.#config.evictAfterMs, this.#config.evictSettleMs);
   }
@@ -120,6 +124,7 @@ export class Eviction {
     return Math.max(downtimeMs, departureAgeMs) > this.#config.evictAfterMs;
   }
 
+  /** A departure is recorded as `left` if the node stopped cleanly, and as `dead` if it failed. */
   #dueDeparture(node: NodeId, hasMajority: boolean, round: Round): RowWrite | undefined {
     const { members } = this.#database;
     const departure = members.departure(node);

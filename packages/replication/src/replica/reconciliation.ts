@@ -58,9 +58,10 @@ export class Reconciliation {
   readonly #diskCheck: StaleDiskCheck;
   /** Decides when to merge, which means reading a snapshot of all of a peer's rows instead of single versions. */
   readonly #planner: MergePlanner;
-  /** Times the rounds, and picks their peers. */
+  /** Times the rounds, and picks their peers. Its `onAnswer` ends the round with a peer. */
   readonly #antiEntropy: AntiEntropy;
   readonly #requests: VersionRequests;
+  /** Detects that this member has caught up after its start, even if constant writes keep all holdings different. */
   readonly #catchUp: CatchUp;
   /**
    * A peer may send version 5 without a row that version 9 has overwritten. This member then depends on version 9.
@@ -189,8 +190,10 @@ export class Reconciliation {
   onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
     const { holdings: theirs, isReply, isDurable } = frame;
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
-    if (!hasVersionsBeyond(theirs, this.#database.held)) this.#fullReports.onDone(from);
-    const effects = this.#fetchMissingVersions(from, theirs, () => theirs, now);
+    // If there is nothing to fetch, the next peer may be asked for its full report.
+    const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
+    if (!isPeerAhead) this.#fullReports.onDone(from);
+    const effects = this.#actOnReport(from, theirs, () => theirs, now);
     if (isReply) return effects;
     const isPeerBehind = hasVersionsBeyond(this.#database.holdings(), theirs);
     return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
@@ -212,7 +215,7 @@ export class Reconciliation {
     if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
     // The unlisted origins are equal, so this member's own entries complete the peer's report.
     const buildFullReport = (): Holdings => new Map([...held.all(), ...listed]);
-    const effects = this.#fetchMissingVersions(from, listed, buildFullReport, now);
+    const effects = this.#actOnReport(from, listed, buildFullReport, now);
     effects.push(...this.#comparePostponed(from));
     if (isReply) return effects;
     const localHoldings = [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
@@ -226,26 +229,36 @@ export class Reconciliation {
 
   /** Once a comparison needs no full report, this member has largely caught up, so the postponed peers get a turn. */
   #comparePostponed(matchedPeer: NodeId): ReplicaEffect[] {
-    return this.#fullReports.onMatched(matchedPeer).map((peer) => this.#reports.sum(peer, INVITING_REPLY));
+    const postponedPeers = this.#fullReports.onMatched(matchedPeer);
+    return postponedPeers.map((peer) => this.#reports.sum(peer, INVITING_REPLY));
   }
 
   /**
-   * Requests the versions that a peer's report shows to be missing. `theirs` may omit origins where the peer is not
-   * ahead.
+   * Handles a report of either size. `theirs` may omit origins where the peer is not ahead, whereas `fullHoldings`
+   * builds the complete list on demand.
    */
-  #fetchMissingVersions(from: NodeId, theirs: Holdings, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
-    const { held } = this.#database;
+  #actOnReport(from: NodeId, theirs: Holdings, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
     this.#hasDiffered = true;
     this.#antiEntropy.onAnswer(from, now);
-    const isPeerAhead = hasVersionsBeyond(theirs, held);
-    const reportEffects = this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now);
-    reportEffects.push(...this.#planner.onHoldings(from, theirs, now));
+    const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
+    return [
+      ...this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now),
+      ...this.#planner.onHoldings(from, theirs, now),
+      ...this.#requestMissingVersions(from, theirs, now),
+      ...this.#announceIfCaughtUp(from, fullHoldings, now),
+      ...this.dependencies.remindWriter(from),
+    ];
+  }
+
+  #requestMissingVersions(from: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
     const requests = this.want(from, this.#requests.findGaps(from, theirs, now), now);
-    if (requests.length > 0) this.#revisionAtRequest = held.revision;
-    const effects = [...reportEffects, ...requests];
-    const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings);
-    if (hasCaughtUp) effects.push(...this.#announceCaughtUp(from, now));
-    return [...effects, ...this.dependencies.remindWriter(from)];
+    if (requests.length > 0) this.#revisionAtRequest = this.#database.held.revision;
+    return requests;
+  }
+
+  #announceIfCaughtUp(peer: NodeId, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
+    const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(peer, fullHoldings);
+    return hasCaughtUp ? this.#announceCaughtUp(peer, now) : [];
   }
 
   /** Reports that this member has caught up with the peer, unless a merge is still copying missing data. */

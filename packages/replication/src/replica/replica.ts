@@ -107,6 +107,7 @@ export class Replica {
     });
   }
 
+  /** The size of the received changes that are waiting to be applied. */
   get parkedBytes(): number {
     return this.#inbox.parkedBytes;
   }
@@ -236,17 +237,21 @@ export class Replica {
    * that is held here, from which the peer can tell whether its disk is an old copy.
    */
   greet(peer: NodeId, now: Now): ReplicaEffect[] {
+    const hashFrames = this.#sendHistoryHashes(peer);
+    // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
+    const keepNone = (): Ranges => Ranges.empty;
+    this.#inbox.drop((origin) => originNode(origin) === peer, keepNone);
+    return [...hashFrames, ...this.compareWith(peer, now)];
+  }
+
+  /** Each origin's versions form a hash chain. This sends the latest link for each origin that the peer has used. */
+  #sendHistoryHashes(peer: NodeId): ReplicaEffect[] {
     const links = this.#database.held.originsOf(peer).flatMap((origin) => {
       const link = this.#database.chains.latest(origin);
       return link === undefined ? [] : [{ origin, ...link }];
     });
-    // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
-    this.#inbox.drop(
-      (origin) => originNode(origin) === peer,
-      () => Ranges.empty,
-    );
-    const linksFrame = { kind: "frame", to: peer, frame: { kind: "links", links: links.slice(-LINKS_MAX) } } as const;
-    return [...(links.length === 0 ? [] : [linksFrame]), ...this.compareWith(peer, now)];
+    if (links.length === 0) return [];
+    return [{ kind: "frame", to: peer, frame: { kind: "links", links: links.slice(-LINKS_MAX) } }];
   }
 
   compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
@@ -275,6 +280,7 @@ export class Replica {
     // If the peer's current response omits purged deletions that are missing here, ignore it and merge instead.
     const hasMissedDeletions = this.#announcements.outdates(from);
     switch (frame.kind) {
+      // New data: changes, changes to pass on, an announcement of new versions, and versions without any rows.
       case "changes":
         return hasMissedDeletions ? [] : this.#remoteChanges.onChanges(from, frame.changes, now);
       case "relay":

@@ -53,29 +53,35 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   const identity = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
   const unfinished = new UnfinishedUndo(undo.notesDir, identity, say);
   const isFirstAttempt = unfinished.began === undefined;
-  // Writes are reverted up to the start of the first attempt, or up to `--until` if that is earlier.
-  const began = unfinished.began ?? cluster.began;
-  const until = untilMs !== undefined && endOfMs(untilMs) < began ? endOfMs(untilMs) : began;
+  const firstAttemptStart = unfinished.began ?? cluster.began;
+  const until = lastTimestampToRevert(firstAttemptStart, untilMs);
+  if (isFirstAttempt && mayWrite) unfinished.note(firstAttemptStart);
   if (!isFirstAttempt)
     say(`continuing an unfinished undo: writes after ${formatTime(until)} stay, unless you give another --until`);
-  else if (mayWrite) unfinished.note(began);
 
   let past: Past | undefined;
   // If a first attempt throws, it has written nothing, so there is nothing to resume.
-  let isFinished = isFirstAttempt;
+  let needsResuming = !isFirstAttempt;
   try {
     say(`reading checkpoint ${id}`);
     past = await openPast({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
     const { manifest } = past;
     const bounds = { until, earlier: writesToKeepBefore(to, manifest, cluster) };
     const difference = await rewrite(cluster, wantedTables(cluster, past, undo, bounds), undo);
-    isFinished = difference.unwritten === 0;
+    needsResuming = difference.unwritten !== 0;
     const takenAt = new Date(manifest.takenAtMs).toISOString();
     return { region, checkpoint: manifest.id, takenAt, until: formatTime(until), written: mayWrite, ...difference };
   } finally {
     past?.db.close();
-    if (mayWrite && isFinished) unfinished.forget();
+    if (mayWrite && !needsResuming) unfinished.forget();
   }
+}
+
+/** Writes are reverted up to the start of the first attempt, or up to `--until` if that is earlier. */
+function lastTimestampToRevert(firstAttemptStart: Hlc, untilMs: number | undefined): Hlc {
+  if (untilMs === undefined) return firstAttemptStart;
+  const requested = endOfMs(untilMs);
+  return requested < firstAttemptStart ? requested : firstAttemptStart;
 }
 
 /** An undo never falls back to an older checkpoint, because that would revert more than the operator asked for. */
@@ -98,7 +104,7 @@ function writesToKeepBefore(to: string, { id, generation, hlc }: Manifest, clust
   const upTo = endOfMs(Date.parse(to) - 1);
   const wasRestoredSince = generation !== cluster.generation;
   if (!wasRestoredSince) return { after: 0n, upTo };
-  // A rollback brings old timestamps back. After one, an old timestamp does not prove that the row had this state at
-  // the requested time. Only writes after the checkpoint's highest timestamp are kept then.
+  // A rollback at 10:15 may have brought back a row from 09:00, which had other values at 10:00. Such a row must be
+  // reverted too, so only writes after the checkpoint's highest timestamp (`hlc`) are kept.
   return { after: BigInt(hlc), upTo };
 }

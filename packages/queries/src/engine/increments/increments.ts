@@ -88,7 +88,7 @@ export class Increments<Query> {
     groupStatements: NonNullable<KeyedPlan["group"]>,
     updates: RowUpdates,
   ): RowUpdates | "needs-whole-run" {
-    // Syncing a group can add further groups to `updates`, which this loop then visits too.
+    // First update each group's matches. If a row has moved between groups, this loop visits the other group too.
     for (const group of updates.keys()) {
       // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
       if (isGarbled(group)) return "needs-whole-run";
@@ -122,23 +122,31 @@ export class Increments<Query> {
   }
 
   /**
-   * Rereads the matches that contain this key. Each affected row or group is first entered into `updates` as
-   * `NOT_IN_RESULT`, which is overwritten if it turns out to exist.
+   * Rereads the matches that contain this key. Only a plan with the unit `row` has a statement (`rowsSql`) that reads
+   * the new result rows directly.
    */
   #reread(source: Source<Query>, key: string, updates: RowUpdates): void {
+    if (source.rowsSql === undefined) this.#markAffectedGroups(source, key, updates);
+    else this.#recomputeRows(source, source.rowsSql, key, updates);
+  }
+
+  /** Enters the groups into `updates`, to be recomputed later. With the unit `query`, any entry causes a full run. */
+  #markAffectedGroups(source: Source<Query>, key: string, updates: RowUpdates): void {
     const oldMatches = new Set(source.matches.get(key));
     const newMatches = new Set(this.#readMatches(source, key));
-    if (source.rowsSql === undefined) {
-      // The unit is `group` or `query`. Only note what is affected, because it is recomputed later.
-      for (const match of [...oldMatches, ...newMatches]) updates.set(groupOf(match), NOT_IN_RESULT);
-    } else {
-      // The unit is `row`, and `rowsSql` reads the result rows that contain this key.
-      for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
-      for (const row of this.#reader.read(source.rowsSql, key)) {
-        const match = matchText(this.#plan, row, this.#columnCount);
-        newMatches.add(match);
-        updates.set(match, this.#formatCells(row));
-      }
+    for (const match of [...oldMatches, ...newMatches]) updates.set(groupOf(match), NOT_IN_RESULT);
+    this.#replaceMatches(oldMatches, newMatches);
+  }
+
+  /** Marks the key's old result rows as deleted, and then enters those that exist now. A row's key is its match. */
+  #recomputeRows(source: Source<Query>, rowsSql: string, key: string, updates: RowUpdates): void {
+    const oldMatches = new Set(source.matches.get(key));
+    const newMatches = new Set(this.#readMatches(source, key));
+    for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
+    for (const row of this.#reader.read(rowsSql, key)) {
+      const match = matchText(this.#plan, row, this.#columnCount);
+      newMatches.add(match);
+      updates.set(match, this.#formatCells(row));
     }
     this.#replaceMatches(oldMatches, newMatches);
   }

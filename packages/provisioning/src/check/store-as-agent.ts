@@ -1,0 +1,110 @@
+/**
+ * Runs the check of the checkpoint store, where a cluster keeps its backups, with the certificate and Unix user that
+ * the agent will have. `patina join` is more lenient than an operator's own check, because a new agent can often start
+ * without the store.
+ */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { useIdentity } from "@patina/api/client";
+import { claimantOf, isAnyRunning } from "@patina/backup";
+import { messageOf } from "@patina/base";
+import { DATABASE_FILE, isOutage } from "@patina/checkpoint";
+import type { DaemonConfig } from "@patina/daemon";
+import { type Credentials, signIdentity } from "@patina/security";
+import { systemNow } from "@patina/system";
+import { attempt, type Finding, note } from "../finding.js";
+import { userOfUnit } from "../hosts/agent-user.js";
+import { hasSystemd, DEFAULT_DIRECTORIES } from "../hosts/systemd.js";
+import { agentServiceOf } from "../hosts/units.js";
+import { checkStore, type MemberConfig } from "./checkpoint-store.js";
+import type { AccessTest } from "./directory-store.js";
+import { otherSeeds } from "./network.js";
+
+/** Why the check is running. `join-with-units` means that `join` will start the agent through systemd afterwards. */
+export type Purpose = "check" | "join" | "join-with-units";
+
+/** What the earlier checks have read. Each field is undefined if its settings are invalid. */
+interface ParsedSetup {
+  readonly memberConfig: MemberConfig | undefined;
+  readonly dataConfig: Pick<DaemonConfig, "node_dir"> | undefined;
+  /** Also undefined if the agent uses no TLS. */
+  readonly credentials: Credentials | undefined;
+}
+
+/**
+ * Checks the checkpoint store with the agent's own certificate. During `join`, an outage of the store is only a note if
+ * a seed is running, because the agent can copy the data from the members.
+ */
+export async function checkStoreAsAgent(
+  file: string,
+  purpose: Purpose,
+  storeConfig: Pick<DaemonConfig, "cluster" | "checkpoint">,
+  { memberConfig, dataConfig, credentials }: ParsedSetup,
+): Promise<readonly Finding[]> {
+  const stopActingAsAgent = actAs(credentials);
+  const isJoining = purpose !== "check";
+  const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
+  const hasRunningSeed = await isAnyRunning(seeds);
+
+  // To detect a store with another fleet's backups, the check needs this fleet's identity (the "claimant"): its CAs, or
+  // just "plaintext" without TLS. The identity is unknown if the certificate is unreadable.
+  const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
+  const claimant = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
+
+  const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
+  // An agent with no database and no running seed can get its data only from the store.
+  const needsStore = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
+  const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, needsStore);
+
+  const findings = await attempt("checkpoint store", async () => {
+    const config = { ...storeConfig, ...dataConfig };
+    // "long" retries failed requests, and "none" does not wait out an outage.
+    if (!hasRunningSeed) return checkStore(config, memberConfig, claimant, "long", accessTest);
+    return checkStore(config, memberConfig, claimant, "none", accessTest).catch(noteOutage);
+  });
+  stopActingAsAgent();
+  return findings;
+}
+
+/**
+ * Decides as which user a directory store is tested, and whether denied access fails the check. `join` must not reject
+ * a host whose agent could start anyway.
+ */
+function accessTestOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): AccessTest {
+  const user = systemdUserToTestAs(file, cluster, purpose);
+  if (purpose === "check") {
+    const isKnownToRunAsUser = user?.isInUse === true;
+    return { user, fails: isKnownToRunAsUser ? "always" : "never" };
+  }
+  // `if-stuck` fails the check only if the agent would wait until somebody fixes the directory's permissions.
+  const willStartFromStore = purpose === "join-with-units" && needsStore;
+  return { user, fails: willStartFromStore ? "if-stuck" : "never" };
+}
+
+/** Returns the user of the agent's systemd unit, or undefined to test as this process's own user. */
+function systemdUserToTestAs(file: string, cluster: string, purpose: Purpose): AccessTest["user"] {
+  const doesUnitReadFile = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
+  const canSwitchUser = process.geteuid?.() === 0;
+  if (!doesUnitReadFile || !canSwitchUser) return undefined;
+  const willJoinRunAgentItself = purpose !== "check" && !hasSystemd();
+  return willJoinRunAgentItself ? undefined : userOfUnit(agentServiceOf(cluster));
+}
+
+/** Turns an outage of the store into a note, and rethrows any other error. */
+function noteOutage(thrown: unknown): Finding[] {
+  if (!isOutage(thrown)) throw thrown;
+  const effect = "The agent copies from the members, and `patina status` fails until it can read the store";
+  return [note("checkpoint store", `${messageOf(thrown)}. ${effect}`)];
+}
+
+/**
+ * Makes this process authenticate with the agent's certificate, so that peers treat it as the agent. Returns an undo
+ * function.
+ */
+function actAs(credentials: Credentials | undefined): () => void {
+  if (credentials === undefined) return () => undefined;
+  return useIdentity({
+    authorize: async (url) => signIdentity(credentials, new URL(url).hostname, systemNow().wallMs),
+    authorities: () => credentials.ca,
+  });
+}

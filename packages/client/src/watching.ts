@@ -1,13 +1,7 @@
 /**
  * Implements the client's `watch`, which yields an app's placement (its regions and endpoint list) after each change.
  * The imported `follow` keeps a connection to some agent open. For each connection it calls `Watch.next` for the
- * request, `onOpen` with the response's headers, and then `read` with each batch of events. `read` has three steps:
- *
- * 1. It buffers the events until the agent has sent an _age line_, which says how far out of date the list can be. Only
- *    `followApp`, the client's cache of an app's endpoints, asks for such lines. Other watches skip this step.
- * 2. It applies the events to the placement.
- * 3. It withholds the result if a failover has led to older data. For example, agent A reports that a machine was
- *    deleted, and fails. The list of agent B, which has been partitioned for a minute, would bring that machine back.
+ * request, `onOpen` with the response's headers, and then `read` with each batch of events.
  */
 import type { Ask } from "./agents.js";
 import { callAt } from "./calls.js";
@@ -48,7 +42,10 @@ class Watch implements Stream<Placement> {
   readonly #olderLists = new OlderListFilter();
   /** When the request for the current connection was sent. */
   #askedMs = 0;
-  /** Set while the agent sends age lines. `transit` estimates their network delay, and `waiting` is the buffer. */
+  /**
+   * Set if the agent sends _age lines_, which say how far out of date the list can be. Only `followApp` asks for them.
+   * Events are `waiting` until the next such line, and `transit` estimates its network delay.
+   */
   #ageLineBuffer: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
 
   constructor(follower: Follower, app: string, options: WatchOptions, age: ListAge | undefined) {
@@ -89,20 +86,15 @@ class Watch implements Stream<Placement> {
   /** Applies the events, and returns the placements to yield. `ageMs` is undefined if the agent has reported no age. */
   #applyAndFilter(events: readonly unknown[], url: string, ageMs: number | undefined): Placement[] {
     const placements = this.#received.apply(events, url);
-    return this.#withholdIfOutdated(placements, url, ageMs);
-  }
-
-  /**
-   * Returns nothing if the latest list must be withheld, and otherwise records its age. This also runs for a keep-alive
-   * without new `placements`, by which an agent confirms that the list it sent earlier is still current.
-   */
-  #withholdIfOutdated(placements: Placement[], url: string, ageMs: number | undefined): Placement[] {
+    // Continue even without new placements, because a keep-alive confirms that the latest list is still current.
     const { latest, senderUrl, arrivedMs } = this.#received;
     const nowMs = performance.now();
     if (latest?.endpoints === undefined) return placements; // There is no endpoint list to compare or to date.
     const isListFromPreviousAgent = senderUrl !== url;
     if (isListFromPreviousAgent) return []; // After a failover, the new agent cannot confirm a list that it never sent.
 
+    // Withhold the list if a failover has led to older data. For example, agent A reports that a machine was deleted,
+    // and fails. The list of agent B, which has been partitioned for a minute, would bring that machine back.
     const previouslyYielded = this.#olderLists.lastAccepted;
     const isRecentEnough = this.#olderLists.tryAccept(latest, url, arrivedMs, nowMs);
     if (!isRecentEnough) return [];

@@ -8,10 +8,6 @@
  *   iad, once it deleted it    { number: 1, state: "gone", region: "fra", row: <a copy> }
  *
  * `fra` clears `open` after `iad` has deleted its row. Within one move, `here` sorts as the latest note, then `gone`.
- * Notes have the same "life" if they concern the same machine, rather than a later machine that reuses the id.
- *
- * - If both responses have the row, the latest note of that life says which row counts.
- * - If neither has it, the copy of the row in `iad`'s `gone` note is listed as a machine in `fra`.
  */
 import type { MachineRow } from "./labels.js";
 import { homeOf, isOpenHere, isSameLife, latestFirst, originOf, type RegionNote } from "./move-notes.js";
@@ -27,6 +23,7 @@ export interface LocatedMachine {
 export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
   const notesById = groupNotesById(regions);
   const machines: LocatedMachine[] = [];
+  // If both responses have the row, the latest note says which row counts.
   for (const { region, instances, hosts } of regions) {
     for (const row of instances) {
       const id = String(row["id"]);
@@ -34,6 +31,7 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
       if (notes === undefined || isCurrentRow(region, id, notes, regions)) machines.push({ region, row, hosts });
     }
   }
+  // If neither has it, the copy in `iad`'s `gone` note is listed as a machine in `fra`.
   for (const [id, notes] of notesById) {
     for (const regionNote of notes) {
       const { row: copy, region: destination } = regionNote.note;
@@ -66,16 +64,28 @@ function isCurrentRow(
 ): boolean {
   const rowNote = notes.find((it) => it.region === region);
   if (rowNote === undefined) {
-    // A row that moves in always gets a note, so this one was created here. Look for a life that began in this region.
+    // A row that moves in always gets a note, so this one was created here. Check whether it has moved away since.
     const latest = notes.find((it) => originOf(it) === region);
     return latest === undefined || homeOf(latest) === region;
   }
+  // An id can be reused, so `isSameLife` skips the notes about other machines that have had it.
   const latest = notes.find((it) => isSameLife(rowNote.note, it.note));
   if (latest === undefined || homeOf(latest) === region) return true;
+  // A later note places the machine elsewhere, which hides this row, with one exception.
+  return isLastSurvivingArrival(rowNote, id, notes, regions);
+}
 
-  // A later note places the machine elsewhere, which normally hides this row. But two regions can both have an open
-  // `here` note, if one has not learnt that a move was cancelled, and that region lets the app create the row again.
-  // If the region with the later note has deleted its row, hiding this one would list the machine nowhere.
+/**
+ * Two regions can both have an open `here` note, if one has not learnt that a move was cancelled, and that region lets
+ * the app create the row again. If the regions with later notes have deleted their rows, this row must be listed, or
+ * the machine would appear nowhere.
+ */
+function isLastSurvivingArrival(
+  rowNote: RegionNote,
+  id: string,
+  notes: readonly RegionNote[],
+  regions: readonly RegionMachines[],
+): boolean {
   if (!isOpenHere(rowNote)) return false;
   const laterNotes = notes.slice(0, notes.indexOf(rowNote)).filter((it) => isSameLife(rowNote.note, it.note));
   return laterNotes.every((later) => isDeletedArrival(later, id, regions));

@@ -33,13 +33,11 @@ export function countCapacity(
   if (!machines.some(mayGetTraffic)) return { used: 0, passing: 0, demoted: 0, counted };
 
   const available = machines.filter((machine) => mayGetTraffic(machine) || isDemoted(machine));
-  const used = available.length;
-  const healthyOrDemoted = countAddresses(available.filter((it) => hasNoOutsideProblem(it) || isDemoted(it)));
-  if (!available.some(isDemoted)) return { used, passing: healthyOrDemoted, demoted: 0, counted };
-
+  // This leaves out the machines that get traffic only because the app has failed open.
+  const passing = countAddresses(available.filter((it) => hasNoOutsideProblem(it) || isDemoted(it)));
   // An address that a demoted machine shares with a healthy one counts as healthy.
-  const healthy = countAddresses(available.filter(hasNoOutsideProblem));
-  return { used, passing: healthyOrDemoted, demoted: healthyOrDemoted - healthy, counted };
+  const healthy = available.some(isDemoted) ? countAddresses(available.filter(hasNoOutsideProblem)) : passing;
+  return { used: available.length, passing, demoted: passing - healthy, counted };
 }
 
 function mayGetTraffic({ isUsed }: ListedMachine): boolean {

@@ -3,13 +3,8 @@
  *
  * If one of 10 hosts becomes unreachable, it is `silent`, and its machines lose their traffic. If 7 do, this agent is
  * in a "minority", and may itself be isolated. It then asks the routers (the global index servers) for their "roll",
- * the list of agents that have recently contacted them, and sorts the unreachable hosts as follows:
- *
- * - A host on the roll is running. It is `doubted` instead of `silent`, and keeps its traffic.
- * - A host whose `departure` is recorded in the region's database stays `silent`.
- * - So does a "surely silent" host: one that was unreachable for a minute beforehand, or that stays off the roll.
- * - A host that has only just become `silent` stays so, unless the routers fail to respond.
- * - Any other host is `doubted`.
+ * the list of agents that have recently contacted them. An unreachable host that may still be running becomes `doubted`
+ * instead of `silent`, and keeps its traffic.
  */
 import { HostContact } from "./host-contact.js";
 import {
@@ -146,6 +141,7 @@ export class WorkerHealth {
     this.#presences.set(node, host.presence);
   }
 
+  /** Remembers a host that is definitely down, until it returns or the region's database records its departure. */
   #updateSurelySilent({ agent, presence }: ObservedHost, roll: Roll | undefined, nowMs: number): void {
     const { node, departure } = agent;
     const isUnrecorded = presence === "silent" && departure === undefined;

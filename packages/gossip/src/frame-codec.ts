@@ -1,7 +1,7 @@
 /**
- * Encodes and decodes the frames that members exchange on replication streams; `frame.ts` explains what each means. A
- * frame consists of a type byte and a body. PROTOCOL.md specifies the format, and tests pin the exact bytes, because
- * agents of different releases must understand each other.
+ * Encodes and decodes the frames that members exchange on replication streams. A frame consists of a type byte and a
+ * body. PROTOCOL.md specifies the format, and tests pin the exact bytes, because agents of different releases must
+ * understand each other.
  *
  * Each database that writes (an origin) numbers its transactions (versions). Many frames carry `heads`, which are one
  * version per origin, or `holdings`, which are all the versions that a member has of each origin.
@@ -66,6 +66,8 @@ export function encodeFrame(frame: Frame): Uint8Array {
       // The receiver forwards the changes to the members whose node ids hash into the interval.
       // The interval's end is exclusive, and can be 2^32. It is sent minus one, so that it fits in 32 bits.
       return writeChanges(writer.u32(frame.interval.low).u32(frame.interval.high - 1), frame.changes).done();
+
+    // Two members compare their versions: by a hash, in full, or only for the recently changed origins.
     case "sum":
       return writer.hex(frame.holdingsHash).hex(frame.digest).u8(reportFlags(frame)).done();
     case "holdings":
@@ -76,44 +78,52 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writer.hex(frame.restHash).u8(reportFlags(frame)).done();
     case "holdings-want":
       return writer.u8(reportFlags(frame)).done();
+
+    // A member requests the versions that it lacks. `repairing` begins the response, and `repaired` ends it.
     case "want":
       return writeOriginRanges(writer, frame.wants).done();
-    case "empty":
+    case "empty": // Requested versions whose rows have all been overwritten.
       return writeOriginRanges(writer, frame.empties).done();
     case "repairing":
       writeHeads(writer, frame.dependencies);
       return writer.done();
-    case "differs":
-      return writer.done();
-    case "heads":
-    case "settled":
+    case "repaired":
+      return writer.u8(frame.isComplete ? 1 : 0).done();
+
+    case "heads": // The sender's latest versions.
+    case "settled": // The versions that it held in full when it purged tombstones (records of deleted rows).
       writeHeads(writer, frame.heads);
       return writer.done();
-    case "forgotten":
+    case "forgotten": // The versions whose tombstones it has purged.
       writeHeads(writer, frame.heads);
       // `copy` is unused, but agents of 0.4.0 still send it. One byte says whether it follows.
       return frame.copy === undefined ? writer.u8(0).done() : writer.u8(1).hex(frame.copy).done();
-    case "horizon":
+    case "horizon": // The latest timestamp of a purged tombstone.
       writeHeads(writer.u64(frame.stamp), frame.applied);
       return writer.done();
-    case "links":
+    case "links": // The sender's hashes of the receiver's own history.
       writer.varint(frame.links.length);
       for (const { origin, version, chain } of frame.links) writer.hex(origin).varint(version).u64(chain);
+      return writer.done();
+
+    // If two members' rows differ, one fetches a snapshot of the other's rows in pieces.
+    case "differs":
       return writer.done();
     case "piece-want":
       return writer.varint(frame.previous).bytes(frame.after).done();
     case "piece":
       return writePiece(writer.varint(frame.number).varint(frame.previous), frame).done();
-    case "repaired":
-      return writer.u8(frame.isComplete ? 1 : 0).done();
-    case "start":
+
+    case "start": // Identifies the sender's process.
       return writeStart(writer, frame).done();
-    case "outlived":
+    case "outlived": // A later process has the receiver's node id.
       return writeStart(writer, frame).u8(Number(frame.isThere)).done();
-    case "reach-want":
+    case "reach-want": // Asks whether the receiver has streams to these nodes.
       return writeNodes(writer, frame.nodes).done();
     case "reach":
       return writeNodes(writeNodes(writer, frame.reached), frame.unreached).done();
+
+    // Marks measure replication lag, and `lapses` passes on reports of expired leases.
     case "mark-want":
     case "mark":
     case "lapses":

@@ -4,7 +4,7 @@
  * The input is the app's placement: its regions, with the rows of their machines.
  *
  * 1. Evaluate each machine's health. If none is healthy, "fail open": use those on unreachable workers.
- * 2. Rank the regions for the caller, and divide its traffic among them. A region with no `seats` gets no traffic.
+ * 2. Rank the regions for the caller, and divide its traffic among them.
  * 3. List the machines: all of them, or only the nearest few.
  * 4. Decide whether the list can be trusted. If it is empty only because `fra` has not responded, for example, the
  *    result is `unknown`, and the client keeps its previous list.
@@ -47,7 +47,8 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   const { nearest } = question;
   const candidates = evaluateHealth(known, question, viewpoint);
   const regions = listRegions(known.placement, candidates, question, viewpoint);
-  const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(hasEqualWeights);
+  const regionsWithTraffic = regions.filter(({ seats }) => seats > 0);
+  const isPlain = regionsWithTraffic.length <= 1 && regions.every(hasEqualWeights);
   const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, question) : pickNearest(regions, nearest);
 
   const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, candidates, endpoints, question, viewpoint);
@@ -66,8 +67,8 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
 /** Returns each region's machines, marked as usable or not. No machine is filtered out by tag yet. */
 function evaluateHealth({ placement }: KnownApp, question: Question, { rules }: Viewpoint): Candidates {
   const { tags = [], nearest } = question;
-  // Suppose that a database's tag `primary` has moved from an unreachable worker in iad to fra. Evaluated alone, iad
-  // would fail open to the former primary.
+  // A tag can move between regions. If a database's tag `primary` has moved from an unreachable worker in iad to fra,
+  // evaluating only iad would fail open to the former primary.
   const mustEvaluateAllRegions = tags.length > 0;
   // If a worker is not confirmed to be running, its machines lose their traffic only if others with the caller's tags
   // can replace them. Without such a worker, the tags are omitted, so that more callers share one cached evaluation.
@@ -113,8 +114,9 @@ export function machineShares({ used, share }: ListedRegion): (Endpoint & { read
 
 /** Lists the usable machines (`used`) region by region, and then those of unreachable regions (`lost`) as backups. */
 function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
-  // A tag must not select only a lost region's machines, because that region's primary may have been replaced.
-  const includesLost = omitsLost !== true && regions.some(({ used }) => used.length > 0);
+  // Backups are never listed alone. A lookup of the tag `primary` could otherwise find only a replaced primary.
+  const hasUsableMachine = regions.some(({ used }) => used.length > 0);
+  const includesLost = hasUsableMachine && omitsLost !== true;
   const lost = includesLost ? regions.flatMap((it) => it.lost) : [];
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...lost];
   const used = regions.flatMap(machineShares).map((it) => ({ ...it, share: Number(it.share.toFixed(SHARE_DIGITS)) }));

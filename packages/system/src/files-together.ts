@@ -122,13 +122,8 @@ class Swap {
   /** Puts back a link such as `member.key → /vault/key`. `savedTarget` is the target of the link's copy in `old`. */
   #restoreOperatorLink(name: string, savedTarget: string): void {
     const hasSwitched = linkTextOf(this.#swapPath("current")) === "new";
-    if (hasSwitched) {
-      // `/vault/key` still has the old content, so update it through the saved link. It copies its owner and mode from
-      // `newFile`, which got the right ones in step 2. `secret: false` leaves that mode as it is.
-      const newFile = this.#swapPath("current", name);
-      const savedLink = this.#swapPath("old", name);
-      writeInPlaceOf(newFile, savedLink, readFileSync(newFile, "utf8"), { secret: false });
-    }
+    // `/vault/key` still has the old content, so update it through the saved link.
+    if (hasSwitched) copyWithOwnerAndMode(this.#swapPath("current", name), this.#swapPath("old", name));
     const originalTarget = isAbsolute(savedTarget) ? savedTarget : savedTarget.slice(UP.length);
     this.#replaceWithLink(originalTarget, join(this.#dir, name));
   }
@@ -149,6 +144,11 @@ class Swap {
   #swapPath(...below: readonly string[]): string {
     return join(this.#dir, this.#swapName, ...below);
   }
+}
+
+/** If `to` is a link, this writes the file that it leads to. */
+function copyWithOwnerAndMode(from: string, to: string): void {
+  writeInPlaceOf(from, to, readFileSync(from, "utf8"), { secret: false }); // `secret` could tighten the mode.
 }
 
 function hasText(path: string, text: string): boolean {

@@ -5,11 +5,6 @@
  * A small app is one row of `apps`, which each change replaces. A large app's changes are appended to `patches`
  * instead, until they are as long as the app itself. For example, an app of 100 KiB is rewritten after 50 small
  * patches. The single row of `link` has the time of the last contact with a router, and the regions' locations.
- *
- * After a downgrade, an agent of 0.2.0 may use this file. It knows nothing of `patches`, which has two consequences:
- *
- * - It sees only the outdated state of a large app, so that app's row in `apps` is always flagged as stale.
- * - It may replace the row and leave the patches behind, so each patch names the row that it applies to (`base`).
  */
 import type { Database } from "@patina/sqlite";
 import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } from "@patina/view";
@@ -17,6 +12,7 @@ import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } 
 /**
  * All times are Unix milliseconds. `stale_since` is null while a router is keeping the app up to date; the app was then
  * current until `link.current_at`. A large app's real `arrived` and `stale_since` are those of its last patch.
+ * A patch's `base` identifies the row in `apps` that it applies to, by that row's `arrived`.
  */
 export const CREATE_TABLES = `
   CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
@@ -91,8 +87,8 @@ export class FollowedTables {
       this.apps.set(app, "in-full");
       return;
     }
-    // An agent of 0.2.0 would miss all later patches, so for that agent this row is stale from now on. An empty patch
-    // carries the real times, which this release reads instead.
+    // After a downgrade, an agent of 0.2.0 would read this row without its patches, so the row is flagged as stale. An
+    // empty patch carries the real times, which this release reads instead.
     const staleSinceMsWithoutPatches = currentAtMs;
     const base = arrivedMs; // The row's arrival time also serves as its id.
     statements.putApp.run(app, text, arrivedMs, staleSinceMsWithoutPatches);
@@ -111,7 +107,7 @@ export function expireApps(db: Database, oldestMs: number): void {
   // The apps that were current in the previous process have been stale since its last contact with a router.
   for (const table of ["apps", "patches"])
     db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
-  // Delete the patches whose row in `apps` has been replaced or deleted.
+  // Delete the patches whose row in `apps` has been replaced or deleted. An agent of 0.2.0 leaves them behind.
   db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
   const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
   db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);

@@ -22,6 +22,7 @@ import { revokeToken } from "./token.js";
 import { WorkerHostIndex } from "./worker-host-index.js";
 
 type Flags = ClusterOptions & DestructiveFlags;
+type TokenFlags = Flags & { join?: boolean; keepIssued?: boolean };
 
 export function addRevoke(program: Command): void {
   const revoke = program.command("revoke").description("permanently revoke a token or a client certificate");
@@ -47,20 +48,29 @@ export function addRevoke(program: Command): void {
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
 
-async function token(given: string, options: Flags & { join?: boolean; keepIssued?: boolean }): Promise<void> {
+/** `given` is a whole API token, a whole join token, or the id of either. */
+async function token(given: string, options: TokenFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const cluster = clusterOf(options);
   const isWholeJoinToken = idInJoinToken(given) !== undefined;
-  // The general revocation below would also invalidate the tokens that this one issued. `revokeToken` can keep them.
-  if (options.keepIssued === true && !isWholeJoinToken) {
-    // In a real run, the agents report an unknown id.
-    if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
-    return revokeToken(given, options);
-  }
+  const keepsIssuedTokens = options.keepIssued === true && !isWholeJoinToken;
+  if (keepsIssuedTokens) return revokeKeepingIssuedTokens(fleet, cluster, given, options);
+
   const joinToken = isWholeJoinToken ? await readJoinToken(given) : undefined;
   const id = joinToken?.id ?? idInToken(given) ?? given;
-  if (joinToken !== undefined || options.join === true) assertJoinsCluster(joinToken?.region, cluster);
+  const isJoinToken = joinToken !== undefined || options.join === true;
+  if (isJoinToken) assertJoinsCluster(joinToken?.region, cluster);
   else await assertKnown(fleet, cluster, id);
+  return revokeWithIssuedTokens(fleet, cluster, id, options);
+}
+
+async function revokeKeepingIssuedTokens(fleet: Fleet, cluster: string, given: string, options: TokenFlags) {
+  // In a real run, the agents report an unknown id.
+  if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
+  return revokeToken(given, options);
+}
+
+async function revokeWithIssuedTokens(fleet: Fleet, cluster: string, id: string, options: Flags): Promise<void> {
   if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
@@ -97,7 +107,8 @@ async function host(given: string, options: Flags): Promise<void> {
   const cluster = clusterOf(options);
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   if (!(await confirmPlan(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
-  const hostIndex = await WorkerHostIndex.at(fleet.regions[cluster]?.filter((it) => it.api !== api) ?? []);
+  const otherAgents = fleet.regions[cluster]?.filter((it) => it.api !== api) ?? [];
+  const hostIndex = await WorkerHostIndex.at(otherAgents); // Needed only for the advice below.
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =

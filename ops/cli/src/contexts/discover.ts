@@ -34,18 +34,17 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     entryCluster = await clusterAtGivenUrl(api, timeoutMs);
   } catch (thrown) {
     if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
-    if (remembered === undefined || !isUnreachable(thrown)) throw errorNamingUrl(thrown, api);
-    entryCluster = await regionWithoutRouters(remembered);
+    const canAskOtherAgents = remembered !== undefined && isUnreachable(thrown);
+    if (!canAskOtherAgents) throw errorNamingUrl(thrown, api);
+    entryCluster = await askPeersIfNoRouters(remembered);
   }
-  const hadRouters = remembered !== undefined && remembered.global.length > 0;
-  if (entryCluster?.isStandalone === true && hadRouters)
+  if (entryCluster?.isStandalone === true && hadRouters(remembered))
     note(
       `${entryCluster.name} says that it is standalone, but it had routers earlier. If you have set the fleet up anew, delete ${rememberedFileOf(api)}.`,
     );
-  const fleet = await discoverRemaining(entryCluster === undefined ? [] : [entryCluster], remembered, timeoutMs);
-  // `successors` lists other checkpoint stores to try for the clusters that are down right now, so it is not saved.
-  const { successors: _, ...toRemember } = fleet;
-  if (!isDeepStrictEqual(toRemember, remembered)) rememberFleet(api, toRemember);
+  const knownClusters = entryCluster === undefined ? [] : [entryCluster];
+  const fleet = await discoverRemaining(knownClusters, remembered, timeoutMs);
+  rememberIfChanged(api, fleet, remembered);
   return fleet;
 }
 
@@ -66,19 +65,33 @@ function errorNamingUrl(thrown: unknown, api: string): AppError {
 }
 
 /**
- * If the remembered fleet had no routers, queries the peers of the unreachable worker. Only they can report routers
- * that have been added since.
+ * If the entry agent is down, discovery normally continues at the remembered routers. A fleet without routers is asked
+ * through the agent's remembered peers instead, because only they can report routers that have been added since.
  */
-async function regionWithoutRouters(remembered: Fleet): Promise<Cluster | undefined> {
+async function askPeersIfNoRouters(remembered: Fleet): Promise<Cluster | undefined> {
   const [region] = Object.keys(remembered.regions);
-  return region === undefined || remembered.global.length > 0 ? undefined : findCluster(region, [], remembered);
+  if (region === undefined || hadRouters(remembered)) return undefined;
+  return findCluster(region, [], remembered);
+}
+
+function hadRouters(remembered: Fleet | undefined): boolean {
+  return remembered !== undefined && remembered.global.length > 0;
+}
+
+function rememberIfChanged(api: string, fleet: Fleet, remembered: Fleet | undefined): void {
+  // `successors` lists other checkpoint stores to try for the clusters that are down right now, so it is not saved.
+  const { successors: _, ...toRemember } = fleet;
+  if (!isDeepStrictEqual(toRemember, remembered)) rememberFleet(api, toRemember);
 }
 
 /** Discovers the fleet through the sockets of this host's agents. Throws the first agent's error if none responds. */
 export async function discoverThroughSockets(sockets: readonly string[]): Promise<Fleet> {
   useOnlySockets();
   const outcomes = await Promise.allSettled(
-    sockets.map(async (it) => reachedThrough(await clusterAt(it, ONLY_AGENT_TIMEOUT_MS), it)),
+    sockets.map(async (socket) => {
+      const cluster = await clusterAt(socket, ONLY_AGENT_TIMEOUT_MS);
+      return reachedThrough(cluster, socket); // Later requests to this agent use the socket too.
+    }),
   );
   const localClusters = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
   const failures = outcomes.flatMap((it) => (it.status === "rejected" ? asAppError(it.reason) : []));

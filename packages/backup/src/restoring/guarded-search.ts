@@ -101,16 +101,15 @@ export class GuardedSearch {
     const rejectedTips = rejectedChains.map(tipOf);
     for (const tip of rejectedTips) this.#rejectedNodes.add(tip.by.node);
 
+    // Search again without the rejected checkpoints. This also examines older ones, whose nodes must be recorded too.
     const alternatives = await this.#search.without((manifest) => {
       if (!isRejected(manifest)) return false;
       this.#rejectedNodes.add(manifest.by.node);
       return true;
     });
-    const unavoidableTips = alternatives === undefined ? rejectedTips : alternatives.map(tipOf).filter(isRejected);
-    for (const tip of unavoidableTips) {
-      this.#rejectedNodes.add(tip.by.node);
-      this.#exemptIds.add(tip.id);
-    }
+    if (alternatives === undefined) this.#exemptFromChecks(rejectedTips);
+    // The search still returns a rejected checkpoint that an operator's restore has made the cluster's starting point.
+    else this.#exemptFromChecks(alternatives.map(tipOf).filter(isRejected));
 
     const hasOtherSource = alternatives !== undefined || hasMembers || hasInitialCheckpoint;
     if (hasOtherSource) {
@@ -122,6 +121,13 @@ export class GuardedSearch {
     for (const tip of rejectedTips)
       say(`${tip.id} is restored for lack of another checkpoint, although ${whyRejected(tip)}`);
     return proposed;
+  }
+
+  #exemptFromChecks(unavoidableTips: readonly Manifest[]): void {
+    for (const tip of unavoidableTips) {
+      this.#rejectedNodes.add(tip.by.node);
+      this.#exemptIds.add(tip.id);
+    }
   }
 
   /**

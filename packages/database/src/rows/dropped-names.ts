@@ -3,12 +3,9 @@
  * A dropped table or column may be added again under the same name, so the timestamp (`hlc`) of a write decides what
  * happens to its data. For a column that was dropped at time 10 (`drop.before`) and added at 20 (`drop.shownFrom`):
  *
- *   written at 5    The value belongs to the old column, and is erased.
- *   written at 15   Its writer had not yet heard of the drop. The value is kept, but never shown.
+ *   written at 5    The value belongs to the old column, and is erased (`isValueDropped` and `isStale`).
+ *   written at 15   Its writer had not yet heard of the drop. The value is kept, but never shown (`isStale`).
  *   written at 25   The value belongs to the new column.
- *
- * The first two are called stale. A value that is kept out of sight goes into the row's `unknownColumns`, a list of
- * names and values that is stored outside the table. A row's `state` is all its values, encoded for replication.
  */
 import type { Hlc } from "@patina/base";
 import type { RowChange } from "./body-codec.js";
@@ -68,18 +65,18 @@ export class DroppedNames {
 
   /** Removes old values of dropped columns from a local write. The row's new timestamp would make them look current. */
   removeFrom(row: PendingRow): PendingRow {
-    const { rows, values, before: previousWrite, todo } = row;
+    const { rows, values, before: previousWrite, todo: plannedTableWrite } = row;
     const { table } = rows;
     if (values === undefined || !this.#columns.has(table.name)) return row;
     // Values that the write carries over date from the previous write. If this key has none, assume the oldest time,
     // because an UPDATE of the primary key may have brought the values from another row.
     const valuesWrittenAt = previousWrite?.hlc ?? 0n;
     const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, valuesWrittenAt);
-    // Old values can be in two places: in hidden columns, which have left the schema but are still in the SQLite table,
-    // and among the unknown columns beside the row.
+    // A hidden column has left the schema, but is still in the SQLite table.
     const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
       return isHidden && hasStaleValue(name) ? defaultValue : (values[i] ?? null);
     });
+    // A row can also have names and values that are stored outside the table, where no query sees them.
     const unknownColumns = row.unknownColumns.filter(([name]) => !hasStaleValue(name));
     const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
     if (erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length) return row;
@@ -88,7 +85,7 @@ export class DroppedNames {
       values: keptValues,
       unknownColumns,
       state: encodeState(table, keptValues, unknownColumns),
-      todo: alsoUpdating(todo, erasedColumns),
+      todo: alsoUpdating(plannedTableWrite, erasedColumns),
     };
   }
 
@@ -98,19 +95,24 @@ export class DroppedNames {
    */
   strip({ table, hlc, state }: RowChange, shape: Shape, decoded: DecodedState | undefined): Stripped {
     if (decoded === undefined || !this.#columns.has(table)) return { decoded, state };
-    const values = [...decoded.values];
-    // First take all stale values out of their columns, and then discard those from before the drop.
-    const staleValues: UnknownColumn[] = [];
-    shape.values.forEach(({ name, defaultValue }, i) => {
-      const value = values[i] ?? null;
-      if (!this.isStale(table, name, hlc) || isSameValue(value, defaultValue)) return;
-      staleValues.push([name, value]);
-      values[i] = defaultValue;
-    });
+    const { values, staleValues } = takeOutStaleValues(shape, decoded, (name) => this.isStale(table, name, hlc));
     const valuesOutsideTable = [...decoded.unknownColumns, ...staleValues].sort((a, b) => (a[0] < b[0] ? -1 : 1));
     const unknownColumns = valuesOutsideTable.filter(([name]) => !this.isValueDropped(table, name, hlc));
     return { decoded: { values, unknownColumns }, state: encodeState(shape, values, unknownColumns) };
   }
+}
+
+/** Resets the stale columns to their defaults, and returns the values that they had separately. */
+function takeOutStaleValues(shape: Shape, decoded: DecodedState, isStale: (column: string) => boolean) {
+  const values = [...decoded.values];
+  const staleValues: UnknownColumn[] = [];
+  shape.values.forEach(({ name, defaultValue }, i) => {
+    const value = values[i] ?? null;
+    if (!isStale(name) || isSameValue(value, defaultValue)) return;
+    staleValues.push([name, value]);
+    values[i] = defaultValue;
+  });
+  return { values, staleValues };
 }
 
 /** Adds columns to what must still be written to the table. An insert writes all columns anyway. */

@@ -54,23 +54,29 @@ export class MemberWrites {
     return this.#writes.writeOwn(members.departing(self, undefined), now);
   }
 
-  /**
-   * Writes this node's member row again if it is not in effect. Besides an eviction, the cause can be a slow clock,
-   * which made the row lose against that of the node's previous database. That case is repaired only once, because two
-   * processes with the same node id would otherwise overwrite each other's row for ever.
-   */
+  /** Writes this node's member row again, if the row does not name the node's current database. */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
-    const { members, origin } = this.#database;
-    // A database enlists when it starts. So if it has written anything, and the node was not evicted, the only reason
-    // to enlist again is that another row has won by having a later timestamp.
-    const wouldOverwriteRival = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
-    if (wouldOverwriteRival && this.#hasRepairedRow) return [];
-    // `enlistment` returns the row to write, or undefined if the row is already in effect.
-    const row = members.enlistment();
+    const { members } = this.#database;
+    // Repair only once, because two processes with the same node id would overwrite each other's row for ever.
+    const isRepair = this.#wouldOverwriteRival(self);
+    if (isRepair && this.#hasRepairedRow) return [];
+    const row = members.enlistment(); // Undefined if the stored row is already right.
     if (row === undefined) return [];
     const effects = this.#writes.writeOwn(row, now);
     const hasTakenEffect = members.enlistment() === undefined;
-    if (hasTakenEffect) this.#hasRepairedRow = wouldOverwriteRival;
+    if (hasTakenEffect) this.#hasRepairedRow = isRepair;
     return effects;
+  }
+
+  /**
+   * Whether enlisting would overwrite a row that has won against this database's own. With a slow clock, for example,
+   * the row of the node's previous database has the later timestamp.
+   */
+  #wouldOverwriteRival(self: NodeId): boolean {
+    const { members, origin } = this.#database;
+    if (members.isNodeEvicted(self)) return false;
+    // A database enlists when it starts, so any write of its own shows that it has done so.
+    const hasEnlistedBefore = this.#database.held.get(origin) !== undefined;
+    return hasEnlistedBefore;
   }
 }

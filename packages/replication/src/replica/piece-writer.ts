@@ -29,21 +29,6 @@ export class PieceWriter {
     return this.#write(newChanges, piece.dependencies, progress, now);
   }
 
-  /**
-   * Returns, for each origin, the version up to which the peer's rows could undo a deletion.
-   *
-   * Suppose that version 3 wrote a row, version 8 deleted it, and this replica has since purged its record of the
-   * deletion. A peer that never got version 8 (is outdated) still sends the row, and nothing here would reject it. Such
-   * a peer is therefore not trusted for the versions that this replica held in full when it purged (`settled`).
-   */
-  #untrustedVersions(progress: MergeProgress): Heads {
-    const { deletions } = this.#database;
-    const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
-    const purgedHere = deletions.forgotten();
-    const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
-    return hasPeerMissedDeletions ? deletions.settled() : new Map();
-  }
-
   /** Recovers lost rows, without bringing deleted rows back. Sets `progress.hasRecovered` if any row changes. */
   rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const database = this.#database;
@@ -56,6 +41,21 @@ export class PieceWriter {
     const effects = this.#write(changes, noDependencies, progress, now);
     progress.hasRecovered ||= database.digest() !== digestBefore;
     return effects;
+  }
+
+  /**
+   * Returns, for each origin, the version up to which the peer's rows could undo a deletion. Suppose that version 3
+   * wrote a row, version 8 deleted it, and this replica has since purged its record of the deletion. A peer that never
+   * got version 8 still sends the row, and nothing here would reject it.
+   */
+  #untrustedVersions(progress: MergeProgress): Heads {
+    const { deletions } = this.#database;
+    const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
+    const purgedHere = deletions.forgotten();
+    // The peer knows of a deletion if it holds that version, or has purged it too.
+    const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
+    // `settled` returns the versions that this replica held in full when it purged.
+    return hasPeerMissedDeletions ? deletions.settled() : new Map();
   }
 
   /**

@@ -88,6 +88,7 @@ export class Subscriptions {
     this.#subscriber.mayBegin(app);
   }
 
+  /** Starts or ends the subscription to all apps. */
   setListing(isListing: boolean): void {
     const { listers } = this.#context.topics;
     if (isListing === this.isListing) return;
@@ -102,30 +103,36 @@ export class Subscriptions {
 
   /** Joins the app's topic in the subscriber's current format. Undefined if the source rejects the subscription. */
   joinTopic(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
-    const { options, topics, formatOf } = this.#context;
-    const { kind, topic: former } = subscription;
+    const { options, formatOf } = this.#context;
+    const { kind, topic } = subscription;
     const wantsRows = kind !== "records" || this.isListing;
     const format = formatOf(wantsRows);
-    if (former?.format.key === format.key) return former;
+    if (topic?.format.key === format.key) return topic;
     try {
       // A router has to subscribe to the app itself on this subscriber's behalf, which can throw `too-many`.
       options.source.hold?.(app, format, this.#subscriber);
-      this.#resetSubscriberCopy(app, subscription);
-      this.#leaveTopic(subscription);
-      const topic = topics.join(app, format, this.#subscriber);
-      // A topic's `followers` counts only the subscribers that have named its app.
-      if (kind !== "listed") {
-        topic.followers++;
-        if (former !== undefined) former.followers--;
-      }
-      subscription.topic = topic;
-      subscription.mustSend = true;
-      return topic;
+      return this.#switchTopic(app, subscription, format);
     } catch (thrown) {
       this.drop(app);
       this.#refuse(app, asAppError(thrown).message);
       return undefined;
     }
+  }
+
+  /** Leaves the subscription's topic, if it has one, for the topic with this format. The app is then sent in full. */
+  #switchTopic(app: string, subscription: Subscription, format: AppFormat): Topic<TopicReader> {
+    const { kind, topic: oldTopic } = subscription;
+    this.#resetSubscriberCopy(app, subscription);
+    this.#leaveTopic(subscription);
+    const newTopic = this.#context.topics.join(app, format, this.#subscriber);
+    // A topic's `followers` counts only the subscribers that have named its app.
+    if (kind !== "listed") {
+      newTopic.followers++;
+      if (oldTopic !== undefined) oldTopic.followers--;
+    }
+    subscription.topic = newTopic;
+    subscription.mustSend = true;
+    return newTopic;
   }
 
   /**

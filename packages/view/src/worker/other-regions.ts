@@ -48,24 +48,21 @@ export function otherRegions(
   const staleReason = link.whyStale(entry, nowMs);
   const isLive = staleReason === undefined;
 
-  // Case 1: no usable state.
-  // Endpoint lists need only some columns, so the cached state may be unusable for a caller that needs whole rows. That
-  // caller waits until `rowsUntilMs`. With nothing to wait for, the deadline is `NOT_AWAITED`, which has always passed.
+  // Case 1: no usable state. Endpoint lists need only some columns, so the cached state may lack the others. A caller
+  // that needs whole rows waits for them until `rowsUntilMs`. Other callers get `NOT_AWAITED`, a time in the past.
   const waitMs = 2 * viewConfig.firstReplyMs;
   const rowsUntilMs = need === "rows" && isLive ? rowsAwaitedUntilMs(entry, waitMs) : NOT_AWAITED;
   const awaitsWholeRows = nowMs < rowsUntilMs;
   if (part === undefined || awaitsWholeRows) {
-    const mayInitialStateArrive = link.isAwaited(entry);
-    const waitUntilMs = mayInitialStateArrive ? entry.atMs + waitMs : rowsUntilMs;
-    const isPending = nowMs < waitUntilMs;
-    const expiresAtMs = isPending ? waitUntilMs : Infinity;
-    return { ...allMissing(staleReason ?? "no router has answered yet"), isPending, expiresAtMs };
+    const awaitsInitialState = link.isAwaited(entry);
+    const deadlineMs = awaitsInitialState ? entry.atMs + waitMs : rowsUntilMs;
+    return pendingUntil(deadlineMs, staleReason ?? "no router has answered yet", nowMs);
   }
 
   const isRouterMapComplete = part.blind !== true;
   // Case 2: a router is sending changes.
   if (isLive) {
-    const { regions, expiresAtMs } = withPresentAges(part, entry.atMs, need, nowMs);
+    const { regions, expiresAtMs } = servableRegions(part, entry.atMs, need, nowMs);
     const liveAge = fleetAgeOf(mirror, entry);
     return { regions, missing: part.missing, isWhole: isRouterMapComplete, expiresAtMs, liveAge };
   }
@@ -73,7 +70,7 @@ export function otherRegions(
   // Cases 3 and 4: the changes have stopped. The app may have spread since, so "all others" are missing in both.
   const sinceConfirmedMs = mirror.ageMs(entry, nowMs);
   if (sinceConfirmedMs > keepMs) return allMissing(staleReason);
-  const lastKnown = withPresentAges(part, entry.atMs, need, nowMs);
+  const lastKnown = servableRegions(part, entry.atMs, need, nowMs);
   const regions = lastKnown.regions.map((region): PlacedRegion => {
     if (!hasRows(region)) return region;
     // If the router's own link to this region was slow, the region's data is older by that much.
@@ -85,15 +82,18 @@ export function otherRegions(
   return { ...allMissing(staleReason), regions, expiresAtMs, expectsNoOtherRegion: isRouterMapComplete };
 }
 
+/** Reports all regions as missing, and asks callers to wait unless the deadline has passed. */
+function pendingUntil(deadlineMs: number, reason: string, nowMs: number): OtherRegions {
+  const isPending = nowMs < deadlineMs;
+  return { ...allMissing(reason), isPending, expiresAtMs: isPending ? deadlineMs : Infinity };
+}
+
 export function allMissing(reason: string): OtherRegions {
   return { regions: [], missing: [{ region: ALL_OTHERS, reason }], expiresAtMs: Infinity };
 }
 
-/**
- * Brings the regions' ages up to date. After a switch of routers, the worker keeps its last known machines in regions
- * for which the new router has none. Such a region has an `ageMaxMs`, and is dropped here once it is older than that.
- */
-function withPresentAges(part: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
+/** Returns the cached regions that may still be served, with their present ages, and when the first one expires. */
+function servableRegions(part: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
   const received: readonly KeptRegion[] = part.regions;
   const regions: PlacedRegion[] = [];
   let expiresAtMs = Infinity;
@@ -102,6 +102,7 @@ function withPresentAges(part: FleetPart, arrivedMs: number, need: Need, nowMs: 
     const hasPartialRows = hasRows(reported) && (shortened ?? part.short) === true;
     const marked: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
     const region = aged(marked, nowMs - arrivedMs);
+    // A region has an age limit if its machines were kept from the previous router, because the new router has none.
     if (region.ageMs > ageMaxMs) continue;
     regions.push(region);
     expiresAtMs = Math.min(expiresAtMs, whenTooOld(region.ageMs, ageMaxMs, nowMs));

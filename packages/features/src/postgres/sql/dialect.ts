@@ -60,7 +60,7 @@ export class PostgresDialect {
     return names;
   }
 
-  /** Compiles a query and starts it. `params` holds a request that the session has packed (see `request.ts`). */
+  /** Compiles a query and starts it. `params` holds the parameters' type ids and values, in packed form. */
   start(
     db: Database,
     text: string,
@@ -68,16 +68,9 @@ export class PostgresDialect {
   ): { columns: string[]; types: string[]; rows: Iterator<unknown> } {
     const schema = must(this.#schema, "an open database");
     const { oids, values } = unpacked(params);
-    schema.refresh();
-    const { sql, columns, parameters } = compileStatement(
-      readsEmptyCatalog(text) ? "SELECT NULL WHERE false" : text,
-      oids.map((oid) => (UNTYPED.includes(oid) ? "unknown" : (typeWithOid(oid) ?? "text"))),
-      { tableOf: (name) => schema.tableOf(name), now: nowIn(db) },
-    );
-    // The column catalogs call `patina_type`, which cannot query the database, so load all tables beforehand.
-    if (/pg_attribute|_columns/i.test(sql)) schema.readAll();
-    assertReadStatement(sql);
+    const { sql, columns, parameters } = compileForSqlite(db, schema, text, oids);
     const statement = prepared(db, sql).raw().safeIntegers();
+    // A parameter without a declared type gets the one that the compiler has inferred.
     const resolvedOids = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
     const heading = {
       columns: columns.map(({ name }) => name),
@@ -98,6 +91,22 @@ export class PostgresDialect {
   line(_: number, cells: SqlValue[]): string {
     return `${JSON.stringify(cells)}\n`;
   }
+}
+
+/** `oids` are the PostgreSQL type ids that the client has declared for the query's parameters. */
+function compileForSqlite(db: Database, schema: Schema, text: string, oids: readonly number[]) {
+  schema.refresh();
+  // For `\d`, psql queries catalogs that are empty here, in syntax that the compiler does not support.
+  const query = readsEmptyCatalog(text) ? "SELECT NULL WHERE false" : text;
+  const compiled = compileStatement(
+    query,
+    oids.map((oid) => (UNTYPED.includes(oid) ? "unknown" : (typeWithOid(oid) ?? "text"))),
+    { tableOf: (name) => schema.tableOf(name), now: nowIn(db) },
+  );
+  // The column catalogs call `patina_type`, which cannot query the database, so load all tables beforehand.
+  if (/pg_attribute|_columns/i.test(compiled.sql)) schema.readAll();
+  assertReadStatement(compiled.sql);
+  return compiled;
 }
 
 /** The compiler has already checked names and types, so most remaining errors are reported as limitations of SQLite. */

@@ -1,10 +1,7 @@
 /**
  * Detects a "rival": an agent that publishes this region's apps to the routers from the other side of a network
- * partition. `OtherAgents` passes in the region's last heartbeat, as a router has it. Agents are identified by their
- * URLs. An agent that is not a live member here is a rival in two cases:
- *
- * - The router has seen its heartbeats alternate with another publisher's.
- * - It sent the last heartbeat, and later sends another. One heartbeat proves nothing, since its sender may have died.
+ * partition. A publisher sends heartbeats to the routers, so a rival is an agent that keeps sending them although it is
+ * not a live member here. `OtherAgents` passes in a router's last heartbeat. Agents are identified by URL (`api`).
  */
 
 interface LastHeartbeat {
@@ -24,37 +21,40 @@ const REMEMBERED_MS = 60_000;
 /** A heartbeat's age is only as exact as two hosts' clocks. */
 const MARGIN_MS = 5000;
 
-/** A `sinceMs` that precedes every heartbeat, so that the candidate need not send another. */
-const CONFIRMED_AT_ONCE = -Infinity;
+/** An agent that has sent a heartbeat although it is not a live member here. */
+interface Candidate {
+  readonly api: string;
+  /** A heartbeat after this time confirms that the agent is a rival. -Infinity if no more proof is needed. */
+  readonly sinceMs: number;
+  /** The time of its last heartbeat. */
+  beatMs: number;
+}
 
 export class RivalPublisher {
-  /**
-   * A possible rival. `sinceMs` is when it was first found publishing without being a live member here, and `beatMs` is
-   * the time of its last heartbeat. It counts only once it has sent a further heartbeat after `sinceMs`.
-   */
-  #candidate: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
+  #candidate: Candidate | undefined;
   /** When each agent last joined or left, by its URL. Entries older than a minute are dropped. */
   readonly #metMs = new Map<string, number>();
+  /** When `update` last ran. `confirmed` uses it as the current time. */
   #updatedMs = 0;
 
   update({ publisher, ageMs, alternatesWith }: LastHeartbeat, liveMembers: ReadonlySet<string>, nowMs: number): void {
     this.#updatedMs = nowMs;
     if (this.#candidate !== undefined && liveMembers.has(this.#candidate.api)) this.#candidate = undefined;
 
-    // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
-    // about an agent that was just here.
+    // Alternating heartbeats prove a rival at once. The exception is an agent that was just here, because a publisher
+    // that restarts and then stops or crashes causes them too.
     const alternatingAgents = alternatesWith === undefined ? [] : [alternatesWith, publisher];
     const provenRival = alternatingAgents.find(
       (api) => api !== undefined && !liveMembers.has(api) && !this.#wasHereRecently(api, nowMs),
     );
     if (provenRival !== undefined) {
-      this.#candidate = { api: provenRival, sinceMs: CONFIRMED_AT_ONCE, beatMs: nowMs };
+      this.#candidate = { api: provenRival, sinceMs: -Infinity, beatMs: nowMs };
     } else if (publisher !== undefined && !liveMembers.has(publisher)) {
       this.#recordOutsidersHeartbeat(publisher, nowMs - ageMs, nowMs);
     }
   }
 
-  /** The first heartbeat makes its sender the candidate. Later ones advance `beatMs`, and so confirm it. */
+  /** One heartbeat only makes its sender a candidate, because it may have died since. A later one confirms it. */
   #recordOutsidersHeartbeat(publisher: string, beatMs: number, nowMs: number): void {
     if (this.#candidate?.api === publisher) this.#candidate.beatMs = beatMs;
     else this.#candidate = { api: publisher, sinceMs: nowMs, beatMs };

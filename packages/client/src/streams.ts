@@ -41,16 +41,18 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
     // A watch follows the user's order of preference, whereas a live query stays with the agent that last worked.
     const url = reconnects.chooseAgent(isWatch ? agents.preference.urls : agents.urls, forcedUrl);
     forcedUrl = undefined;
-    // This is the error if the stream simply ends.
+
+    // Read until the connection ends. This error is reported unless a more specific one replaces it.
     let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
-    let isRejection = false;
+    let isRejection = false; // True if retrying at this agent cannot help, as with an invalid token.
     const attempt = new LinkedController(signal);
     const attemptCaller = { ...follower, signal: attempt.signal };
+    const switchToBetterAgent = (betterUrl: string): void => {
+      forcedUrl = betterUrl;
+      attempt.abort(); // Makes the read below throw.
+    };
     try {
-      void stream.scout?.searchUntilAborted(attemptCaller, url, (betterUrl) => {
-        forcedUrl = betterUrl;
-        attempt.abort();
-      });
+      void stream.scout?.searchUntilAborted(attemptCaller, url, switchToBetterAgent);
       for await (const lines of openStream(attemptCaller, url, stream, reconnects.openTimeoutMs(timeoutMs))) {
         const events = lines.map((line): unknown => JSON.parse(line));
         const values = stream.read(events, url);
@@ -78,6 +80,8 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
     } finally {
       attempt.abort();
     }
+
+    // This throws, and so ends the loop, once every agent has rejected the request.
     const pauseMs = reconnects.noteFailure(url, error, isRejection);
     await pause(pauseMs, signal);
   }

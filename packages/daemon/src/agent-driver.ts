@@ -107,6 +107,153 @@ export class AgentDriver {
     return driver;
   }
 
+  async #openStreams({ gossip, security, tellTime, database }: AgentDriverOptions): Promise<Streams> {
+    const events: StreamEvents = {
+      onOpened: (stream, direction, node) => {
+        this.#enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
+      },
+      onFrame: (stream, bytes) => this.#enqueue({ kind: "stream-frame", stream, bytes }),
+      onFlushed: (stream, bytes) => this.#enqueue({ kind: "stream-flushed", stream, bytes }),
+      onClosed: (stream, reason, isRefused) => this.#enqueue({ kind: "stream-closed", stream, reason, isRefused }),
+      onRefused: (from, reason) => this.#enqueue({ kind: "refused", transport: "stream", from, reason, times: 1 }),
+      tellTime,
+      cluster: database.cluster,
+    };
+    return Streams.open(gossip.address, events, security?.credentials);
+  }
+
+  /** Commits the accepted writes, leaves the cluster, and closes everything except the database. */
+  async stop(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#inputQueue.drain();
+    this.#writes.close(stoppingError());
+    const peersSaved = this.#rememberPeers();
+    this.#isStopped = true;
+    this.upkeep.stop();
+    this.#timers.cancelTimeouts();
+    for (const stop of this.#periodicTasks) stop();
+    await this.#membership?.leave();
+    await this.#streams?.stop();
+    await this.#flusher?.close();
+    await peersSaved;
+  }
+
+  // A step: from an input to its effects.
+
+  /** Queues an input behind the earlier ones. */
+  #enqueue(input: Input): void {
+    if (this.#isStopped) return;
+    const queuedBytes = input.kind === "stream-frame" ? input.bytes.length : 0;
+    this.#inputQueue.enqueue(() => this.#handle(input), queuedBytes);
+  }
+
+  /** Handles an input immediately, without queueing it. */
+  #handle(input: Input, now = systemNow()): void {
+    if (this.#isStopped) return;
+    this.#recordForWatchdog(input);
+    if (input.kind === "slowdown" && this.#streams !== undefined) this.#streams.slowdown = input.factor;
+    const effects = this.#agent.handle(input, now);
+    for (const effect of effects) this.#perform(effect);
+    for (const observer of this.#observers) observer(input, effects);
+  }
+
+  #perform(effect: Effect): void {
+    switch (effect.kind) {
+      case "heard":
+        return this.#membership?.noteHeard(effect.node);
+      case "unreachable":
+        return this.#membership?.tell(effect);
+      case "open-stream":
+        return this.#streams?.dial(effect.stream, effect.node, effect.address);
+      case "send":
+        return this.#streams?.send(effect.stream, effect.bytes);
+      case "close-stream":
+        return this.#streams?.close(effect.stream);
+      case "wake":
+        return this.#timers.schedule(effect.timer, effect.afterMs);
+      case "outcome":
+        return this.#writes.settle(effect.ticket, this.#withDiskFullError(effect.outcome));
+      case "event":
+        return this.#emit(effect.event);
+    }
+  }
+
+  /** Records the input in shared memory, so that the watchdog can report it if this step blocks the thread. */
+  #recordForWatchdog(input: Input): void {
+    if (input.kind === "stream-frame") this.#blackBox.noteStep(`frame of ${input.stream}`, input.bytes);
+    else this.#blackBox.noteStep(input.kind === "wake" ? `wake: ${input.timer.kind}` : input.kind);
+  }
+
+  #emit(event: AgentEvent): void {
+    for (const listener of this.#listeners) listener(event);
+  }
+
+  onEvent(listener: AgentListener): void {
+    this.#listeners.add(listener);
+  }
+
+  observe(observer: StepObserver): void {
+    this.#observers.add(observer);
+  }
+
+  // Local writes.
+
+  /**
+   * Commits a transaction, and resolves once it is on disk. Writes that arrive together share a commit. Rejects with
+   * `too-many` if the queue is full, with `not-ready` if the agent has stopped or its disk is unwritable, and with
+   * `member-doubled` if other members would ignore the write.
+   */
+  async write(write: Write): Promise<WriteOutcome> {
+    if (this.#isStopped) throw stoppingError();
+    const refusal = this.doubled ?? diskRefusal(this.#dataDir.path, this.database.disk);
+    if (refusal !== undefined) throw refusal;
+    return this.#writes.add(write);
+  }
+
+  /**
+   * Runs `compute` with exclusive access to the database, and commits the write that it returns before any other
+   * change. The signal `full` aborts if too many inputs queue up in the meantime. Rejects like `write`.
+   */
+  async writeAlone(compute: (full: AbortSignal) => Promise<Write>): Promise<WriteOutcome> {
+    await this.earlierWrites();
+    const { outcome } = await this.#inputQueue.runExclusively(async (full) => {
+      const write = await compute(full);
+      if (this.#isStopped) throw stoppingError();
+      const ticketed = this.#writes.newTicket();
+      this.#handle({ kind: "write", writes: [{ ticket: ticketed.ticket, write }] });
+      // The outcome's promise is returned inside an object, so that exclusive access ends without waiting for it.
+      return ticketed;
+    });
+    return outcome;
+  }
+
+  /** Resolves when all inputs so far are handled, and a write would be committed at once. Rejects like `write`. */
+  async earlierWrites(): Promise<void> {
+    // An empty write changes nothing, but waits in the same queues as any other. A restarted agent defers writes
+    // while it waits for a peer to confirm its database.
+    do await this.write({ kind: "rows", rows: [] });
+    while (this.#agent.defersWrites);
+  }
+
+  /** Makes inputs wait while another connection writes, unless too many of them pile up. */
+  async holdWrites(during: () => Promise<unknown>): Promise<void> {
+    await this.#inputQueue.runExclusively(async (full) => untilFull(during(), full));
+  }
+
+  /**
+   * Replaces the error of a commit on a full disk with one that lets the client retry at another agent. That is safe
+   * because such a commit is certainly rolled back. After other disk errors, the write may have been applied.
+   */
+  #withDiskFullError(outcome: WriteOutcome): WriteOutcome {
+    const { disk } = this.database;
+    if (outcome.ok) return outcome;
+    const failedOnFullDisk = outcome.error === disk.failure && disk.trouble === "full";
+    if (!failedOnFullDisk) return outcome;
+    return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
+  }
+
+  // The state of the cluster, and the connections to its members.
+
   /** This node's state as its own membership thread knows it. */
   get membership(): MembershipStatus {
     return must(this.#membership, "a membership").status;
@@ -186,136 +333,7 @@ export class AgentDriver {
     this.#streams?.shutOut(nodes);
   }
 
-  onEvent(listener: AgentListener): void {
-    this.#listeners.add(listener);
-  }
-
-  observe(observer: StepObserver): void {
-    this.#observers.add(observer);
-  }
-
-  /**
-   * Commits a transaction, and resolves once it is on disk. Writes that arrive together share a commit. Rejects with
-   * `too-many` if the queue is full, with `not-ready` if the agent has stopped or its disk is unwritable, and with
-   * `member-doubled` if other members would ignore the write.
-   */
-  async write(write: Write): Promise<WriteOutcome> {
-    if (this.#isStopped) throw stoppingError();
-    const refusal = this.doubled ?? diskRefusal(this.#dataDir.path, this.database.disk);
-    if (refusal !== undefined) throw refusal;
-    return this.#writes.add(write);
-  }
-
-  /**
-   * Runs `compute` with exclusive access to the database, and commits the write that it returns before any other
-   * change. The signal `full` aborts if too many inputs queue up in the meantime. Rejects like `write`.
-   */
-  async writeAlone(compute: (full: AbortSignal) => Promise<Write>): Promise<WriteOutcome> {
-    await this.earlierWrites();
-    const { outcome } = await this.#inputQueue.runExclusively(async (full) => {
-      const write = await compute(full);
-      if (this.#isStopped) throw stoppingError();
-      const ticketed = this.#writes.newTicket();
-      this.#handle({ kind: "write", writes: [{ ticket: ticketed.ticket, write }] });
-      // The outcome's promise is returned inside an object, so that exclusive access ends without waiting for it.
-      return ticketed;
-    });
-    return outcome;
-  }
-
-  /** Resolves when all inputs so far are handled, and a write would be committed at once. Rejects like `write`. */
-  async earlierWrites(): Promise<void> {
-    // An empty write changes nothing, but waits in the same queues as any other. A restarted agent defers writes
-    // while it waits for a peer to confirm its database.
-    do await this.write({ kind: "rows", rows: [] });
-    while (this.#agent.defersWrites);
-  }
-
-  /** Makes inputs wait while another connection writes, unless too many of them pile up. */
-  async holdWrites(during: () => Promise<unknown>): Promise<void> {
-    await this.#inputQueue.runExclusively(async (full) => untilFull(during(), full));
-  }
-
-  /** Commits the accepted writes, leaves the cluster, and closes everything except the database. */
-  async stop(): Promise<void> {
-    if (this.#isStopped) return;
-    this.#inputQueue.drain();
-    this.#writes.close(stoppingError());
-    const peersSaved = this.#rememberPeers();
-    this.#isStopped = true;
-    this.upkeep.stop();
-    this.#timers.cancelTimeouts();
-    for (const stop of this.#periodicTasks) stop();
-    await this.#membership?.leave();
-    await this.#streams?.stop();
-    await this.#flusher?.close();
-    await peersSaved;
-  }
-
-  async #openStreams({ gossip, security, tellTime, database }: AgentDriverOptions): Promise<Streams> {
-    const events: StreamEvents = {
-      onOpened: (stream, direction, node) => {
-        this.#enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
-      },
-      onFrame: (stream, bytes) => this.#enqueue({ kind: "stream-frame", stream, bytes }),
-      onFlushed: (stream, bytes) => this.#enqueue({ kind: "stream-flushed", stream, bytes }),
-      onClosed: (stream, reason, isRefused) => this.#enqueue({ kind: "stream-closed", stream, reason, isRefused }),
-      onRefused: (from, reason) => this.#enqueue({ kind: "refused", transport: "stream", from, reason, times: 1 }),
-      tellTime,
-      cluster: database.cluster,
-    };
-    return Streams.open(gossip.address, events, security?.credentials);
-  }
-
-  /** Queues an input behind the earlier ones. */
-  #enqueue(input: Input): void {
-    if (this.#isStopped) return;
-    const queuedBytes = input.kind === "stream-frame" ? input.bytes.length : 0;
-    this.#inputQueue.enqueue(() => this.#handle(input), queuedBytes);
-  }
-
-  /** Handles an input immediately, without queueing it. */
-  #handle(input: Input, now = systemNow()): void {
-    if (this.#isStopped) return;
-    this.#recordForWatchdog(input);
-    if (input.kind === "slowdown" && this.#streams !== undefined) this.#streams.slowdown = input.factor;
-    const effects = this.#agent.handle(input, now);
-    for (const effect of effects) this.#perform(effect);
-    for (const observer of this.#observers) observer(input, effects);
-  }
-
-  #perform(effect: Effect): void {
-    switch (effect.kind) {
-      case "heard":
-        return this.#membership?.noteHeard(effect.node);
-      case "unreachable":
-        return this.#membership?.tell(effect);
-      case "open-stream":
-        return this.#streams?.dial(effect.stream, effect.node, effect.address);
-      case "send":
-        return this.#streams?.send(effect.stream, effect.bytes);
-      case "close-stream":
-        return this.#streams?.close(effect.stream);
-      case "wake":
-        return this.#timers.schedule(effect.timer, effect.afterMs);
-      case "outcome":
-        return this.#writes.settle(effect.ticket, this.#withDiskFullError(effect.outcome));
-      case "event":
-        return this.#emit(effect.event);
-    }
-  }
-
-  /**
-   * Replaces the error of a commit on a full disk with one that lets the client retry at another agent. That is safe
-   * because such a commit is certainly rolled back. After other disk errors, the write may have been applied.
-   */
-  #withDiskFullError(outcome: WriteOutcome): WriteOutcome {
-    const { disk } = this.database;
-    if (outcome.ok) return outcome;
-    const failedOnFullDisk = outcome.error === disk.failure && disk.trouble === "full";
-    if (!failedOnFullDisk) return outcome;
-    return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
-  }
+  // Timers.
 
   #onTimer(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
@@ -345,16 +363,6 @@ export class AgentDriver {
     else this.#handle(timerInput, now);
   }
 
-  /** Records the input in shared memory, so that the watchdog can report it if this step blocks the thread. */
-  #recordForWatchdog(input: Input): void {
-    if (input.kind === "stream-frame") this.#blackBox.noteStep(`frame of ${input.stream}`, input.bytes);
-    else this.#blackBox.noteStep(input.kind === "wake" ? `wake: ${input.timer.kind}` : input.kind);
-  }
-
-  #emit(event: AgentEvent): void {
-    for (const listener of this.#listeners) listener(event);
-  }
-
   async #rememberPeers(): Promise<void> {
     return this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
   }
@@ -364,7 +372,7 @@ export class AgentDriver {
     // A new member is saved within a second, because an agent that restarts during a network partition must know which
     // members it cannot reach.
     let lastMemberCount = 0;
-    const rememberNew = (): void => {
+    const rememberIfMemberJoined = (): void => {
       if (this.members().length > lastMemberCount) remember();
       lastMemberCount = this.members().length;
     };
@@ -373,7 +381,7 @@ export class AgentDriver {
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),
       everySeconds(REMEMBER_PEERS_EVERY_SECONDS, remember),
-      everySeconds(1, rememberNew),
+      everySeconds(1, rememberIfMemberJoined),
       startSweeping(sweep),
     );
   }

@@ -1,8 +1,7 @@
 /**
- * Builds and connects all parts of a database that depend on its schema: the prepared statements, the triggers that
- * capture users' writes, the local writer, the applier of replicated changes, and the readers. Together they are called
- * the engine. `ReplicatedDatabase` replaces its engine after each schema change, while the version vector, the digest,
- * the clock and the cache of recent changes stay.
+ * The engine is the set of a database's components that depend on its schema, because they hold prepared statements or
+ * triggers. This file only constructs them. After each schema change, `ReplicatedDatabase` builds a new `Engine` from
+ * the same `EngineParts`.
  */
 import type { HlcClock, OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -80,21 +79,20 @@ export interface DatabaseContext extends EngineParts {
   engine: Engine;
 }
 
-/** Prepares one connection's statements for running transactions, and for reading and writing each table's rows. */
-function prepareAccess(db: Database, tables: Table[], { origins, digest, quarantine, sync, unknownData }: EngineParts) {
-  // These objects cache tables in memory. Each transaction saves them on commit, and reloads them on rollback.
-  const caches = [origins, digest, quarantine];
-  return { transactions: new Transactions(db, caches, sync), rows: rowsOf(db, tables, unknownData) };
-}
-
 export class Engine {
   readonly schema: Schema;
+  /** Commits this agent's own writes. */
   readonly writer: LocalWriter;
+  /** Applies the changes that peers send. */
   readonly applier: RemoteApplier;
+  /** Reads single transactions, for a peer that lacks them. */
   readonly extractor: Extractor;
+  /** Reads all rows for a peer. */
   readonly snapshot: SnapshotReader;
   readonly log: ChangeLog;
+  /** Erases the data of dropped tables and columns. */
   readonly eraser: Eraser;
+  /** Discards quarantined changes that later writes have superseded. */
   readonly quarantineSweep: QuarantineSweep;
   /** Transactions of the `plain` connection. */
   readonly transactions: Transactions;
@@ -118,8 +116,8 @@ export class Engine {
     const userTables = schema.tables.flatMap(({ name }) => tablesByName.get(name) ?? []);
     this.#tables = byName(userTables);
 
-    const userAccess = prepareAccess(userDb, allTables, parts);
-    const plainAccess = prepareAccess(plainDb, allTables, parts);
+    const userAccess = prepareRowsAndTransactions(userDb, allTables, parts);
+    const plainAccess = prepareRowsAndTransactions(plainDb, allTables, parts);
     this.rows = plainAccess.rows;
     this.transactions = plainAccess.transactions;
     const statementCache = new StatementCache(userDb, (name) => this.findTable(name), limits);
@@ -143,14 +141,14 @@ export class Engine {
       self: parts.self,
     });
 
-    // Housekeeping: erasing dropped data, and discarding quarantined changes that later writes have superseded.
+    // Housekeeping.
     const storage = { db: plainDb, rows: this.rows, origins };
     const unknownRows = unknownData.rows;
     this.eraser = new Eraser({ ...storage, unknownData, digest }, drops);
     const supersededRows = new SupersededRows({ ...storage, unknownRows, dropped, rowsMax: limits.transactionRowsMax });
     this.quarantineSweep = new QuarantineSweep({ db: plainDb, supersededRows, origins, quarantine });
 
-    // Replication: applying peers' changes, and reading single transactions (extractor) or all rows (snapshot).
+    // Replication.
     this.applier = new RemoteApplier({
       ...writeParts,
       ...plainAccess,
@@ -176,4 +174,12 @@ export class Engine {
     const lower = name.toLowerCase();
     return [...this.#tables.values()].find((table) => table.name.toLowerCase() === lower);
   }
+}
+
+/** Prepares one connection's statements for running transactions, and for reading and writing each table's rows. */
+function prepareRowsAndTransactions(db: Database, tables: Table[], parts: EngineParts) {
+  const { origins, digest, quarantine, sync, unknownData } = parts;
+  // These objects cache tables in memory. Each transaction saves them on commit, and reloads them on rollback.
+  const caches = [origins, digest, quarantine];
+  return { transactions: new Transactions(db, caches, sync), rows: rowsOf(db, tables, unknownData) };
 }

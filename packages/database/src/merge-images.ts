@@ -1,10 +1,8 @@
 /**
  * Merges one database file (an image) into another during a restore, without running an agent on either.
  *
- * An origin is a writer, a version is the number of one of its transactions, and a database's holdings list the
- * versions that it has. If the source holds versions 1-9 of an origin and the target holds 1-6, the merge copies 7-9.
- * If version 8 deleted a row and the source has since purged that tombstone, copying is not enough: the rows of the two
- * files must be compared to find the deletion. The result of a merge cannot be uploaded as an incremental checkpoint.
+ * Each writer (origin) numbers its transactions (versions). If the source holds versions 1-9 of an origin and the
+ * target holds 1-6, the merge copies 7-9. The result cannot be uploaded as an incremental checkpoint.
  */
 import { heldVersions, type Hlc, holdsUpTo, NO_HOLDING, type PurgeRecord, Ranges } from "@patina/base";
 import { PLACEHOLDER_NODE_ID } from "./adopt-image.js";
@@ -18,7 +16,8 @@ const BATCH_BYTES = 1 << 20;
 /** Merges the other database into `path`, with the same result as replication between two agents. */
 export function mergeImages(path: string, otherPath: string): void {
   withDatabase(path, (target) => withDatabase(otherPath, (source) => pullInto(target, source)));
-  // The other database's schema files may have added tables or columns, whose rows would otherwise stay hidden.
+  // Opening a file with a schema applies that schema. The other database may have more tables or columns, whose merged
+  // rows would otherwise stay hidden.
   const { schema } = withConnection(otherPath, readFacts);
   openImage(path, PLACEHOLDER_NODE_ID, schema.sql).close();
 }
@@ -35,7 +34,7 @@ export function mergeOrigins(path: string, otherPath: string, admits: (origin: s
     for (const [origin, version] of latestPurgedVersions)
       if (!holdsUpTo(target.holdings().get(origin) ?? NO_HOLDING, version)) admitted.delete(origin);
     pullVersions(target, source, (origin) => admitted.has(origin));
-    while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+    eraseDroppedData(target);
   };
   withDatabase(path, (target) => withDatabase(otherPath, (source) => pull(target, source)));
 }
@@ -49,13 +48,24 @@ function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void 
     horizon: sourceDeletions.horizon, // The latest timestamp of any purged tombstone.
     settled: sourceDeletions.settled(), // The versions that the source held in full when it purged.
   };
+  // If version 8 deleted a row and the source has since purged that tombstone, copying version 8 deletes nothing.
   const hasMissedPurgedDeletions = [...purgeRecord.heads].some(
     ([origin, version]) => !holdsUpTo(targetHoldings.get(origin) ?? NO_HOLDING, version),
   );
   if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);
   pullVersions(target, source, () => true);
-  // The target lacks those tombstones too, so it adopts the source's record of what was purged.
-  if (hasMissedPurgedDeletions) target.merges.finish(new Map(), purgeRecord);
+  if (hasMissedPurgedDeletions) adoptPurgeRecord(target, purgeRecord);
+  eraseDroppedData(target);
+}
+
+/** Records that the target lacks the same tombstones as the source. */
+function adoptPurgeRecord(target: ReplicatedDatabase, purgeRecord: PurgeRecord): void {
+  const noFurtherVersions = new Map<string, Ranges>();
+  target.merges.finish(noFurtherVersions, purgeRecord);
+}
+
+/** Erases the data of dropped tables and columns, one batch at a time. */
+function eraseDroppedData(target: ReplicatedDatabase): void {
   while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
 }
 
@@ -78,8 +88,9 @@ function applyPurgedDeletions(
   // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged.
   const versions = new Map(
     [...source.holdings()].map(([origin, holding]) => {
-      const applied = heldVersions(holding).subtract(source.quarantinedIn(origin));
-      return [origin, applied.intersect(Ranges.of(1, settled.get(origin) ?? 0))];
+      const failedToApply = source.quarantinedIn(origin);
+      const heldAtPurge = Ranges.of(1, settled.get(origin) ?? 0);
+      return [origin, heldVersions(holding).subtract(failedToApply).intersect(heldAtPurge)];
     }),
   );
   let isDone = false;

@@ -54,13 +54,17 @@ export async function moveMachines(
 ): Promise<Map<string, AppError>> {
   const regions = await openRegions(move);
   const failures = new Map<string, AppError>();
-  let outage: AppError | undefined;
+  let fatalError: AppError | undefined;
   const moveOne = async (id: string): Promise<void> => {
-    const error = outage ?? (await moveAmong(regions, { ...move, id }).then(() => undefined, asAppError));
+    if (fatalError !== undefined) {
+      failures.set(id, fatalError);
+      return;
+    }
+    const error = await moveAmong(regions, { ...move, id }).then(() => undefined, asAppError);
     if (error === undefined) return onMoved(id);
     failures.set(id, error);
     // A rejection of one machine does not stop the other moves. Denied access or an outage would affect them all.
-    if (isDenied(error) || !isDefiniteRejection(error)) outage = error;
+    if (isDenied(error) || !isDefiniteRejection(error)) fatalError = error;
   };
   await mapLimited(ids, moveOne, MOVED_AT_ONCE_MAX);
   return failures;
@@ -75,9 +79,9 @@ async function moveAmong(reachableRegions: readonly Region[], move: MoveMachine)
   const initialStates = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
   refuseRegistered(initialStates, move);
   refuseFixedColumns(initialStates, move);
-  // `takeSteps` updates this, so that an error can say whether the move was left open.
+  // `runSteps` updates this, so that an error can say whether the move was left open.
   const progress: Progress = { isOpen: false };
-  const finalStates = await takeSteps(move, regions, target, initialStates, progress).catch(async (thrown: unknown) => {
+  const finalStates = await runSteps(move, regions, target, initialStates, progress).catch(async (thrown: unknown) => {
     throw thrown instanceof AppError ? await cancelOrExplain(thrown, move, progress) : thrown;
   });
   const row = await assignWorkerAndColumns(finalStates, target, move);
@@ -87,7 +91,7 @@ async function moveAmong(reachableRegions: readonly Region[], move: MoveMachine)
 }
 
 /** Performs steps until the machine is in the destination region, and returns each region's final state. */
-async function takeSteps(
+async function runSteps(
   move: MoveMachine,
   regions: readonly Region[],
   target: Region,
@@ -105,12 +109,14 @@ async function takeSteps(
     // The values of `--set` are applied when the destination inserts the row.
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
     if (step.kind === "leave") await assertMayWrite(target);
-    progress.sent = step;
-    // `performStep` returns false if the state has changed since it was read. The next round then plans again.
-    const effect = (await performStep(step, move, regions, states)) ? effectOf(step) : undefined;
+
+    progress.sent = step; // If the request fails, the step stays recorded as sent but unconfirmed.
+    const wasApplied = await performStep(step, move, regions, states);
     progress.isOpen = true;
     progress.sent = undefined;
-    if (effect !== undefined) move.say(effect);
+    if (!wasApplied) continue; // The state has changed since it was read, so plan again.
+    const progressMessage = effectOf(step);
+    if (progressMessage !== undefined) move.say(progressMessage);
   }
   throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, {
     hint: "Another client may be moving the same machine. Try again when it has finished.",
@@ -118,8 +124,8 @@ async function takeSteps(
 }
 
 /**
- * Once the row is in the destination region, gives it the requested worker and column values if it lacks them. Returns
- * the final row.
+ * Once the row is in the destination region, has the new worker `take` it over and set the requested columns, if that
+ * is still needed. A move within one region has only this step. Returns the final row.
  */
 async function assignWorkerAndColumns(
   states: readonly MoveState[],

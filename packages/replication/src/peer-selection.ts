@@ -47,6 +47,8 @@ export class PeerSelection {
     this.#config = config;
   }
 
+  // The member list.
+
   onMember(member: Member): void {
     this.#members.set(member.nodeId, member);
     this.#sorted = this.#up = undefined;
@@ -81,20 +83,6 @@ export class PeerSelection {
     else this.#unfit.add(node);
   }
 
-  /** The last stream to this member has closed. */
-  onUnreachable(node: NodeId): void {
-    this.#heardMs.delete(node);
-    this.#disconnected.add(node);
-  }
-
-  /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
-  isMissed(node: NodeId): boolean {
-    const state = this.#members.get(node)?.state;
-    if (state === "suspect") return true;
-    const isAlive = isUpFor("work", state);
-    return isAlive && this.#disconnected.has(node) && this.#delivery.keepsStreamTo(node);
-  }
-
   get count(): number {
     return this.#members.size;
   }
@@ -121,6 +109,8 @@ export class PeerSelection {
     return (this.#up ??= new Map([...this.#members].filter(([, member]) => isUp(member))));
   }
 
+  // Choosing peers.
+
   /**
    * The members that may hold writes which this node's own disk has lost: all that are live or `enlisted` in the member
    * table. In a large cluster, those that this member keeps a stream to are enough.
@@ -139,6 +129,22 @@ export class PeerSelection {
     if (!this.#database.isComplete) return reachable;
     const fit = reachable.filter((node) => this.isFit(node));
     return fit.length > 0 ? fit : reachable;
+  }
+
+  // Members that have gone quiet.
+
+  /** The last stream to this member has closed. */
+  onUnreachable(node: NodeId): void {
+    this.#heardMs.delete(node);
+    this.#disconnected.add(node);
+  }
+
+  /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
+  isMissed(node: NodeId): boolean {
+    const state = this.#members.get(node)?.state;
+    if (state === "suspect") return true;
+    const isAlive = isUpFor("work", state);
+    return isAlive && this.#disconnected.has(node) && this.#delivery.keepsStreamTo(node);
   }
 
   /**

@@ -13,14 +13,6 @@ import type { Columns } from "./wire/parts.js";
 import { patchOf } from "./wire/patch.js";
 
 /**
- * How much of an app a caller needs, from the cheapest to the most expensive:
- * - `own`: the endpoints in a worker's own region, which need no router.
- * - `endpoints`: the endpoints in all regions, which need only some columns.
- * - `rows`: every column.
- */
-export type Need = "own" | "endpoints" | "rows";
-
-/**
  * What may have changed about an app. `content` covers everything, and is assumed if no kind is given. `age` means that
  * the machines are the same, and only the agent's estimate of how far out of date they are has changed.
  */
@@ -29,8 +21,8 @@ export type AppChangeKind = "content" | "age";
 /** The data that a source supplies for one snapshot. */
 export interface Composed {
   /**
-   * The nearest region comes first. Ages are as of the snapshot's creation, and are 0 for a region that is sending its
-   * changes.
+   * The app's machines by region, nearest first. Ages are as of the snapshot's creation, and are 0 for a region that is
+   * sending its changes.
    */
   readonly placement: Omit<Placement, "endpoints">;
   /** A region or a router has not sent the app's initial state yet, and may still do so. */
@@ -54,30 +46,7 @@ export interface Composed {
   readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
 }
 
-/** Where a view gets its apps. A router reads them from the regions, and a worker from its own replica and a router. */
-export interface ViewSource {
-  /**
-   * Subscribes to the app for its callers' highest need, or unsubscribes if `need` is undefined. It is called before
-   * `compose`.
-   */
-  want(app: string, need: Need | undefined): void;
-  compose(app: string, need: Need): Composed;
-  /** Whether some region is known to have the app. It has to be cheap. */
-  isKnown(app: string): boolean;
-  /** Whether the cached machines could not be fetched again, because their sender is unreachable. */
-  isLastKnown(app: string): boolean;
-  /** The number of machines in all subscribed apps. */
-  readonly machines: number;
-  /** The same object until a region comes or goes. */
-  readonly regions: ReadonlyMap<string, Location | undefined>;
-  readonly rules: EndpointRules;
-  /** The columns that are available with the need `endpoints`. */
-  readonly columns: Columns;
-  /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
-  onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void;
-}
-
-/** The view's record of one app and need. */
+/** The view's cache entry that holds a snapshot. */
 export interface SnapshotOwner {
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean;
@@ -137,12 +106,14 @@ export class AppSnapshot implements Composed {
   tooOld(nowMs: number, maxAgeMs: number, wanted?: readonly string[]): TooOld[] {
     const { regions, missing } = this.placement;
     return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
-      if (wanted?.includes(region) === false || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
+      const isWanted = wanted === undefined || wanted.includes(region);
+      if (!isWanted || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
       // If a region is unreachable or its agent is stale, all its data is old, whichever workers it reported as late.
       const isFromCacheOrIndex = source !== "region";
       if (isFromCacheOrIndex || missing.some((it) => it.region === region)) return [{ region }];
       if (workers === undefined) return [{ region }];
-      const ageWithoutLateWorkersMs = this.ageMs(nowMs, [region], [region]);
+      const ignoreLateWorkersIn = [region];
+      const ageWithoutLateWorkersMs = this.ageMs(nowMs, [region], ignoreLateWorkersIn);
       return [ageWithoutLateWorkersMs <= maxAgeMs ? { region, workers } : { region }];
     });
   }
@@ -162,7 +133,7 @@ export class AppSnapshot implements Composed {
     return callerList(this, {}, { rules: this.#rules }).endpoints;
   }
 
-  /** Whether `View.poll` would return this snapshot now. The call counts as a request, so the app stays subscribed. */
+  /** Whether this snapshot may still be served. The call counts as a request, so the app stays subscribed. */
   isCurrent(nowMs: number): boolean {
     return this.#owner.mayServe(this, nowMs);
   }
@@ -214,4 +185,35 @@ function statusFingerprint(composed: Composed): string {
   const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = composed;
   const { complete, result } = composed.placement;
   return JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
+}
+
+/**
+ * How much of an app a caller needs, from the cheapest to the most expensive:
+ * - `own`: the endpoints in a worker's own region, which need no router.
+ * - `endpoints`: the endpoints in all regions, which need only some columns.
+ * - `rows`: every column.
+ */
+export type Need = "own" | "endpoints" | "rows";
+
+/** Where a view gets its apps. A router reads them from the regions, and a worker from its own replica and a router. */
+export interface ViewSource {
+  /**
+   * Subscribes to the app for its callers' highest need, or unsubscribes if `need` is undefined. It is called before
+   * `compose`.
+   */
+  want(app: string, need: Need | undefined): void;
+  compose(app: string, need: Need): Composed;
+  /** Whether some region is known to have the app. It has to be cheap. */
+  isKnown(app: string): boolean;
+  /** Whether the cached machines could not be fetched again, because their sender is unreachable. */
+  isLastKnown(app: string): boolean;
+  /** The number of machines in all subscribed apps. */
+  readonly machines: number;
+  /** The same object until a region comes or goes. */
+  readonly regions: ReadonlyMap<string, Location | undefined>;
+  readonly rules: EndpointRules;
+  /** The columns that are available with the need `endpoints`. */
+  readonly columns: Columns;
+  /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
+  onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void;
 }

@@ -18,7 +18,7 @@ import {
   type MachineRow,
   NO_WORKER,
   orderedExclusion,
-  type Out,
+  type Out as ReasonsToAvoid,
   type RegistrarState,
   type Unconfirmed,
   WHOLE_REGION,
@@ -33,7 +33,7 @@ export interface Unavailability {
   /** The workers that are down, grouped by the column that names them. */
   readonly hosts: DownWorkers;
   /** All other reasons to avoid machines. Absent if there are none. */
-  readonly out?: Out;
+  readonly out?: ReasonsToAvoid;
 }
 
 /**
@@ -51,7 +51,7 @@ export class MachineAvailability {
   readonly #workers: Workers;
   readonly #leases: LeaseStates;
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
-  #cachedExcluded: readonly string[] | undefined;
+  #cachedListForRouters: readonly string[] | undefined;
   #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
 
   constructor(
@@ -65,7 +65,7 @@ export class MachineAvailability {
     this.#workers = workers;
     this.#leases = new LeaseStates(daemon.database, workers);
     workers.onChanged((changed) => {
-      this.#cachedExcluded = undefined;
+      this.#cachedListForRouters = undefined;
       for (const worker of changed) this.formerHosts.forget(worker);
       this.#notify(changed);
     });
@@ -102,14 +102,14 @@ export class MachineAvailability {
     allWorkers: readonly string[],
     exclusions: ReadonlyMap<string, Exclusion>,
     drained: boolean,
-  ): Out {
+  ): ReasonsToAvoid {
     // Workers that have been unreachable for so long that their machines no longer count towards the region's capacity.
     const departed = allWorkers.filter(
       (worker) => this.#workers.down.get(worker)?.isLongGone === true && !exclusions.has(worker),
     );
     const unconfirmed =
       this.#unconfirmed.size === 0 ? [] : definedEntries(allWorkers, (worker) => this.#unconfirmed.get(worker));
-    const out: { -readonly [Reason in keyof Out]: Out[Reason] } = {};
+    const out: { -readonly [Reason in keyof ReasonsToAvoid]: ReasonsToAvoid[Reason] } = {};
     if (drained) out.drained = true;
     if (exclusions.size > 0) out.workers = Object.fromEntries(exclusions);
     if (departed.length > 0) out.departed = departed;
@@ -121,15 +121,16 @@ export class MachineAvailability {
   }
 
   /** The ids of those machines that a former host has left behind, by worker. */
-  #formerHostReasons(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "former"> {
+  #formerHostReasons(machines: readonly MachineRow[], workers: readonly string[]): Pick<ReasonsToAvoid, "former"> {
     // The set is built only on demand, because few workers have machines from a former host.
     let ids: ReadonlySet<string> | undefined;
     const former = definedEntries(workers, (worker) => {
-      const waiting = this.formerHosts.waiting(worker).filter(({ id }) => {
+      const leftBehind = this.formerHosts.waiting(worker);
+      const requested = leftBehind.filter(({ id }) => {
         ids ??= new Set(machines.map((row) => String(row["id"] ?? row[this.#addressColumn])));
         return ids.has(id);
       });
-      return waiting.length === 0 ? undefined : Object.fromEntries(waiting.map(({ id }) => [id, true as const]));
+      return requested.length === 0 ? undefined : Object.fromEntries(requested.map(({ id }) => [id, true as const]));
     });
     return former.length === 0 ? {} : { former: Object.fromEntries(former) };
   }
@@ -163,15 +164,15 @@ export class MachineAvailability {
 
   /** For routers: the most recently drained or removed workers, preceded by `WHOLE_REGION` if the region is drained. */
   get excluded(): readonly string[] {
-    if (this.#cachedExcluded !== undefined) return this.#cachedExcluded;
+    if (this.#cachedListForRouters !== undefined) return this.#cachedListForRouters;
     const latestOrderMs = (worker: string): number =>
       Math.max(...Object.values(this.#database.orders.of(worker)).map((order) => order?.atMs ?? 0));
     const excluded = this.#workers.names().filter((worker) => this.requestedExclusionOf(worker) !== undefined);
     const newestFirst = excluded.map((worker) => ({ worker, atMs: latestOrderMs(worker) }));
     newestFirst.sort((a, b) => b.atMs - a.atMs);
     const names = newestFirst.slice(0, EXCLUDED_MAX).map(({ worker }) => worker);
-    this.#cachedExcluded = this.isRegionDrained ? [WHOLE_REGION, ...names] : names;
-    return this.#cachedExcluded;
+    this.#cachedListForRouters = this.isRegionDrained ? [WHOLE_REGION, ...names] : names;
+    return this.#cachedListForRouters;
   }
 
   // Leases and unconfirmed workers.
@@ -214,11 +215,11 @@ export class MachineAvailability {
 
   #onChangedRows(rows: readonly ChangedRow[]): void {
     if (rows.some(({ table }) => table === ORDERS.table || table === WORKERS_TABLE_NAME))
-      this.#cachedExcluded = undefined;
+      this.#cachedListForRouters = undefined;
     const leaseTable = this.#database.registrars.table;
     const ordersAndLeases = rows.filter(({ table }) => table === ORDERS.table || table === leaseTable);
     const theirWorkers = ordersAndLeases.map(({ key: [worker] }) => String(worker));
-    const changed = [...new Set([...theirWorkers, ...this.#reusedNames(rows)])];
+    const changed = [...new Set([...theirWorkers, ...this.#removedNamesBackInUse(rows)])];
     if (changed.length === 0) return;
     for (const worker of changed) {
       this.#leases.invalidate(worker);
@@ -230,12 +231,12 @@ export class MachineAvailability {
   }
 
   /** Returns the names of removed workers that these changed rows assign to an agent again. */
-  #reusedNames(rows: readonly ChangedRow[]): string[] {
+  #removedNamesBackInUse(rows: readonly ChangedRow[]): string[] {
     const nodes = rows.flatMap(({ table, key }) => (table === WORKERS_TABLE_NAME ? String(key[0]) : []));
     if (nodes.length === 0) return [];
-    const names = this.#database.workers.all();
+    const workerNameByNode = this.#database.workers.all();
     return nodes
-      .flatMap((node) => names.get(node) ?? [])
+      .flatMap((node) => workerNameByNode.get(node) ?? [])
       .filter((it) => this.#database.orders.of(it).removal !== undefined);
   }
 

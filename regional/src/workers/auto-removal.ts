@@ -14,18 +14,13 @@ import {
   AbsenceTracker,
   absenceOf as absenceRecordOf,
   type AbsenceRecord,
-  type AbsentHost,
   removedNodes,
   WHOLE_REGION,
 } from "@patina/endpoints";
 import type { HostAgent, RouterReports } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
+import { absentHosts, type AbsentWorkerHost } from "./absent-hosts.js";
 import { inTransactions, writeRows } from "./write-rows.js";
-
-interface AbsentWorkerHost extends AbsentHost {
-  readonly worker: string;
-  readonly nodes: readonly string[];
-}
 
 /** The most hosts that one tick handles. The others wait for the next second. */
 const HOSTS_AT_ONCE_MAX = 20;
@@ -61,37 +56,14 @@ export class AutoRemoval {
     const nowMs = this.#daemon.now().monotonicMs;
     for (const [id, atMs] of this.#lastFailureMsByHost)
       if (nowMs - atMs > RETRY_AFTER_MS) this.#lastFailureMsByHost.delete(id);
-    // `isUndivided` means that the routers see no other side of a partition, where the absent hosts could be running.
+    const hosts = absentHosts(this.#daemon, this.#workers, this.#lastIsolatedMs);
+    // The absent hosts could be running on the other side of a partition.
+    const routersSeeNoPartition = () => this.#routerReports.isUndivided();
     const due = this.#absenceTracker
-      .due(this.#absentHosts(), limitSeconds * 1000, nowMs, () => this.#routerReports.isUndivided())
+      .due(hosts, limitSeconds * 1000, nowMs, routersSeeNoPartition)
       .filter(([{ id }]) => !this.#lastFailureMsByHost.has(id));
     this.#isWriting = true;
     void this.#advanceAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
-  }
-
-  /**
-   * Lists the absent hosts that may be removed. A worker that an operator has drained is exempt, because a repair may
-   * take days. So is a renamed worker's former name, which has no host, and whose machines may still be running.
-   */
-  #absentHosts(): AbsentWorkerHost[] {
-    const { database } = this.#daemon;
-    return [...this.#workers.withAbsentHosts].flatMap((worker) => {
-      const orders = database.orders.of(worker);
-      return database.workerRows.hosts(worker).flatMap(({ nodes }): AbsentWorkerHost[] => {
-        // A host may have had several node ids, and is absent only if this agent has lost contact with all of them.
-        const lostContacts = nodes.flatMap((node) => this.#workers.absenceOf(node) ?? []);
-        const isHandledByOperator =
-          orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
-        if (isHandledByOperator || lostContacts.length < nodes.length) return [];
-        const sinceMs = Math.max(this.#lastIsolatedMs, ...lostContacts.map((it) => it.sinceMs));
-        // The region confirms a departure if the agent stopped cleanly, or if most members have lost contact with it.
-        const isDeparted = lostContacts.every(({ isRecorded }) => isRecorded);
-        // `#advance` gives all of a host's nodes the same record, so the first stands for all, unless a node has none.
-        const records = nodes.map((node) => absenceRecordOf(orders, node));
-        const record = records.includes(undefined) ? undefined : records[0];
-        return [{ id: nodes.join(), worker, nodes, sinceMs, isDeparted, record }];
-      });
-    });
   }
 
   async #advanceAll(due: readonly [AbsentWorkerHost, AbsenceRecord][]): Promise<void> {
@@ -111,6 +83,7 @@ export class AutoRemoval {
     // changes with each restore from a backup. A restore may bring the rows back, so each new value means a deletion.
     const isDeletionDue = next.droppedIn !== record?.droppedIn;
     const leaseDeletions = isDeletionDue ? await this.#dropRows(host) : [];
+    // A host may have had several node ids, and each gets the same record. Nothing is committed until `writeRows`.
     const recordWrites = nodes.map((node) =>
       database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next),
     );

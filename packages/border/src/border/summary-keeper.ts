@@ -24,6 +24,7 @@ export class SummaryKeeper {
   readonly #generation: number;
   readonly #config: BorderConfig;
   readonly #outbox: Outbox;
+  /** The audits, which compare the index with the summary, and repair the rows that differ. */
   readonly #rounds: AuditRounds;
   readonly #effects: EffectQueue;
   /** The summary, its pending apps and its audit. Set only on the publisher, and on the agents next in line. */
@@ -84,8 +85,10 @@ export class SummaryKeeper {
   reviewDefinition(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
-    // Pass the apps of the old definition, which may no longer exist. `overflow` has those beyond the region's limit.
-    const hasMarkedAllPending = pending.review(summary.apps(), summary.overflow.apps());
+    // The apps of the old definition must be examined too, because they may no longer exist.
+    const publishedApps = summary.apps();
+    const appsOverRegionLimit = summary.overflow.apps();
+    const hasMarkedAllPending = pending.review(publishedApps, appsOverRegionLimit);
     if (hasMarkedAllPending) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
   }
 
@@ -94,10 +97,14 @@ export class SummaryKeeper {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
     for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
-      // An app without a class is gone. It is always passed on, because the summary may still have it in `overflow`.
-      const mustTellSummary = cls === undefined || cls !== summary.classOf(app);
-      if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
-      else if (mustTellSummary)
+      if (cls === "unreadable") {
+        // The schema's definition of an app fails on this app's rows.
+        this.#effects.push({ kind: "unreadable", app });
+        continue;
+      }
+      // A vanished app is always passed on, because the summary may still list it among those over the region's limit.
+      const hasVanished = cls === undefined;
+      if (hasVanished || cls !== summary.classOf(app))
         this.stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
     }
   }

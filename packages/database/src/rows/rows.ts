@@ -26,7 +26,7 @@ import { type Clock, clockOf, type HashedClock } from "./row-clock.js";
 import { TableStatements } from "./table-statements.js";
 
 export interface StoredRow {
-  /** The values in the order of `table.values`. The array may continue with the clock columns. */
+  /** One value for each non-key column, in the table's order. The array may continue with the clock columns. */
   readonly values: readonly SqlValue[];
   /** Undefined for a row that was inserted and has no timestamp yet. */
   readonly clock: HashedClock | undefined;
@@ -44,6 +44,7 @@ export function rowsOf(db: Database, tables: readonly Table[], unknownData: Unkn
   return new Map(tables.map((table) => [table.name, new TableRows(db, table, unknownData)]));
 }
 
+/** The base class holds the `table`, and reads the columns with a special role, such as a row's owner. */
 export class TableRows extends RoleColumns {
   readonly #sql: TableStatements;
   readonly #keyProbe: KeyProbe;
@@ -69,10 +70,10 @@ export class TableRows extends RoleColumns {
   read(key: readonly SqlValue[], keyBytes: Uint8Array): StoredRow | undefined {
     const row = this.#sql.read.on(this.#db).get(...key) as SqlValue[] | undefined;
     if (row === undefined) return undefined;
-    const { name, values } = this.table;
+    const { name, values: nonKeyColumns } = this.table;
     return {
       values: row,
-      clock: clockOf(row, values.length),
+      clock: clockOf(row, nonKeyColumns.length),
       unknownColumns: this.#unknownData.columns.read(this.#db, name, keyBytes),
     };
   }
@@ -112,11 +113,10 @@ export class TableRows extends RoleColumns {
     if (current === undefined) this.upsert(key, values, clock);
     else this.update(key, changedColumns(current.values, values), values, clock);
     const { values: columns } = this.table;
-    if (values.every((value, i) => isStoredAsIs(value, must(columns[i], "a column").affinity))) {
-      this.clearUnknown(keyBytes, unknownColumns);
-      return values;
-    }
-    return this.#undoConversions(key, keyBytes, values, unknownColumns, clock);
+    const mayBeConverted = values.some((value, i) => !isStoredAsIs(value, must(columns[i], "a column").affinity));
+    if (mayBeConverted) return this.#undoConversions(key, keyBytes, values, unknownColumns, clock);
+    this.clearUnknown(keyBytes, unknownColumns);
+    return values;
   }
 
   /** Reads the row back, resets each converted column to its default, and keeps its original as an unknown column. */

@@ -5,9 +5,6 @@
  * 1. `catchUp`, to apply the changes that have arrived.
  * 2. `isStalled`, because the cache gets no updates while the main thread's heartbeats are missing.
  * 3. `find`, and after a miss `ask`, which sends the main thread a question and calls back with the result.
- *
- * DNS ignores case, but app names do not. All spellings of a name normally share one entry under its lower-case form.
- * While `Web` and `web` may be different apps, each spelling has its own entry under its `exactKey`.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { MainThreadLookups } from "./main-thread-lookups.js";
@@ -99,6 +96,8 @@ export class KnownNames<Prepared> {
 
   /** Returns the cached name, or undefined if it is missing or outdated and the main thread has to be asked. */
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
+    // DNS ignores case, so all spellings normally share the lower-case entry. App names are case-sensitive, however.
+    // While `Web` and `web` may be different apps, each has its own entry under its `exactKey`.
     const cached = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
     if (cached?.isCurrent !== true) return undefined;
     this.#useReports.noteUse(cached);
@@ -157,7 +156,7 @@ export class KnownNames<Prepared> {
     const predecessor = before ?? this.#names.get(exactKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-    // `reportedIn` notes that the main thread was told of a cache hit for this key, so a new key does not inherit it.
-    this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn: before?.reportedIn });
+    const reportedIn = before?.reportedIn; // The last report of cache hits that listed this very key.
+    this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn });
   }
 }

@@ -39,13 +39,17 @@ export class EndpointLosses {
   apply(change: AppChange): void {
     const { app, at, to: newState } = change;
     const isNewRow = change.from === null;
-    if (isNewRow && !this.byApp.has(app)) return;
+    if (isNewRow && !this.byApp.has(app)) return; // A new machine can only end a loss, and there is none.
+    // Whether the endpoint was added, deleted, stopped or given a new address. Undefined if clients saw no difference.
     const effect = effectOnEndpoint(change, this.#startedState);
     if (effect === undefined || appNameProblem(app) !== undefined) return;
+    if (isEndpoint(newState, this.#startedState)) {
+      this.byApp.delete(app);
+      return;
+    }
+
     const earlierLoss = this.byApp.get(app);
-    // If the machine is now an endpoint, the loss is over. Otherwise, the loss is added again as the newest entry.
-    this.byApp.delete(app);
-    if (isEndpoint(newState, this.#startedState)) return;
+    this.byApp.delete(app); // Adding the app again then makes it the newest entry.
     const isSameDeploy = earlierLoss !== undefined && at - earlierLoss.atMs <= DEPLOY_PAUSE_MS;
     const machines = countEffect(isSameDeploy ? earlierLoss.machines : NONE_CHANGED, effect);
     this.byApp.set(app, { machines, atMs: Math.max(at, earlierLoss?.atMs ?? at), endpointsLeft: "unchecked" });

@@ -34,22 +34,24 @@ export class OverviewData {
     this.#source = parts;
     this.#regions = new RegionReports(parts);
     this.backups = new RegionBackups(this.#regions, parts.own.restorePoints);
-    const isSilent = async (region: string): Promise<boolean> =>
+    const isUnreachable = async (region: string): Promise<boolean> =>
       (await this.#regions.latest(region, "summary")).failure !== null;
-    this.apps = new FleetApps({ ...parts, isSilent, emptied: new FleetEmptied({ ...parts, isSilent }) });
+    const appSources = { ...parts, isSilent: isUnreachable };
+    const appsThatLostAllEndpoints = new FleetEmptied(appSources);
+    this.apps = new FleetApps({ ...appSources, emptied: appsThatLostAllEndpoints });
   }
 
   async fleet(): Promise<FleetOverview> {
-    const { map, regions: names } = this.#source;
-    const overviews = names()
+    const { map: appIndex, regions: regionNames } = this.#source;
+    const overviews = regionNames()
       .toSorted()
       .map(async (region) => this.#overview(region, "summary"));
-    const [regions, hurt, routers] = await Promise.all([
+    const [regions, unhealthyApps, routers] = await Promise.all([
       Promise.all(overviews),
-      this.apps.hurt(PATIENCE_MS),
+      this.apps.hurt(PATIENCE_MS), // After this short wait, a recent count is used instead of a new one.
       this.#source.routers(),
     ]);
-    return { apps: map.size, regions, routers, hurt };
+    return { apps: appIndex.size, regions, routers, hurt: unhealthyApps };
   }
 
   /** Fetches a worker's report. Throws `region-unknown`, `region-unreachable`, or the region's own error. */
@@ -94,12 +96,13 @@ export class OverviewData {
   }
 
   async #overview(region: string, detail: ReportDetail): Promise<RegionOverview> {
-    const { map, knownStateOf } = this.#source;
+    const { map: appIndex, knownStateOf } = this.#source;
     const { report, failure } = await this.#regions.latest(region, detail);
+    // An unreachable region's agents may be waiting to start. If so, they have written the reason to the backup store.
     const waiting = failure === null ? undefined : await this.backups.waitingReason(region);
     return {
       region,
-      apps: map.appsIn(region),
+      apps: appIndex.appsIn(region),
       ...knownStateOf(region),
       report,
       failure,

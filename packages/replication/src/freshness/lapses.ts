@@ -49,11 +49,7 @@ export class Lapses {
 
   /**
    * Records a member's report about its own leases. `latest` is the member's latest version, with the report's time.
-   * `held` are the versions that this replica has.
-   *
-   * A member withdraws a lapse by leaving it out of its report. The lapse stays in effect until this replica has
-   * everything that the member wrote before then. Otherwise, the withdrawal could overtake the row that marks a service
-   * as failed, and that service would get traffic.
+   * `held` are the versions that this replica has. A member withdraws a lapse by leaving it out of its report.
    */
   onReport(
     node: NodeId,
@@ -71,10 +67,18 @@ export class Lapses {
       this.#reports.set(node, { leases: oldAndNewLapses, reportedMs: latest.atMs });
       return;
     }
+
+    // A withdrawal waits until this replica has everything that the member wrote before it. Otherwise, it could
+    // overtake the row that marks a service as failed, and that service would get traffic.
     const withdrawalVersion = previous.withdrawalVersion ?? latest;
-    const lacksEarlierWrites = (held.get(withdrawalVersion.origin)?.head ?? 0) < withdrawalVersion.head;
-    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawalVersion });
-    else if (report.leases === 0) this.#reports.delete(node);
+    const receivedUpTo = held.get(withdrawalVersion.origin)?.head ?? 0;
+    if (receivedUpTo < withdrawalVersion.head) {
+      this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawalVersion });
+      return;
+    }
+
+    // Those writes have arrived, so only the lapses in the new report remain.
+    if (report.leases === 0) this.#reports.delete(node);
     else this.#reports.set(node, { leases: report.leases, reportedMs: latest.atMs });
   }
 

@@ -1,14 +1,7 @@
 /**
- * Decides whether an agent's replica is out of date, from the replication lag that was measured for each other member.
- * There are two degrees, each with a word for one member and a word for the whole replica:
- *
- *                          one member    the whole replica
- *   writes may be missing  late          stale
- *   no progress for long   stalled       stuck
- *
- * If one member of five is late, only its rows may be out of date. If three are late, this agent may be on the small
- * side of a network partition, so its replica is stale. The replica is also stale if a third member has a late member's
- * changes, and this agent has failed to fetch them.
+ * Decides whether an agent's whole replica is out of date (stale), given the members whose writes may be missing from
+ * it (the late members). If one member of five is late, only that member's rows are in doubt. If three are late, this
+ * agent may be on the small side of a network partition, so its replica is stale.
  */
 import type { NodeId } from "@patina/base";
 
@@ -69,45 +62,47 @@ export interface MemberCounts {
   readonly weight: number;
 }
 
-/** Estimates how many of the cluster's members these stand for. */
-function representedCount(lateMembers: readonly LateMember[], membersPerAsked: number): number {
-  let count = 0;
-  for (const { kind } of lateMembers) {
-    if (kind === "told") continue; // The asked members already stand for those that this agent has no stream to.
-    count += kind === "asked" ? membersPerAsked : 1;
-  }
-  return count;
-}
-
-/** Whether so many members are late that the cluster may be working without this agent. */
-function mayBeCutOff(lateMembers: readonly LateMember[], { members, weight }: MemberCounts): boolean {
-  const lateCount = representedCount(lateMembers, weight);
-  if (lateCount > members / 2) return true;
-  // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
-  // one of its processes has exited.
-  return lateCount === members / 2 && lateMembers.every(({ kind }) => kind !== "ended");
-}
-
 /** Returns all of `Freshness` except the two fields that depend on what other members say about their own replicas. */
 export function verdictOf(
   lateMembers: readonly LateMember[],
   counts: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
+  // Even without a partition, the replica is stale if it has failed to fetch changes that a third member has.
   const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter((it) => it.isOffered);
   const isStale = causesOfStaleness.length > 0;
   const stalled = lateMembers.filter(({ kind, isStalled }) => {
+    if (!isStalled) return false;
     // Silence is expected from a member that is down, so it is reported only if the replica is stale.
-    if (kind === "silent" || kind === "ended") return isStalled && isStale;
-    return isStalled && kind === "asked";
+    const isDown = kind === "silent" || kind === "ended";
+    return isDown ? isStale : kind === "asked";
   });
   const stalledButRunning = stalled.filter(({ kind }) => kind === "asked");
-  const isMajorityStalled = representedCount(stalledButRunning, counts.weight) > counts.members / 2;
+  const isMajorityStalled = estimateClusterWide(stalledButRunning, counts.weight) > counts.members / 2;
   return {
     staleSinceMs: isStale ? Math.min(...causesOfStaleness.map(({ currentAtMs }) => currentAtMs)) : undefined,
     late: new Map(lateMembers.map(({ node, currentAtMs }) => [node, currentAtMs])),
     stalled: stalled.map(({ node }) => node),
     isStuck: isMajorityStalled || stalled.some(({ isOffered }) => isOffered),
   };
+}
+
+/** Whether so many members are late that the cluster may be working without this agent. */
+function mayBeCutOff(lateMembers: readonly LateMember[], { members, weight }: MemberCounts): boolean {
+  const lateCount = estimateClusterWide(lateMembers, weight);
+  if (lateCount > members / 2) return true;
+  // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
+  // one of its processes has exited.
+  return lateCount === members / 2 && lateMembers.every(({ kind }) => kind !== "ended");
+}
+
+/** Scales a sample up to the cluster. If one member in ten is asked, for example, each asked member counts as ten. */
+function estimateClusterWide(lateMembers: readonly LateMember[], membersPerAsked: number): number {
+  let count = 0;
+  for (const { kind } of lateMembers) {
+    if (kind === "told") continue; // The asked members already stand for those that this agent has no stream to.
+    count += kind === "asked" ? membersPerAsked : 1;
+  }
+  return count;
 }
 
 /**

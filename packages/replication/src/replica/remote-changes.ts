@@ -33,6 +33,7 @@ interface SharedParts {
   readonly reconciliation: Reconciliation;
   /** Delays changes whose timestamps are in the future. */
   readonly early: EarlyChanges;
+  /** Merges a snapshot of all a peer's rows, and then removes ("sweeps") the rows that the peer has deleted. */
   readonly merge: Merge;
   /** Decides when to merge a peer's snapshot. */
   readonly planner: MergePlanner;
@@ -59,31 +60,6 @@ export class RemoteChanges {
     return this.#isGatherTimerSet;
   }
 
-  onGatherDue(now: Now): ReplicaEffect[] {
-    this.#isGatherTimerSet = false;
-    return this.applyGathered(now);
-  }
-
-  /** Applies the gathered changes now. Call it before handling any frame that compares versions or ends a response. */
-  applyGathered(now: Now): ReplicaEffect[] {
-    return this.#hasGatheredChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
-  }
-
-  /** Applies the next slice. While a merge is removing deleted rows (sweeping), it continues that work instead. */
-  onSliceDue(now: Now): ReplicaEffect[] {
-    this.#isApplyingBacklog = false;
-    const { merge } = this.#shared;
-    return merge.isSweeping
-      ? catchDatabaseErrors(() => this.#afterMergeStep(merge.sweep(now), now))
-      : this.#applyNextSlice(now);
-  }
-
-  /** Retries the changes that were delayed because their timestamps were in the future. */
-  onEarlyDue(now: Now): ReplicaEffect[] {
-    this.#shared.early.onDue();
-    return this.#applyNextSlice(now);
-  }
-
   /**
    * Puts received changes in the inbox, applies or gathers them, and asks the sender for any versions missing before
    * them.
@@ -100,22 +76,55 @@ export class RemoteChanges {
     // Waiting gains nothing if a backlog is already being applied, or if the inbox has enough for a full slice.
     const isWaitingUseful = !this.#isApplyingBacklog && inbox.parkedBytes < config.applyBytesMax;
     if (shouldGather && isWaitingUseful) {
-      const gaps = inbox.knownGaps(
-        database.held,
-        newChanges.map(({ origin }) => origin),
-      );
-      return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
+      const writers = newChanges.map(({ origin }) => origin);
+      const gaps = inbox.knownGaps(database.held, writers);
+      return [...this.#waitForMoreChanges(), ...reconciliation.want(from, gaps, now)];
     }
     // One writer's backlog must not delay the others. The scope `fresh` takes only the writers that have no backlog.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
 
-  #gather(): ReplicaEffect[] {
+  #waitForMoreChanges(): ReplicaEffect[] {
     this.#hasGatheredChanges = true;
     if (this.#isGatherTimerSet) return [];
     this.#isGatherTimerSet = true;
     return [{ kind: "wake", afterMs: this.#shared.config.gossip.gatherMs, timer: { kind: "gathered" } }];
+  }
+
+  onGatherDue(now: Now): ReplicaEffect[] {
+    this.#isGatherTimerSet = false;
+    return this.applyGathered(now);
+  }
+
+  /** Applies the gathered changes now. Call it before handling any frame that compares versions or ends a response. */
+  applyGathered(now: Now): ReplicaEffect[] {
+    return this.#hasGatheredChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
+  }
+
+  /** Applies the next slice. While a merge is sweeping, it continues that work instead. */
+  onSliceDue(now: Now): ReplicaEffect[] {
+    this.#isApplyingBacklog = false;
+    const { merge } = this.#shared;
+    return merge.isSweeping
+      ? catchDatabaseErrors(() => this.#afterMergeStep(merge.sweep(now), now))
+      : this.#applyNextSlice(now);
+  }
+
+  /** Retries the changes that were delayed because their timestamps were in the future. */
+  onEarlyDue(now: Now): ReplicaEffect[] {
+    this.#shared.early.onDue();
+    return this.#applyNextSlice(now);
+  }
+
+  /** Handles requested versions that are empty, because all their rows have since been overwritten. */
+  onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
+    const { database, inbox } = this.#shared;
+    for (const empty of empties) {
+      const isOwn = empty.origin === database.origin; // Only this node writes these versions.
+      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, database.held);
+    }
+    return this.#applyNextSlice(now);
   }
 
   /**
@@ -145,16 +154,6 @@ export class RemoteChanges {
       ...this.#applyNextSlice(now),
       ...reconciliation.compareWith(merged.peer, now),
     ];
-  }
-
-  /** Handles requested versions that are empty, because all their rows have since been overwritten. */
-  onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
-    const { database, inbox } = this.#shared;
-    for (const empty of empties) {
-      const isOwn = empty.origin === database.origin; // Only this node writes these versions.
-      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, database.held);
-    }
-    return this.#applyNextSlice(now);
   }
 
   /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */

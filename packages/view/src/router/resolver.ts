@@ -64,7 +64,7 @@ export class Resolver {
     this.#subscribeAndRead(plan);
     // The third argument of `askAll` says whether an earlier round of this lookup has found the app.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
-      if (plan.fallback.length === 0 || !needsFallback(plan, answers)) return finish(answers);
+      if (!mustAskFallback(plan, answers)) return finish(answers);
       const progress = answers.some(({ outcome }) => outcome === "here") ? "found" : "not-found";
       this.#asker.askAll(plan, plan.fallback, progress, (more) => finish([...answers, ...more]));
     });
@@ -78,10 +78,8 @@ export class Resolver {
     const mayUseCache = plan.keptMaxMs > 0 && plan.unasked.length === 0;
     const snapshot = mayUseCache ? this.#subscribeAndRead(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#asker.cachedAnswer(plan, ask) ?? []);
-    if (snapshot === undefined || answers.length < plan.asks.length) return undefined;
-    const allHaveAppAndAreCurrent = answers.every((answer) => answer.outcome === "here" && answer.isBehind !== true);
-    if (!allHaveAppAndAreCurrent) return undefined;
-    if (plan.fallback.length > 0 && needsFallback(plan, answers)) return undefined;
+    if (snapshot === undefined || !areCachedAnswersEnough(plan, answers)) return undefined;
+
     const placement = mergeAnswers(plan, answers, clock.now());
     const agesAt = this.#agesWhileValid(app, placement, snapshot, plan.keptMaxMs);
     const isEntirelyFromCache = placement.regions.every((region) => region.source === "kept");
@@ -119,4 +117,15 @@ export class Resolver {
       return undefined;
     }
   }
+}
+
+function mustAskFallback(plan: Plan, answers: readonly RegionAnswer[]): boolean {
+  return plan.fallback.length > 0 && needsFallback(plan, answers);
+}
+
+function areCachedAnswersEnough(plan: Plan, answers: readonly RegionAnswer[]): boolean {
+  const isAnyRegionUncached = answers.length < plan.asks.length;
+  if (isAnyRegionUncached) return false;
+  const allHaveAppAndAreCurrent = answers.every((answer) => answer.outcome === "here" && answer.isBehind !== true);
+  return allHaveAppAndAreCurrent && !mustAskFallback(plan, answers);
 }

@@ -32,7 +32,7 @@ export interface Plan {
   /** The query reads something whose changes are not reported, so it runs again at intervals. */
   readonly isPolled: boolean;
   readonly isSorted: boolean;
-  /** Undefined if every change to one of the tables makes the query run again. */
+  /** The statements for updates by key. Undefined if the query is too complex, and must always run again in full. */
   readonly keyed: KeyedPlan | undefined;
   /**
    * Whether the work for one row is known to be small. Only such a query may be updated by key, because that happens in
@@ -57,17 +57,13 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
   const tokens = selectTokens(spec.sql);
   const resultColumns = db.prepare(spec.sql).columns();
 
-  // Rename the parameters to `@p1`, `@p2`, …, so that they keep their values when clauses are rearranged.
-  const parameters = numberParameters(tokens);
-  const bound = bindParameters(parameters, spec.params);
-  const toSql = (tokenList: Tokens): string => textOf(spec.sql, tokenList, parameters);
-  const constantOf: ConstantOf = (token) =>
-    token?.kind === "parameter" ? bound[`p${parameters.numberOf.get(token)}`] : literalValue(token);
+  const { bound, toSql, constantOf } = renameParameters(spec, tokens);
   const sql = toSql(tokens);
 
   // Find out what the query reads, from SQLite's bytecode and from the text of the query and its views.
   const { tables, readsInternalTables, hasVirtualTable, aggregates } = readProgram(db, sql, bound);
-  const schema = parseSchema(String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get()));
+  const schemaSql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get();
+  const schema = parseSchema(String(schemaSql));
   const queryAndViews = withViews(tokens, schema.views);
   for (const tokenList of queryAndViews) rejectCurrentTime(tokenList, constantOf);
   const readsFileInfo = hasVirtualTable && queryAndViews.flat().some(({ value }) => FILE_INFO_TABLES.test(value));
@@ -87,6 +83,18 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
     keyed: clauses === undefined ? undefined : keyedPlanOf(clauses, context),
     isCheap: sql.length <= CHEAP_CHARS_MAX && isCheap(tokens, constantOf),
   };
+}
+
+/** Renames the parameters to `@p1`, `@p2`, …, so that they keep their values when clauses are rearranged. */
+function renameParameters(spec: QuerySpec, tokens: Tokens) {
+  const parameters = numberParameters(tokens);
+  const bound = bindParameters(parameters, spec.params);
+  /** Turns any part of the query back into SQL, with the new names. */
+  const toSql = (tokenList: Tokens): string => textOf(spec.sql, tokenList, parameters);
+  /** The value of a parameter or a literal. Undefined for any other token. */
+  const constantOf: ConstantOf = (token) =>
+    token?.kind === "parameter" ? bound[`p${parameters.numberOf.get(token)}`] : literalValue(token);
+  return { bound, toSql, constantOf };
 }
 
 /** The value of a string, or of an integer with up to 18 digits, which always fits into 64 bits. */

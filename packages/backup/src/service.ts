@@ -1,13 +1,7 @@
 /**
- * Creates and connects the backup components of a running agent, in three groups:
- *
- * - Guards check that the object store is this fleet's (`ownership`) and the same for all members (`separateStore`),
- *   that this host is not revoked (`shutOut`), that it has all backed-up writes (`lostWrites`), and that no operator
- *   has restored the cluster (`generations`). Each has a `fault`, which the agent reports to `patina status`.
- * - Three kinds of work run outside the main thread: bases (full checkpoints), deltas (incremental checkpoints) and
- *   drills (test restores).
- * - That work is started by the API (`checkpoints`), or by the scheduler. The scheduler takes due checkpoints, runs the
- *   daily test restore and pruning, and repairs a damaged backup (`upkeep`).
+ * Creates and connects the backup components of a running agent. They take bases (full checkpoints) and deltas
+ * (incremental ones), and run drills (test restores), on request or on a schedule. That work runs outside the main
+ * thread. The components that watch for problems each have a `fault`, which the agent reports to `patina status`.
  */
 import { isUpFor } from "@patina/base";
 import { DEFAULT_SCHEDULE, guardWrites, type Manifest, type Proof, readManifest } from "@patina/checkpoint";
@@ -52,14 +46,21 @@ const FAILURE_MESSAGES = {
 type SharedOptions = Pick<UpkeepOptions, "objects" | "cluster" | "self" | "others" | "notes">;
 
 export class CheckpointService {
+  /** Serves the API's requests for checkpoints and drills. */
   readonly checkpoints: Checkpoints;
+  /** Notices when an operator has restored the cluster. */
   readonly generations: GenerationWatch;
   readonly status: CheckpointStatus;
+  /** Checks that all members use the same object store. */
   readonly separateStore: SeparateStoreWatch;
+  /** Checks that the store belongs to this fleet. */
   readonly ownership: StoreOwnership;
+  /** Checks that this host has not been revoked. */
   readonly shutOut: ShutOutWatch;
   readonly clock: StoreClock;
+  /** Repairs a damaged backup. */
   readonly upkeep: Upkeep;
+  /** Checks that this agent has all writes that were backed up. */
   readonly lostWrites: LostWritesWatch;
   readonly #options: CheckpointServiceOptions;
   readonly #shared: SharedOptions;
@@ -146,14 +147,14 @@ export class CheckpointService {
   }
 
   #createWriter(): CheckpointWriter {
-    const { driver, log, location, databasePath, claimant } = this.#options;
+    const { driver, log, location, databasePath, claimant: currentIdentity } = this.#options;
     return new CheckpointWriter({
       ...this.#options,
-      authority: () => claimant().issuer,
+      authority: () => currentIdentity().issuer, // The CA of this agent's certificate.
       deltas: this.#deltaThread,
       divergence: watchDivergence(driver, this.clock),
       takeBase: async (request) => {
-        // The child process opens the store without the write guard, so the ownership is checked here.
+        // The child process opens the store without the write guard, so check the ownership here, bypassing its cache.
         await this.ownership.permit("afresh");
         const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
         return this.status.watchBase(checkpointId);
@@ -190,8 +191,8 @@ export class CheckpointService {
     const { openAfresh, damageAtStart, database, log } = this.#options;
     return new Upkeep({
       ...this.#shared,
-      openAfresh,
-      damageAtStart,
+      openAfresh, // Opens the store as a new host would.
+      damageAtStart, // Set if a damaged backup made this agent copy its data from a member.
       revoked: () => revokedNodesIn(database),
       isEntitled: () => this.#mayUseStore,
       takeBase: async () => this.#takeAndAnnounceBase(),
@@ -208,7 +209,7 @@ export class CheckpointService {
       ...options,
       ...this.#shared,
       clock: this.clock,
-      takesTurns: options.schedule !== undefined,
+      takesTurns: options.schedule !== undefined, // Without a schedule, it checks the store only at startup.
       hasSynced: () => options.driver.agent.hasSynced,
       isEntitled: () => this.#mayUseStore,
       onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
@@ -217,11 +218,13 @@ export class CheckpointService {
 
   #startScheduler(schedule: string): CheckpointScheduler {
     const { objects, driver, database, retention, log } = this.#options;
-    const maintenance = new CheckpointMaintenance({
+    const readAuthorNode = async (id: string): Promise<string> =>
+      (await readManifest(objects, database.cluster.name, id)).by.node;
+    const drillsAndPruning = new CheckpointMaintenance({
       ...this.#shared,
       retention,
       drill: async (id) => this.upkeep.drill(id),
-      takerOf: rememberLast(async (id) => (await readManifest(objects, database.cluster.name, id)).by.node),
+      takerOf: rememberLast(readAuthorNode),
       onFailed: (work, err) => this.#reportFailure(work, err),
       onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
     });
@@ -234,7 +237,7 @@ export class CheckpointService {
       takeDelta: async () => this.#dueCheckpoints.takeDelta(),
       longWork: [
         async () => this.#dueCheckpoints.takeBase(),
-        async () => maintenance.doWhatIsDue(this.clock),
+        async () => drillsAndPruning.doWhatIsDue(this.clock),
         async () => this.upkeep.doWhatIsDue(this.clock),
       ],
       onFailed: (err) => {

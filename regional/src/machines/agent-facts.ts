@@ -33,7 +33,6 @@ export function gatherAgentFacts(
   const ownWorker = database.owners.self.worker;
   const workerByNode = new Map<string, string>();
   for (const worker of workers) for (const node of database.workers.nodesNamed(worker)) workerByNode.set(node, worker);
-  // A removed node no longer represents its worker once a new host has taken the name.
   const replaced = replacedNodes(workerByNode, (worker) => database.orders.of(worker));
   const gossipStates = new Map(daemon.members().map(({ nodeId: node, state }) => [node, state]));
   const sinceRestoreMs = msSinceRestore(daemon, wallMs);
@@ -45,23 +44,28 @@ export function gatherAgentFacts(
     const departure = database.members.departure(node);
     const recordedName = workerByNode.get(node);
     // This agent knows its own name even before the region has recorded it.
-    const claimedName = isSelf ? ownWorker : recordedName;
-    const worker = replaced.has(node) ? undefined : recordedName;
+    const name = isSelf ? ownWorker : recordedName;
+    // A removed node keeps its name, but no longer represents the worker once a new host has taken that name.
+    const representedWorker = replaced.has(node) ? undefined : recordedName;
     // A restore has taken the node off the roster, but its host is expected back.
     const isAwaited = database.members.wasDropped(node) && !database.members.isNodeEvicted(node);
     return {
       node,
-      worker,
+      worker: representedWorker,
       state,
+      // The region's record that the node left or died. Unlike the gossip state, it survives restarts.
       departure: departure && { how: departure.how, agoMs: wallMs - hlcToMs(departure.hlc) },
       wasDead: deadAtLastStop.has(node),
       awaitedForMs: isAwaited ? sinceRestoreMs : undefined,
+      // This replica may lack changes that the node made while it was away.
       isBehind: !isSelf && !daemon.hasCaughtUpWith(node),
       isEnlisted: roster.has(node),
-      isRemoved: claimedName !== undefined && removedNodes(database.orders.of(claimedName)).includes(node),
-      isInTransfer: worker !== undefined && isInTransfer(database.orders.of(worker), node, wallMs),
+      isRemoved: name !== undefined && removedNodes(database.orders.of(name)).includes(node),
+      // An operator is moving the host to another region.
+      isInTransfer:
+        representedWorker !== undefined && isInTransfer(database.orders.of(representedWorker), node, wallMs),
       isUnnamed: isSelf && recordedName !== ownWorker,
-      olderNodes: claimedName !== undefined && isUpFor("work", state) ? olderNodesOf(daemon, node, claimedName) : [],
+      olderNodes: name !== undefined && isUpFor("work", state) ? olderNodesOf(daemon, node, name) : [],
     };
   });
   // Each former name of a renamed node appears as a separate agent that is gone, so that its machines get no traffic.
@@ -92,8 +96,9 @@ export function olderNodesOf(daemon: AgentFactsSource, node: string, worker: str
   const hosts = database.workerRows.hosts(worker);
   const hostIndex = hosts.findIndex(({ nodes }) => nodes.includes(node));
   const isRecorded = hostIndex !== -1;
-  // An unrecorded host follows all recorded ones, unless it is assumed to be one of them with a new disk.
-  if (!isRecorded && !isDistinctHost(daemon)) return [];
+  // This agent may not have recorded its name yet. Its host is then the newest, unless it has only got a new disk.
+  const isOldHostWithNewDisk = !isRecorded && !isDistinctHost(daemon);
+  if (isOldHostWithNewDisk) return [];
   const olderHosts = isRecorded ? hosts.slice(0, hostIndex) : hosts;
   const removed = removedNodes(database.orders.of(worker));
   return olderHosts.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));

@@ -56,6 +56,7 @@ export interface PlacementFinderOptions extends KnownRegionsOptions {
 
 export class PlacementFinder {
   readonly #options: PlacementFinderOptions;
+  /** Reads an app's regions from the local replica and the cache. `subscribe` adds an app and returns its entry. */
   readonly #knownRegions: KnownRegions;
 
   constructor(options: PlacementFinderOptions) {
@@ -70,6 +71,7 @@ export class PlacementFinder {
     // If this worker's replica is stale, it subscribes to its own region ("own") at a router. Wait for that data.
     if (staleMs() > 0 && this.#knownRegions.subscribe(app, "own")?.isPending === true) await settled(view, app, "own");
 
+    // 1. This region alone.
     const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
     // The local response is incomplete, because the other regions have not been asked.
     const localPlacement = localRegion && this.#buildResponse(app, [localRegion], { complete: false, missing: [] });
@@ -78,14 +80,28 @@ export class PlacementFinder {
     const mayAnswerLocally = localPlacement !== undefined && !isLostOrReturning;
     if (mayAnswerLocally && (await this.#isEnoughLocally(localPlacement))) return localPlacement;
 
+    // 2. The cache.
     const options = parseOptions(query);
     const cached = this.#subscribeAndReadCache(app, options);
     if (cached !== undefined) return cached;
 
-    // Routers that are known to be unresponsive are not asked, because the request would only time out.
+    // 3. A router, unless the routers are known to be unresponsive, and the request would only time out.
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
-    if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
+    const hasRouterResponded = "result" in answer;
+    if (hasRouterResponded) return this.#withLocalKnowledge(app, answer, options, localRegion, ownStatus);
 
+    // 4. The last known machines.
+    return this.#lastKnown(app, options, answer.reason);
+  }
+
+  /** Corrects a router's response where this worker knows better. */
+  #withLocalKnowledge(
+    app: string,
+    answer: Placement,
+    options: ResolveOptions,
+    localRegion: PlacedRegion | undefined,
+    ownStatus: OutageStatus,
+  ): Placement {
     // Add cached regions that the router cannot reach, and local rows that its index may not list yet.
     const improved = this.#knownRegions.improve(answer, options, { prefersOwnRows: localRegion !== undefined });
     // For its own region, the worker's assessment replaces the router's.
@@ -138,12 +154,12 @@ export class PlacementFinder {
   }
 
   #subscribeAndReadCache(app: string, options: ResolveOptions): Placement | undefined {
-    const snapshot = this.#knownRegions.subscribe(app);
-    if (snapshot === undefined) return undefined;
-    const regions = this.#knownRegions.cached(snapshot, options);
+    const cachedApp = this.#knownRegions.subscribe(app);
+    if (cachedApp === undefined) return undefined;
+    const regions = this.#knownRegions.cached(cachedApp, options);
     if (regions === undefined) return undefined;
     return this.#buildResponse(
-      snapshot.placement.app,
+      cachedApp.placement.app,
       regions,
       { complete: true, missing: [] },
       { near: options.near },
@@ -153,10 +169,10 @@ export class PlacementFinder {
   /** Builds the incomplete response that is given when no router responds. */
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
-    const snapshot = this.#knownRegions.subscribe(app);
-    // Although the response is incomplete, in two cases its endpoint list need not wait for further regions.
-    const knowsAllRegions = snapshot?.hasPartialMap === false;
-    const hasLastRouterResponse = snapshot?.expectsNoOtherRegion;
+    const cachedApp = this.#knownRegions.subscribe(app);
+    // The endpoint list need not wait for further regions if the cache shows in which regions the app runs.
+    const knowsAllRegions = cachedApp?.hasPartialMap === false;
+    const hasLastRouterResponse = cachedApp?.expectsNoOtherRegion;
     const expectsNoOtherRegion = knowsAllRegions || hasLastRouterResponse;
     const missing = [{ region: ALL_OTHERS, reason }];
     return this.#buildResponse(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);

@@ -1,8 +1,7 @@
 /**
  * Claims this agent's worker name, such as `iad-2`, in the region's replicated records. Several hosts can have the same
  * name, for example when a host is replaced, and the name then belongs to the oldest host that is up.
- * 1. Once the agent has caught up, it records its name. A new host also writes `tenure/NODE`, an entry in
- *    `_patina_orders` that says when it got the name.
+ * 1. Once the agent has caught up, it records its name.
  * 2. While an older host holds the name, this agent rejects writes, and a new agent stays unready.
  * 3. When the older hosts are gone, it records that it has taken over.
  */
@@ -11,6 +10,7 @@ import { HOST_STATES } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
+import { isUnknownToRegion, nameWrites } from "./name-record.js";
 import { takeoverWrites } from "./name-takeover.js";
 import { writeRows } from "./write-rows.js";
 
@@ -30,12 +30,10 @@ export class OwnName {
   #isStartupWaitOver = false;
 
   constructor(daemon: Inputs, workers: Workers) {
-    const { database, nodeId } = daemon;
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#worker = database.owners.self.worker;
-    this.#wasUnknownAtStart =
-      !database.workers.all().has(nodeId) && database.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
+    this.#worker = daemon.database.owners.self.worker;
+    this.#wasUnknownAtStart = isUnknownToRegion(daemon, this.#worker);
   }
 
   /**
@@ -68,32 +66,13 @@ export class OwnName {
     const worker = this.#worker;
     // Use a time after every row in the replica, even if this host's clock is behind.
     const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
-    // Empty once the region has recorded this node under this name.
-    const namingWrites = database.workers.naming(nodeId, worker);
-    if (namingWrites.length > 0) {
-      // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
-      if (!this.#daemon.hasSynced) return [];
-      if (!this.#isNewToName()) return namingWrites;
-      const noTakeoversYet: number[] = [];
-      const tenureWrite = database.orders.ordering(worker, `tenure/${nodeId}` as const, nowMs, noTakeoversYet);
-      return [...namingWrites, tenureWrite];
-    }
+    const writes = nameWrites(this.#daemon, this.#workers, worker, nowMs);
+    if (writes !== "already-recorded") return writes;
     const hosts = database.workerRows.hosts(worker);
     // A removed host never takes over, or two removed hosts would take the name from each other for ever.
     if (hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
     const { runningDuplicates } = this;
     return takeoverWrites({ daemon: this.#daemon, workers: this.#workers, worker, hosts, runningDuplicates }, nowMs);
-  }
-
-  /** For a node whose name is not recorded, whether its host is getting the name now, rather than having had it. */
-  #isNewToName(): boolean {
-    const { database, nodeId } = this.#daemon;
-    const hasTenureRecord = database.orders.of(this.#worker)[`tenure/${nodeId}`] !== undefined;
-    // A restore from a backup can delete the row with the node's name, but keeps its `tenure` record.
-    const lostNameInRestore = hasTenureRecord && !database.workers.all().has(nodeId);
-    if (lostNameInRestore) return false;
-    // A host is not "distinct" if it is taken for an earlier host with this name, which has merely got a new disk.
-    return this.#workers.isDistinct;
   }
 
   /** The other reachable nodes that have this agent's worker name. */
@@ -149,12 +128,13 @@ export class OwnName {
     const { refusal } = this;
     if (refusal === undefined) return;
     const { registrars } = this.#daemon.database;
+    // Only Patina itself sets `asOwner`, when it deletes or restores a removed worker's rows.
     const isInternal = ({ table, asOwner }: RowWrite): boolean =>
       asOwner === true || (table.startsWith("_patina_") && table !== registrars.table);
     if (write.kind !== "rows" || !write.rows.every(isInternal)) throw refusal;
   }
 
-  /** The error that explains why this agent may not act for its worker. Undefined if it holds the name. */
+  /** Why this agent may not act for its worker: another host holds the name, or the name is not recorded yet. */
   get refusal(): AppError | undefined {
     const { database, nodeId } = this.#daemon;
     const stateAllowsWrites = HOST_STATES[this.#workers.stateOf(nodeId)].writes;

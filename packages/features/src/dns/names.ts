@@ -8,9 +8,6 @@
  *
  * Names under `consul` are parsed by `readConsulName`. A worker (an agent in a region) knows its own region, and learns
  * about the others from the routers, the global agents that index which regions run each app.
- *
- * An app's name may contain dots, but a region's name never does. A name that has other names below it, such as `shop`
- * above the app `api.shop`, must exist, because resolvers apply NXDOMAIN to all names below it as well (RFC 8020).
  */
 import { appNameProblem } from "@patina/base";
 import { type EndpointRules, readConsulName } from "@patina/endpoints";
@@ -50,7 +47,10 @@ export interface NameOptions {
 const EVERYWHERE = "all";
 /** The scope of a name without a region. */
 const REGIONS_WITH_TRAFFIC: Scope = "shared";
-/** A name that exists only as the parent of other names. */
+/**
+ * A name that exists only as the parent of others, such as `shop` above the app `api.shop`. It must not be absent,
+ * because resolvers apply NXDOMAIN to all names below it as well (RFC 8020). These constants are compared by identity.
+ */
 const PARENT_ONLY: Meaning = { kind: "exists", places: [] };
 const ABSENT: Meaning = { kind: "absent" };
 const UNKNOWN: Meaning = { kind: "unknown" };
@@ -95,8 +95,9 @@ export class NameResolution {
     const name = readConsulName(labels);
     if (name === undefined) return this.#isAboveConsulNames(labels) ? PARENT_ONLY : UNSUPPORTED;
     const { app, tags, scope } = name;
-    // The name may be the parent of `_APP._TAG.service`.
-    if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return PARENT_ONLY;
+    // `_tcp.service` parses as an app called `_tcp`, but is also the parent of SRV names such as `_web._tcp.service`.
+    const mayBeSrvParent = app.startsWith("_") && labels[0] === app;
+    if (mayBeSrvParent && !view.isKnown(app)) return PARENT_ONLY;
     // A name without a datacenter has the scope `own`. A router is in no region, so it uses the nearest.
     const defaultScope = ownRegion === undefined ? "nearest" : { region: ownRegion };
     const meaning = this.#resolveApp([app], scope === "own" ? defaultScope : scope, tags);
@@ -110,26 +111,30 @@ export class NameResolution {
     return /^(query|dc|service(\.[^.]+)?)$/.test(name) || name === ownRegion || view.regions.has(name);
   }
 
-  /**
-   * Resolves a name in the agent's domain: first as `<app>.<region>`, and then as an app whose name has all the labels.
-   */
+  /** Resolves a name in the agent's domain. Only its last label can be a region, since regions' names have no dots. */
   #readAgentDomain(labels: readonly string[]): Meaning {
     if (labels.includes("")) return ABSENT; // An empty label cannot be part of an app's name.
     const scope = this.#scopeOf(labels.at(-1)?.toLowerCase() ?? "");
-    const hasAppAndRegion = scope !== undefined && labels.length > 1;
-    const asAppInRegion = hasAppAndRegion ? this.#resolveApp(labels.slice(0, -1), scope) : undefined;
-    if (asAppInRegion?.kind === "pending") return asAppInRegion;
-    if (asAppInRegion !== undefined && isExistingApp(asAppInRegion)) return asAppInRegion;
+    if (scope === undefined) return this.#resolveApp(labels, REGIONS_WITH_TRAFFIC);
+    return labels.length === 1 ? this.#readBareRegion(labels) : this.#readAppAndRegion(labels, scope);
+  }
+
+  /** `iad` may be an app too. A resolver may query it before `web.iad`, so it must not fail while routers are down. */
+  #readBareRegion(labels: readonly string[]): Meaning {
+    const asApp = this.#resolveApp(labels, REGIONS_WITH_TRAFFIC);
+    return asApp.kind === "pending" || asApp.kind === "exists" ? asApp : PARENT_ONLY;
+  }
+
+  /** Tries `web.iad` first as the app `web` in `iad`, and then as an app called `web.iad`. */
+  #readAppAndRegion(labels: readonly string[], scope: Scope): Meaning {
+    const asAppInRegion = this.#resolveApp(labels.slice(0, -1), scope);
+    if (asAppInRegion.kind === "pending" || isExistingApp(asAppInRegion)) return asAppInRegion;
     const asWholeApp = this.#resolveApp(labels, REGIONS_WITH_TRAFFIC);
     if (asWholeApp.kind === "pending" || asWholeApp.kind === "exists") return asWholeApp;
-
-    // Neither reading has found an app.
-    // A resolver may query a region's name before an app's, so that name must not fail while the routers are down.
-    if (scope !== undefined && labels.length === 1) return PARENT_ONLY;
     // A worker in `iad` knows that `web` is absent there, but without the full index it cannot rule out an app called
     // `web.iad` elsewhere.
     if (asAppInRegion === ABSENT && this.dependencies.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
-    return asAppInRegion ?? asWholeApp;
+    return asAppInRegion;
   }
 
   #scopeOf(label: string): Scope | undefined {

@@ -29,7 +29,7 @@ export class PageReader {
   end = 0;
   /** How many bytes the entry's name shares with the previous name. */
   shared = 0;
-  /** After `seek`: how many bytes the key shares with the name before `at`, and with the name at `at`. */
+  /** After `seek`: how many bytes the key shares with its two neighbours. An insertion needs both for compression. */
   sharedBefore = 0;
   sharedAfter = 0;
 
@@ -44,22 +44,29 @@ export class PageReader {
 
   /** Moves to the first name that is not before `key`, or to the page's end. True if that name is the key. */
   seek({ bytes, length }: Bytes, key: Bytes): boolean {
-    // `matched` is how many bytes the key shares with the previous name, which sorts before the key. An entry that
-    // shares more with that name also sorts before the key, and one that shares less sorts after it. Only the remaining
-    // entries need their bytes compared.
+    // How many bytes the key shares with the previous name. For the key `shot` after the name `shed`, that is 2.
     let matched = 0;
     for (let at = 0; at < length; at = this.end) {
       this.read(bytes, at);
+      // A name that shares more with `shed`, such as `shelf`, is still before the key.
       if (this.shared > matched) continue;
       this.sharedBefore = matched;
       this.sharedAfter = this.shared;
+      // A name that shares less, such as `site`, is already past the key.
       if (this.shared < matched) return false;
-      // Skip the bytes that the rest of the name has in common with the key. The first difference decides.
-      let next = this.restAt;
-      for (; next < this.valueAt && matched < key.length && bytes[next] === key.bytes[matched]; next++) matched++;
+
+      // Any other name, such as `shop`, is compared with the key up to their first difference.
+      const nameEnd = this.valueAt;
+      let nameAt = this.restAt;
+      while (nameAt < nameEnd && matched < key.length && bytes[nameAt] === key.bytes[matched]) {
+        nameAt++;
+        matched++;
+      }
       this.sharedAfter = matched;
-      if (matched === key.length) return next === this.valueAt;
-      if (next < this.valueAt && (bytes[next] ?? 0) > (key.bytes[matched] ?? 0)) return false;
+      const nameStartsWithKey = matched === key.length;
+      if (nameStartsWithKey) return nameAt === nameEnd;
+      const isPastKey = nameAt < nameEnd && (bytes[nameAt] ?? 0) > (key.bytes[matched] ?? 0);
+      if (isPastKey) return false;
     }
     this.at = this.end = length;
     this.sharedBefore = matched;

@@ -16,6 +16,7 @@ import type { RegionState } from "../grade.js";
 import { idOf, type Quarantine, type RowName } from "./quarantine.js";
 import { appsOfEntry, batchOf, stateOf as journalEntryOf } from "./row-state.js";
 import { type CheckedRow, checkedByApp, checkPlacement, checkRegion } from "./checked-row.js";
+import { DeletedAppSearch } from "./deleted-apps.js";
 import type { RibOptions } from "./rib-options.js";
 import { RowFilter } from "./row-filter.js";
 
@@ -69,17 +70,12 @@ export class Rib {
     // A quarantined row that the load does not find was deleted while this process was down, and is released at the
     // end.
     const notFoundYet = new Map(this.quarantine.list().map((row) => [idOf(row), row]));
-    const markFound = (name: RowName): void => {
-      if (notFoundYet.size > 0) notFoundYet.delete(idOf(name));
-    };
     for (const checkedRow of rows.regions().map(checkRegion)) {
-      markFound(checkedRow);
+      if (notFoundYet.size > 0) notFoundYet.delete(idOf(checkedRow));
       this.#applyRegion(checkedRow);
     }
     this.#filter.forgetIgnoredRows(); // The load notes again which rows are still switched off.
-    yield* this.#loadingApps((rowsByApp) => {
-      if (notFoundYet.size > 0) for (const appRows of rowsByApp.values()) appRows.forEach(markFound);
-    });
+    yield* this.#loadingApps(notFoundYet);
     for (const row of this.quarantine.list()) {
       // A row that was quarantined anew during the load is a different object, and so stays quarantined.
       const wasDeleted = notFoundYet.get(idOf(row)) === row;
@@ -87,22 +83,21 @@ export class Rib {
     }
   }
 
-  /** Applies all apps in the order of their names, and yields between pages. `onPage` sees each page first. */
-  *#loadingApps(
-    onPage: (rowsByApp: ReadonlyMap<string, readonly CheckedRow<Route>[]>) => void,
-  ): Generator<void, void, undefined> {
+  /** Applies all apps in the order of their names, page by page, and crosses their rows off `notFoundYet`. */
+  *#loadingApps(notFoundYet: Map<string, RowName>): Generator<void, void, undefined> {
     const { rows } = this.#options;
     const alreadyApplied = this.#applyInterrupted();
     // Only a map that already has apps can contain deleted ones.
     const mayHaveDeletedApps = this.fib.size > 0;
-    let lastSweptApp = "";
+    const deletedApps = new DeletedAppSearch(this.fib, LOAD_APPS);
     let page = rows.placementsPage(undefined, LOAD_APPS);
     for (;;) {
       const isLastPage = page.next === undefined;
       const rowsByApp = checkedByApp(page.rows);
-      onPage(rowsByApp);
+      if (notFoundYet.size > 0)
+        for (const appRows of rowsByApp.values()) for (const row of appRows) notFoundYet.delete(idOf(row));
       this.#applyBatch([...rowsByApp].filter(([app]) => !alreadyApplied.has(app)));
-      if (mayHaveDeletedApps) lastSweptApp = yield* this.#removingDeletedApps(lastSweptApp, rowsByApp, isLastPage);
+      if (mayHaveDeletedApps) yield* deletedApps.comparing(rowsByApp, isLastPage, (apps) => this.#rereadMissing(apps));
       if (isLastPage) break;
       yield;
       page = rows.placementsPage(page.next, LOAD_APPS);
@@ -110,26 +105,11 @@ export class Rib {
   }
 
   /**
-   * Sweeps deleted apps from the map, in the range of names that a page covers, and returns how far it got. If the map
-   * has `a`, `b` and `c`, and the page has only `a` and `c`, `b` was probably deleted. It is read again rather than
-   * just removed, because it may have returned between two steps, or SQLite may sort it into another page.
+   * An app that is in the map but missing from its page was probably deleted. It is read again rather than just
+   * removed, because it may have returned between two steps, or SQLite may sort it into another page.
    */
-  *#removingDeletedApps(
-    lastSweptApp: string,
-    page: ReadonlyMap<string, unknown>,
-    isLastPage: boolean,
-  ): Generator<void, string, undefined> {
-    const pageEnd = isLastPage ? undefined : [...page.keys()].at(-1);
-    let after = lastSweptApp;
-    for (;;) {
-      const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => pageEnd === undefined || app <= pageEnd);
-      const notInPage = apps.filter((app) => !page.has(app));
-      this.#applyBatch(notInPage.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
-      after = apps.at(-1) ?? after;
-      const mayRangeHaveMore = apps.length > LOAD_APPS;
-      if (!mayRangeHaveMore) return after;
-      yield;
-    }
+  #rereadMissing(apps: readonly string[]): void {
+    this.#applyBatch(apps.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
   }
 
   /**

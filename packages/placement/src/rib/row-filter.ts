@@ -1,14 +1,10 @@
 /**
- * Decides which rows of the global index enter a router's in-memory map (`Fib`). `Rib` asks before it applies a row,
- * which is either a route (a region runs an app) from the table `placements`, or a region's heartbeat.
+ * Decides which rows of the global index enter a router's in-memory map (`Fib`). A row is either a region's heartbeat,
+ * or a route from the table `placements`, which says that a region runs an app.
  *
- * - A valid row is used.
- * - A row whose table, region or writer (origin) an operator has switched off is ignored. The map stays as it is.
- * - An invalid row, or a "suspect" that has crashed the process, is quarantined. The map keeps its last valid state.
- *
- * Regions audit the index by the map's checksums, one for each "part" (a hash bucket of app names). In the last two
- * cases the map differs from the table, so its checksum could hide a wrong row. That part therefore gets no checksum,
- * which makes the region read the part's rows instead.
+ * A row is kept out if an operator has switched it off, if it has crashed the process, or if it is invalid. The map
+ * then keeps the row's previous content. Its checksum could now hide a wrong row from the regions, which audit the
+ * index, so that checksum is withheld.
  */
 import { partOf } from "@patina/base";
 import type { Fib, Route } from "../fib.js";
@@ -24,10 +20,7 @@ export class RowFilter {
   readonly #options: RibOptions;
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
-  /**
-   * For each region, the checksum parts that contain a row which is neither applied nor listed in the quarantine. A
-   * reload recomputes them.
-   */
+  /** Apps are hashed into buckets ("parts") for the checksums. These are each region's parts with an ignored row. */
   #ignoredParts = new Map<string, Set<number>>();
 
   constructor(options: RibOptions, fib: Fib) {
@@ -57,7 +50,7 @@ export class RowFilter {
       const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
       return isOff && !rows.some((row) => row.region === region);
     });
-    for (const { region } of retained) this.#withholdChecksum({ table: "placements", app, region });
+    for (const { region } of retained) this.#noteIgnoredRow({ table: "placements", app, region });
     return retained;
   }
 
@@ -67,44 +60,52 @@ export class RowFilter {
    */
   stateToServe<T extends Route | RegionState>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
     const { validation } = checkedRow;
-    const isOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
-    const isSuspect = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
-    if (!isOff && !isSuspect && "good" in validation) {
+    const isSwitchedOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
+    const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
+    if (isSwitchedOff) {
+      const previous = this.#previousState(checkedRow, inMap);
+      if (!hasSameChecksum(validation, previous)) this.#noteIgnoredRow(checkedRow);
+      return previous;
+    }
+    if (hasCrashedProcess) return this.#reject(checkedRow, "the process exited while applying this row", inMap);
+    if ("good" in validation) {
       this.#quarantine.release(checkedRow);
       return validation.good;
     }
-    // The row cannot be used, so the map keeps what it has. A row that is only switched off is not quarantined.
-    const retainedState = inMap() ?? (this.#quarantine.lastGood(checkedRow) as T | undefined);
-    if (isOff) {
-      if (!hasSameChecksum(validation, retainedState)) this.#withholdChecksum(checkedRow);
-      return retainedState;
-    }
-    const reason = !isSuspect && "bad" in validation ? validation.bad : "the process exited while applying this row";
-    this.#putInQuarantine(checkedRow, reason, retainedState);
-    return retainedState;
+    return this.#reject(checkedRow, validation.bad, inMap);
   }
 
-  #putInQuarantine<T extends Route | RegionState>(row: CheckedRow<T>, reason: string, lastGood: T | undefined): void {
+  #previousState<T extends Route | RegionState>(row: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
+    return inMap() ?? (this.#quarantine.lastGood(row) as T | undefined);
+  }
+
+  /** Quarantines the row, and returns its last valid content. */
+  #reject<T extends Route | RegionState>(
+    row: CheckedRow<T>,
+    reason: string,
+    inMap: () => T | undefined,
+  ): T | undefined {
+    const lastGood = this.#previousState(row, inMap);
     const { table, app, region, origin } = row;
     const sinceMs = this.#options.wallMs();
     const entry = { table, app, region, reason, state: keyAndTimestampOf(row), origin, sinceMs, lastGood };
     const isNew = this.#quarantine.put(entry);
     if (isNew) this.#options.onQuarantined(entry);
-    // `reliableSums` withholds the checksums of listed rows by itself, but a full quarantine does not list the row.
-    if (!this.#quarantine.has(row)) this.#withholdChecksum(row);
+    const isQuarantineFull = !this.#quarantine.has(row);
+    if (isQuarantineFull) this.#noteIgnoredRow(row);
+    return lastGood;
   }
 
-  /**
-   * Records that the map may differ from the table for this route, so that its part gets no checksum.
-   */
-  #withholdChecksum({ app, region }: RowName): void {
-    if (app === undefined || !REGION_NAME.test(region)) return;
+  /** Records a row that was kept out of the map, but is not listed in the quarantine. */
+  #noteIgnoredRow({ app, region }: RowName): void {
+    const isHeartbeat = app === undefined; // Checksums cover only routes.
+    if (isHeartbeat || !REGION_NAME.test(region)) return;
     this.#ignoredParts.set(region, (this.#ignoredParts.get(region) ?? new Set<number>()).add(partOf(app)));
   }
 
   /**
-   * The map's checksums for the region, with its parts folded into `count` sums. A sum is null if it covers an ignored
-   * or quarantined row.
+   * Returns `count` checksums of the region's routes. With 8, the first covers the parts 0, 8, 16 and so on. A sum is
+   * null if it covers an ignored or quarantined row, which makes the region read those rows instead.
    */
   reliableSums(region: string, count: number): (number | null)[] {
     const sums: (number | null)[] = this.#fib.sumsOf(region, count);

@@ -30,32 +30,47 @@ export interface AccessTest {
   readonly fails: "always" | "if-stuck" | "never";
 }
 
-/**
- * `examine` runs the checks that apply to every kind of store. Its errors are rethrown, except that denied access is
- * first retried as the agent's user.
- */
+interface WriteFailure {
+  readonly error: AppError;
+  /** True if the directory itself cannot be written, and false if only the cluster's objects in it cannot. */
+  readonly isAtTopLevel: boolean;
+}
+
+/** Runs the checks that apply to every kind of store, whose errors are rethrown, and then the write test. */
 export async function checkDirectoryStore(
   directory: string,
   cluster: string,
   { user, fails }: AccessTest,
-  examine: () => Promise<readonly Finding[]>,
+  runGeneralChecks: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
-  if (!needsWriteTest(directory, user)) return examine();
+  if (!needsWriteTest(directory, user)) return runGeneralChecks();
   const obstacle = user && (await whyUntestable(directory, user));
-  if (obstacle !== undefined) return [...(await examine()), note(WHAT, obstacle)];
-  const asAgent = async <T>(work: () => Promise<T>): Promise<T> => (user === undefined ? work() : asUser(user, work));
-  const findings = await examine().catch(async (thrown: unknown) => {
+  if (obstacle !== undefined) return [...(await runGeneralChecks()), note(WHAT, obstacle)];
+
+  const findings = await runGeneralChecks().catch(async (thrown: unknown) => {
     // An NFS server may refuse root, and accept the agent.
     if (user === undefined || !isDenied(thrown)) throw thrown;
-    return asAgent(examine);
+    return asUser(user, runGeneralChecks);
   });
+  const failure = await testWriting(directory, cluster, user);
+  if (failure !== undefined) return [...findings, describeWriteFailure(directory, { user, fails }, failure)];
+  return [...findings, ...checkRunningAgent(directory, { user, fails })];
+}
+
+async function testWriting(
+  directory: string,
+  cluster: string,
+  user: UnitUser | undefined,
+): Promise<WriteFailure | undefined> {
   const files = new FileObjectStore(directory);
-  // First test the directory itself, and then the objects of this cluster.
-  const directoryError = await errorOf(asAgent(async () => files.tryWriting()));
-  const error = directoryError ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
-  if (error === undefined) return [...findings, ...checkRunningAgent(directory, { user, fails })];
-  const failure = { error, isAtTopLevel: directoryError !== undefined };
-  return [...findings, describeWriteFailure(directory, { user, fails }, failure)];
+  const directoryError = await tryAs(user, async () => files.tryWriting());
+  if (directoryError !== undefined) return { error: directoryError, isAtTopLevel: true };
+  const objectsError = await tryAs(user, async () => files.tryObjects(`v1/${cluster}`));
+  return objectsError && { error: objectsError, isAtTopLevel: false };
+}
+
+async function tryAs(user: UnitUser | undefined, work: () => Promise<unknown>): Promise<AppError | undefined> {
+  return errorOf(user === undefined ? work() : asUser(user, work));
 }
 
 /** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
@@ -69,7 +84,7 @@ function needsWriteTest(directory: string, user: UnitUser | undefined): boolean 
 function describeWriteFailure(
   directory: string,
   { user, fails }: AccessTest,
-  { error, isAtTopLevel }: { readonly error: AppError; readonly isAtTopLevel: boolean },
+  { error, isAtTopLevel }: WriteFailure,
 ): Finding {
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
   // Only denied access can be a problem. An agent can restore from a read-only store, and a full or unreachable one may

@@ -1,17 +1,11 @@
 /**
- * Reads a snapshot of all of a peer's rows, piece by piece, and merges it into this replica. This is needed when
- * exchanging individual transactions (versions) cannot make two replicas equal (design decision 7). There are four
- * reasons:
+ * Merges a snapshot of all of a peer's rows into this replica, when exchanging individual transactions (versions)
+ * cannot make the two equal (design decision 7). A merge has three steps:
  *
- *   behind        so many versions are missing that the current rows are smaller than their history
- *   outdated      this replica missed a deletion, and the peer has forgotten it (purged its tombstone)
- *   lost-writer   this replica depends on versions that will never arrive (`lost-writer-repair.ts`)
- *   differing     both hold the same versions, but have different rows
- *
- *   read all pieces ──► if outdated, remove the rows that the peer deleted (the sweep) ──► record the peer's versions
- *
- * Only an outdated replica removes rows, and only after the last piece. The peer's versions are recorded as held last,
- * so a merge that is interrupted at any point is simply found to be necessary again.
+ * 1. `onPiece` writes the snapshot's pieces, which are requested one at a time.
+ * 2. If this replica missed deletions whose tombstones the peer has purged, `sweep` removes the deleted rows.
+ * 3. `#finish` records the peer's versions as held. This comes last, so that an interrupted merge is simply found to be
+ *    necessary again.
  */
 import type { NodeId, Now } from "@patina/base";
 import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
@@ -48,8 +42,14 @@ interface Transfer {
  */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
-export type Merged = Pick<Transfer, "peer" | "reason"> &
-  Pick<MergeProgress, "first" | "hasRecovered" | "skippedVersions">;
+export interface Merged extends Pick<Transfer, "peer" | "reason"> {
+  /** The peer's state when the first piece was read. */
+  readonly first: MergeProgress["first"];
+  /** Whether the merge brought rows that were missing although their versions were held. */
+  readonly hasRecovered: boolean;
+  /** The versions with rows that could not be written, and that will arrive through normal replication. */
+  readonly skippedVersions: MergeProgress["skippedVersions"];
+}
 
 export interface MergeStep {
   readonly effects: ReplicaEffect[];
@@ -64,8 +64,9 @@ export interface MergeStep {
 const WAIT_PER_1000_ORIGINS_MS = 200;
 
 /**
- * A catch-up merge skips the rows of versions that are already held. Only the other two reasons suggest that such rows
- * may be missing.
+ * A replica catches up if it lacks so many versions that the snapshot is smaller (`behind`), or if it missed a purged
+ * deletion (`outdated`). Any other merge is a repair: two replicas have the same versions but different rows, or this
+ * one depends on versions that will never arrive.
  */
 const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
 
@@ -80,10 +81,10 @@ export class Merge {
   /** The most origins that a peer has reported. */
   #originCountMax = 0;
 
-  constructor(database: DatabasePort, config: AgentConfig, early: EarlyChanges) {
+  constructor(database: DatabasePort, config: AgentConfig, futureDatedChanges: EarlyChanges) {
     this.#database = database;
     this.#config = config;
-    this.#writer = new PieceWriter(database, early);
+    this.#writer = new PieceWriter(database, futureDatedChanges);
   }
 
   /** Undefined unless a merge is under way. */
@@ -153,18 +154,25 @@ export class Merge {
     const progress = this.#progress;
     if (hasFullState) progress.noteSenderState(piece.holdings, senderPurge);
 
+    const effects = this.#writeRows(piece, transfer.reason, progress, now);
+    const { next: nextCursor } = piece;
+    if (nextCursor.length === 0) return this.#afterLastPiece(transfer, progress, effects);
+    progress.cursor = nextCursor;
+    transfer.previous = piece.number;
+    return { effects: [...effects, this.#requestPiece(transfer, now)] };
+  }
+
+  #writeRows(piece: Piece, reason: MergeReason, progress: MergeProgress, now: Now): ReplicaEffect[] {
     // If the sender has purged tombstones, a sweep may follow. Marking these rows protects them from it.
     if (progress.senderPurge !== undefined) this.#database.merges.mark(piece.changes);
     const effects = this.#writer.writeNewVersions(piece, progress, now);
-    if (!isCatchUp(transfer.reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, progress, now));
+    // In a repair, rows may be missing even from versions that this replica already holds.
+    if (!isCatchUp(reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, progress, now));
+    return effects;
+  }
 
-    const hasMorePieces = piece.next.length > 0; // `next` is the cursor at which the following piece begins.
-    if (hasMorePieces) {
-      progress.cursor = piece.next;
-      transfer.previous = piece.number;
-      return { effects: [...effects, this.#requestPiece(transfer, now)] };
-    }
-    // That was the last piece. If the peer has purged deletions that never arrived here, this starts the sweep.
+  /** Starts the sweep if the peer has purged deletions that never arrived here, and otherwise ends the merge. */
+  #afterLastPiece(transfer: Transfer, progress: MergeProgress, effects: ReplicaEffect[]): MergeStep {
     progress.missedPurge = findMissedPurge(this.#database, progress);
     if (progress.missedPurge === undefined) return this.#finish(transfer, progress, effects);
     return { effects: [...effects, SWEEP_NEXT] };

@@ -1,10 +1,9 @@
 /**
- * Sends a snapshot of all rows to a peer that is merging this replica. `RequestResponder` passes in each `piece-want`
- * frame, which has a cursor and the number of the previous piece, and this class responds with one piece.
+ * Sends a snapshot of all rows to a peer, one piece for each request (`piece-want`).
  *
- * The first piece comes with this replica's full state: the versions (transactions) that it holds, the versions that
- * its rows depend on, and an announcement of its purged tombstones. Later pieces are continuations, which describe only
- * what has changed. The full state is repeated if the peer missed a piece, or if more tombstones have been purged.
+ * Besides the rows, the peer needs this replica's state: which transactions (versions) it holds, and which tombstones
+ * it has purged. The first piece has that state in full. Later pieces are normally continuations, which describe only
+ * how the state has changed.
  */
 import { type Heads, holdingsWithin, type NodeId, type Now } from "@patina/base";
 import { type Frame, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
@@ -16,15 +15,21 @@ import { event, type ReplicaEffect } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 
 export type PieceWant = Extract<Frame, { kind: "piece-want" }>;
-/**
- * Rows _depend_ on the versions that may have overwritten others. If version 9 overwrote a row of version 5, the
- * snapshot has only the rest of version 5, so the peer is incomplete until it has version 9 too.
- */
-type SenderState = Pick<SnapshotPiece, "holdings" | "dependencies">;
+
+interface SenderState {
+  /** The versions that this replica holds. */
+  readonly holdings: SnapshotPiece["holdings"];
+  /**
+   * The versions that the peer needs in order to be complete. If version 9 overwrote a row of version 5, the snapshot
+   * has only the rest of version 5, so the peer needs version 9 too.
+   */
+  readonly dependencies: SnapshotPiece["dependencies"];
+}
 
 /** The last piece that a peer was sent, and this replica's state at that time. */
 interface SentPiece {
   readonly number: number;
+  /** A counter that increases whenever the held versions change. */
   readonly revision: number;
   /** For each writer, the latest version whose tombstones were purged. */
   readonly purged: Heads;
@@ -50,43 +55,41 @@ export class SnapshotSender {
 
   sendPiece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
     const database = this.#database;
-    const previous = this.#pieceToContinue(to, want);
-    const announcement = previous === undefined ? this.#purgeAnnouncement() : [];
+    const continued = this.#pieceToContinue(to, want);
+    const needsFullState = continued === undefined;
+    const announcement = needsFullState ? this.#purgeAnnouncement() : [];
     // After a purge, the peer may treat rows that the snapshot lacks as deleted, so verify that the disk has lost none.
     const mustVerify = announcement.length > 0 && !this.#verifiedPeers.has(to);
     if (mustVerify && !database.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
 
-    const { after } = want;
-    const { snapshotBytes } = this.#config.gossip;
-    const isFirstPiece = after.length === 0;
-    const { changes, next = NO_CURSOR } = database.snapshot(isFirstPiece ? undefined : after, snapshotBytes);
-    const isLastPiece = next.length === 0;
+    const rows = this.#readRows(want);
+    const isLastPiece = rows.next.length === 0;
     if (isLastPiece) this.forgetPeer(to);
     else if (mustVerify) this.#verifiedPeers.add(to);
     // Purging pauses until the last piece, because it would force the peer to restart its merge.
     this.#tombstoneGc.noteRead(to, isLastPiece, now);
 
-    const state = previous === undefined ? this.#fullState() : this.#stateSince(previous);
+    const state = needsFullState ? this.#fullState() : this.#stateSince(continued);
     const number = ++this.#pieceCount;
-    if (!isLastPiece)
-      this.#lastSentPieces.set(to, {
-        number,
-        revision: database.held.revision,
-        purged: database.deletions.forgotten(),
-      });
-    const piece: Frame = {
-      kind: "piece",
-      number,
-      previous: previous?.number ?? NO_PIECE,
-      ...state,
-      changes,
-      after,
-      next,
-    };
+    if (!isLastPiece) this.#rememberSent(to, number);
+    const piece: Frame = { kind: "piece", number, previous: continued?.number ?? NO_PIECE, ...state, ...rows };
     return [...announcement, piece].map((frame) => ({ kind: "frame", to, frame }));
   }
 
-  /** The last piece, if the peer has merged it and nothing has been purged since. */
+  /** Reads the rows between the cursors `after` and `next`. An empty cursor is the snapshot's start or end. */
+  #readRows({ after }: PieceWant): Pick<SnapshotPiece, "changes" | "after" | "next"> {
+    const { snapshotBytes } = this.#config.gossip;
+    const start = after.length === 0 ? undefined : after;
+    const { changes, next = NO_CURSOR } = this.#database.snapshot(start, snapshotBytes);
+    return { changes, after, next };
+  }
+
+  #rememberSent(peer: NodeId, number: number): void {
+    const { held, deletions } = this.#database;
+    this.#lastSentPieces.set(peer, { number, revision: held.revision, purged: deletions.forgotten() });
+  }
+
+  /** The piece that was sent most recently, unless the peer missed it, or more tombstones have been purged since. */
   #pieceToContinue(peer: NodeId, want: PieceWant): SentPiece | undefined {
     const sent = this.#lastSentPieces.get(peer);
     if (sent?.number !== want.previous) return undefined;

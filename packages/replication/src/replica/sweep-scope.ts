@@ -12,33 +12,37 @@
 import { type Heads, type OriginId, type PurgeRecord, Ranges } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
 import type { MergeProgress } from "./merge-progress.js";
-import { isOutdated } from "./purge-announcements.js";
+import { isOutdated, type PurgeAnnouncement } from "./purge-announcements.js";
 
 /** Returns the peer's record of purged tombstones, if this replica has missed one of those deletions. */
 export function findMissedPurge(database: DatabasePort, progress: MergeProgress): PurgeRecord | undefined {
-  // A snapshot arrives in pieces. It reflects a version only if the sender of every piece held that version.
-  const { senderPurge, coveredVersions: versionsInSnapshot } = progress;
+  const { senderPurge } = progress;
   if (senderPurge === undefined) return undefined;
-  const { heads: announcedAsPurged, settled: heldByPeerAtPurge, horizon: newestPurgedTimestamp } = senderPurge;
-  const lastInSnapshot = new Map([...versionsInSnapshot].map(([origin, ranges]) => [origin, highestVersion(ranges)]));
-
-  // Earlier releases keep purging while they send a snapshot. Ignore their purges beyond what the snapshot reflects.
-  const isEarlierRelease = heldByPeerAtPurge === undefined;
-  const purgedByPeer = isEarlierRelease ? cappedAt(announcedAsPurged, lastInSnapshot) : new Map(announcedAsPurged);
+  const lastInSnapshot = lastVersionsInSnapshot(progress);
+  const purgedByPeer = lastPurgedVersions(senderPurge, lastInSnapshot);
   const purgedHere = database.deletions.forgotten();
   const lacksPurgedVersion = isOutdated(database.held, purgedHere, purgedByPeer);
   if (!lacksPurgedVersion) return undefined;
-
-  // Substitute for what the peer did not announce. `highWater` is this replica's latest timestamp.
   return {
     heads: purgedByPeer,
-    horizon: newestPurgedTimestamp ?? database.highWater(),
-    settled: heldByPeerAtPurge ?? lastInSnapshot,
+    // The timestamp of the newest purged tombstone. If the peer did not say, use this replica's latest timestamp.
+    horizon: senderPurge.horizon ?? database.highWater(),
+    // The versions that the peer held in full when it purged.
+    settled: senderPurge.settled ?? lastInSnapshot,
   };
 }
 
-function cappedAt(versions: Heads, limits: Heads): Heads {
-  return new Map([...versions].map(([origin, version]) => [origin, Math.min(version, limits.get(origin) ?? 0)]));
+/** A snapshot arrives in pieces, and covers a version only if the sender of every piece held that version. */
+function lastVersionsInSnapshot({ coveredVersions }: MergeProgress): Heads {
+  return new Map([...coveredVersions].map(([origin, ranges]) => [origin, highestVersion(ranges)]));
+}
+
+/** For each writer, the version up to which the peer has purged tombstones. */
+function lastPurgedVersions({ heads, settled }: PurgeAnnouncement, lastInSnapshot: Heads): Heads {
+  const isEarlierRelease = settled === undefined;
+  if (!isEarlierRelease) return new Map(heads);
+  // Earlier releases keep purging while they send a snapshot. Ignore their purges beyond what the snapshot covers.
+  return new Map([...heads].map(([origin, version]) => [origin, Math.min(version, lastInSnapshot.get(origin) ?? 0)]));
 }
 
 /** `spans` are ascending `[first, last]` ranges. Returns 0 if there are none. */
@@ -47,7 +51,7 @@ function highestVersion({ spans }: Ranges): number {
 }
 
 /**
- * The versions whose rows count as deleted if the snapshot lacks them. The snapshot must reflect the version, and the
+ * The versions whose rows count as deleted if the snapshot lacks them. The snapshot must cover the version, and the
  * peer must have held it in full when it purged.
  *
  * Cloned disks add a third limit. If a writer's disk was copied at version 7 and both copies kept writing, `forkedAt`

@@ -32,6 +32,8 @@ export interface CollectOptions {
   readonly viewConfig: ViewConfig;
 }
 
+type CacheEntry = Readonly<MirrorEntry<RegionPart>>;
+
 const AWAITED = "its first answer is on its way";
 
 export class CollectedRegions {
@@ -42,6 +44,7 @@ export class CollectedRegions {
   /** When the snapshot has to be rebuilt even if nothing changes. */
   expiresAtMs = Infinity;
   readonly #app: string;
+  /** Whether the caller needs the machines' whole rows, or only the columns for endpoint lists. */
   readonly #need: Need;
   readonly #options: CollectOptions;
 
@@ -56,7 +59,7 @@ export class CollectedRegions {
     const { clock } = this.#options;
     const entry = link.mirror.get(this.#app);
     const nowMs = clock.monotonicMs();
-    if (entry === undefined) return;
+    if (entry === undefined) return; // The link is not subscribed to the app.
     // The state is stale if its changes have stopped arriving, or if it predates the region's last restore.
     const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, entry.part);
 
@@ -67,14 +70,20 @@ export class CollectedRegions {
     }
 
     if (staleReason === undefined && entry.part !== undefined) {
-      // The answer says how far the region's agent is behind. The link's lag keeps changing, so it is computed later.
-      const agentDelays = agesOf(link, entry, nowMs);
-      this.answers.push(answerOf(ask.region, partFor(this.#need, entry.part), agentDelays));
-      this.liveAges.push(regionAgeOf(link.mirror, entry, ask.region));
-      return;
+      this.#addLive(ask.region, link, entry, entry.part, nowMs);
+    } else {
+      this.#addUnreachable(ask, link, staleReason ?? "no answer", nowMs);
     }
+  }
 
-    this.#addUnreachable(ask, link, staleReason ?? "no answer", nowMs);
+  #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
+    // The answer says how far the region's agent is behind.
+    const agentDelays = agesOf(link, entry, nowMs);
+    const stateForCaller = partFor(this.#need, appState); // Flags incomplete rows if the caller needs whole ones.
+    this.answers.push(answerOf(region, stateForCaller, agentDelays));
+    // The link's own lag keeps changing, so it is computed later.
+    const computeAge = regionAgeOf(link.mirror, entry, region);
+    this.liveAges.push(computeAge);
   }
 
   #addUnreachable(ask: Ask, link: RegionLink, reason: string, nowMs: number): void {
@@ -82,12 +91,13 @@ export class CollectedRegions {
     const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
     const answer = unreachable(ask, reason, link, retention);
     this.answers.push(answer);
-    // Rebuild the snapshot as soon as the region's last known machines expire.
-    if (answer.outcome === "unreachable" && answer.last) this.expireBy(keptUntilMs(ask, link, retention) + 1);
+    const lastKnownMachines = answer.outcome === "unreachable" ? answer.last : undefined;
+    // Rebuild the snapshot as soon as those machines expire.
+    if (lastKnownMachines) this.expireBy(keptUntilMs(ask, link, retention) + 1);
   }
 
   /** Until when the region counts as awaited. `NOT_AWAITED` is a time that has always passed. */
-  #waitUntilMs(link: RegionLink, entry: Readonly<MirrorEntry<RegionPart>>, staleReason: string | undefined): number {
+  #waitUntilMs(link: RegionLink, entry: CacheEntry, staleReason: string | undefined): number {
     const { firstReplyMs } = this.#options.viewConfig;
     // Until the app's initial state arrives, `atMs` is when it was requested.
     if (link.isAwaited(entry)) return entry.atMs + firstReplyMs;
@@ -100,7 +110,10 @@ export class CollectedRegions {
     this.expiresAtMs = Math.min(this.expiresAtMs, atMs);
   }
 
-  /** Takes the awaited regions out of the lookup's plan, and reports them as missing. */
+  /**
+   * A lookup's plan lists the regions to ask, and fallback regions in case those have no healthy machine. This takes
+   * the awaited regions out of both lists, and reports them as missing.
+   */
   withoutAwaited(plan: Plan): Plan {
     const isSettled = ({ region }: Ask): boolean => !this.awaited.has(region);
     const missing = [...plan.missing];

@@ -6,17 +6,8 @@
  * This file corrects those two things from the worker's `own` replica. Everything else is taken from the relayed state,
  * so drains, removals and other workers' claims apply although the worker's replica lacks them.
  */
-import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
 import type { RegionPart } from "../wire/messages.js";
-
-export interface LocalKnowledge {
-  readonly worker: string | undefined;
-  readonly rules: EndpointRules;
-  /** The app's state in the worker's own replica. */
-  readonly own: RegionPart | undefined;
-  /** Whether the worker has written this machine since its replica became stale. */
-  readonly hasWritten: (id: string) => boolean;
-}
+import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
 
 /** Returns `relayed` itself if the worker has nothing to add. */
 export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
@@ -25,41 +16,10 @@ export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionP
   return withThisWorkerConfirmed(withWorker, knowledge);
 }
 
-/** Applies the worker's own writes and deletions, except to machines that another worker has claimed. */
-function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: LocalKnowledge): RegionPart {
-  if (own === undefined) return relayed;
-  const locallyWrittenRowsIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
-    new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
-  const relayedRows = locallyWrittenRowsIn(relayed);
-  const ownRows = locallyWrittenRowsIn(own);
-  // `hosts` looks like `{ worker: { "iad-2": "dead" } }`. Its keys are the columns in which a row names its worker.
-  const workerColumns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
-  const needsLocalWrite = (id: string): boolean => {
-    const relayedRow = relayedRows.get(id);
-    if (relayedRow === undefined) return true; // The region has not heard of this machine.
-    const ownRow = ownRows.get(id); // Undefined if this worker has deleted the machine.
-    const isTakenOver = workerColumns.some((column) => isOtherOwner(relayedRow[column], ownRow?.[column] ?? worker));
-    return !isTakenOver && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
-  };
-  const unreplicated = new Set([...relayedRows.keys(), ...ownRows.keys()].filter(needsLocalWrite));
-  if (unreplicated.size === 0) return relayed;
-  const machines = [
-    ...relayed.machines.filter((row) => !unreplicated.has(machineIdOf(row, rules))),
-    ...[...ownRows].filter(([id]) => unreplicated.has(id)).map(([, row]) => row),
-  ];
-  // `class` sums up the app's state. It is null if the region does not have the app, so that only this worker can
-  // describe it. Otherwise, the app is serving if either side says so.
-  if (relayed.class === null) return { ...own, machines };
-  return { ...relayed, class: own.class === "serving" ? own.class : relayed.class, machines };
-}
-
-function isOtherOwner(ownerInRegion: unknown, ownerInOwnReplica: unknown): boolean {
-  return Boolean(ownerInRegion) && ownerInRegion !== ownerInOwnReplica;
-}
-
 /** Removes this worker from those that are down, unless either side knows of an exclusion, such as a drain. */
 function withThisWorkerUp(relayed: RegionPart, { worker, own }: LocalKnowledge): RegionPart {
-  // `hosts` lists the workers that are down, by column. `out` has the other reasons for which machines are hidden.
+  // `hosts` lists the workers that are down under the column that names them, as in `{ worker: { "iad-2": "dead" } }`.
+  // `out` has the other reasons for which machines are hidden.
   const { hosts = {}, out = {} } = relayed;
   if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return relayed;
   const isExcluded = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);

@@ -1,19 +1,12 @@
 /**
  * Reduces a region's data to one row per app for the global index. A row changes only when the app appears, disappears,
- * or changes its class (serving or standby), so a thousand other updates send nothing.
+ * or changes its class (serving or standby), so a thousand other updates send nothing. In the index, the row with the
+ * later timestamp (`highWater`) wins.
  *
- * A superfluous row (a "ghost") costs one request to the region, but a missing row makes a running app unfindable. A
- * new app is therefore published at once, whereas a removal takes three steps, and is cancelled if the app returns:
+ * A superfluous row costs one request to the region, but a missing row makes a running app unfindable. A new app is
+ * therefore published at once, whereas a removal is delayed, and is cancelled if the app returns.
  *
- * 1. The row waits for a _hold-down_ period, unless the app was deleted deliberately. It is then _due_.
- * 2. If too many rows are due, a _brake_ stops their removal. They are reported as `held`, for an operator to confirm.
- * 3. The row is withdrawn from the index.
- *
- * One agent of the region, the publisher, sends the rows. A few others run this silently, ready to take over. The
- * publisher also regularly reads the index back, and repairs any differences (an _audit_).
- *
- * In the index, the row with the later timestamp (`highWater`) wins. That timestamp normally comes from the app's data
- * at this agent, which an audit passes in as `detailHighWater`.
+ * One agent of the region, the publisher, sends the rows. A few others run this silently, ready to take over.
  */
 import { amongParts, assert, type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
 import { checkSummaryConfig, type SummaryConfig } from "./config.js";
@@ -27,6 +20,10 @@ const NO_TIMER = Infinity;
 
 export class Summary {
   readonly #config: SummaryConfig;
+  /**
+   * The row of a vanished app waits here for a hold-down period, and is then due for removal. If too many rows are due
+   * at once, a brake holds them all, for an operator to confirm.
+   */
   readonly #removals: PendingRemovals;
   /** The timestamps of removed rows, which a returning app's row must exceed. */
   readonly #withdrawn: WithdrawnStamps;
@@ -189,12 +186,7 @@ export class Summary {
     this.#withdrawIfAllowed(now);
   }
 
-  /**
-   * Compares the index with this agent's data. A superfluous row is removed like any other, subject to the brake. A row
-   * that is newer than this agent's data is left alone, because this agent may be cut off from its region. To tell,
-   * each `IndexRow` has both the index's timestamp (`highWater`) and that of the local data (`detailHighWater`). The
-   * `highWater` of a `Row` is the one that this agent publishes. An `IndexRow` without a class is already withdrawn.
-   */
+  /** Repairs the index, whose rows the publisher regularly reads back. The brake applies to these removals too. */
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
     const indexed = new Map(rows.map((row) => [row.app, row]));
     const missing = this.#republishMissing(indexed, parts);
@@ -212,26 +204,28 @@ export class Summary {
       if (!isPartRead(row.part)) continue;
       const indexRow = indexed.get(row.app);
       if (!needsRepair(indexRow, row.class)) continue;
-      // The row is due for removal, and another agent has already removed it.
-      if (!row.isObserved && indexRow?.class === undefined) continue;
-      row.highWater = later(row.highWater, indexRow?.detailHighWater ?? 0n);
+      const isAbsentFromIndex = indexRow?.class === undefined;
+      if (!row.isObserved && isAbsentFromIndex) continue; // The app is gone, and another agent has removed its row.
+      const latestLocalWrite = indexRow?.detailHighWater ?? 0n;
+      row.highWater = later(row.highWater, latestLocalWrite);
       this.#emitPublish(row);
       missing++;
     }
     return missing;
   }
 
-  /** Adds and counts the rows that only the index has, so that they can be withdrawn. */
+  /** Adds and counts the rows that only the index has ("ghosts"), so that they can be withdrawn. */
   #queueGhostsForRemoval(indexed: ReadonlyMap<string, IndexRow>): number {
     let ghosts = 0;
     for (const indexRow of indexed.values()) {
-      const { app, class: placement, detailHighWater = 0n } = indexRow;
-      if (placement === undefined || this.#rows.has(app) || isNewerThanLocalData(indexRow)) continue;
+      const { app, class: placement, detailHighWater: latestLocalWrite = 0n } = indexRow;
+      if (placement === undefined) continue; // The row has already been withdrawn.
+      if (this.#rows.has(app) || isNewerThanLocalData(indexRow)) continue;
       if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
       // Another publisher may have had room for an app that is in the overflow here. That app keeps its row, despite
       // the limit.
       const existsInRegion = this.#overflow.remove(app);
-      const row = this.#rows.add(app, placement, detailHighWater, existsInRegion);
+      const row = this.#rows.add(app, placement, latestLocalWrite, existsInRegion);
       if (existsInRegion) continue;
       this.#removals.makeDue(row);
       ghosts++;
@@ -292,9 +286,10 @@ function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): 
   return indexRow.class !== expected && !isNewerThanLocalData(indexRow);
 }
 
-/** Whether the index has a later timestamp than this agent's data. */
-function isNewerThanLocalData({ highWater = 0n, detailHighWater = 0n }: IndexRow): boolean {
-  return highWater > detailHighWater;
+/** Such a row is left alone, because this agent may be cut off from its region. */
+function isNewerThanLocalData(indexRow: IndexRow): boolean {
+  const { highWater: timestampInIndex = 0n, detailHighWater: latestLocalWrite = 0n } = indexRow;
+  return timestampInIndex > latestLocalWrite;
 }
 
 function later(a: Hlc, b: Hlc): Hlc {

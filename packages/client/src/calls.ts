@@ -1,14 +1,6 @@
 /**
  * Implements the client's failover: it sends a request to one agent after another, until one responds or the call's
- * deadline passes. What follows a failure depends on its kind:
- *
- * - The agent is down or overloaded. It is _demoted_ (later calls ask it last), and the next agent is asked.
- * - The agent _denies_ the request, for example by rejecting its token. The next agent may accept it, and is asked.
- * - The request itself is wrong, as with invalid SQL. The error is thrown.
- * - A write may have run, as after a timeout. The error is always thrown, so that the write is never applied twice.
- *
- * Reads and writes of rows stay with the agent that works. Lookups of an app return to the _preferred_ agents, those
- * that the user listed earlier, once they recover, because each agent sorts its results by distance from itself.
+ * deadline passes. An agent that fails is demoted, which means that later calls ask it last.
  */
 import type { Agents, Ask } from "./agents.js";
 import {
@@ -56,8 +48,8 @@ export interface Call<T> extends Ask {
   /** Like `accept`, but sees the whole response, and also overrules an error such as `not-ready` in its body. */
   readonly isAnswer?: (answer: Answer) => boolean;
   /**
-   * Whether to try the next agent after this error. By default, that happens after any retryable error or denial. Only
-   * Patina's own programs set this, and it also turns off the special handling of denials and web pages.
+   * A custom rule for whether to try the next agent after this error. It replaces the default rules, including those
+   * for rejected tokens and for proxies' web pages. Only Patina's own programs set it.
    */
   readonly goesOn?: (error: PatinaError) => boolean;
   /** Parses the response. If it throws a retryable error, the next agent is tried. */
@@ -72,11 +64,9 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
   let bestError: PatinaError | undefined;
-  /**
-   * The agents that denied the request. They are demoted only if another agent accepts it, so that a mistake which all
-   * agents reject does not reorder them.
-   */
   const denyingUrls: string[] = [];
+  // Reads and writes of rows stay with the agent that works. Lookups of an app return to the preferred agents (those
+  // that the user listed earlier) once they recover, because each agent sorts its results by distance from itself.
   const isLookup = request.isNoWorse !== undefined;
   for (const url of isLookup ? agents.preference.urls : agents.urls) {
     signal?.throwIfAborted();
@@ -86,35 +76,31 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       throw bestError ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
+      // Agents that denied the request are demoted only now, so that a mistake which all reject does not reorder them.
       for (const denier of denyingUrls) agents.demote(denier);
       if (isLookup) probePreferredAgents(caller, url, request, outcome.value);
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
-    if (request.isWrite === true && mayHaveRun) abandonWrite(caller, url, request, error);
-
     const isAborted = signal?.aborted === true; // An aborted call says nothing about the agent.
+    const isAgentFailing = error.retryable || error.status >= 500;
+    // This agent denies the request, for example by rejecting its token, but another agent may accept it.
     const isDenied = usesDefaultFailover(request) && isDenial(error);
-    if (!isAborted && isAgentFailure(error)) agents.demote(url);
+
+    // A write that may have run, as after a timeout, is never repeated, so that it cannot be applied twice.
+    if (request.isWrite === true && mayHaveRun) {
+      if (!isAborted && (isAgentFailing || isDenied)) agents.demote(url);
+      throw writeError(error);
+    }
+
+    if (!isAborted && isAgentFailing) agents.demote(url);
     else if (isDenied) denyingUrls.push(url);
     signal?.throwIfAborted();
     const triesNextAgent = request.goesOn?.(error) ?? (error.retryable || isDenied);
-    if (!triesNextAgent) throw error;
+    if (!triesNextAgent) throw error; // The request itself is wrong, as with invalid SQL.
     bestError = moreInformative(bestError, error);
   }
   throw bestError ?? noAgent();
-}
-
-/** Throws for a write that may have run. No other agent may be asked, so even a denial demotes this address at once. */
-function abandonWrite<T>({ agents, signal }: Caller, url: string, request: Call<T>, error: PatinaError): never {
-  const isAborted = signal?.aborted === true;
-  const isDenied = usesDefaultFailover(request) && isDenial(error);
-  if (!isAborted && (isAgentFailure(error) || isDenied)) agents.demote(url);
-  throw writeError(error);
-}
-
-function isAgentFailure(error: PatinaError): boolean {
-  return error.retryable || error.status >= 500;
 }
 
 /** Asks one agent, and leaves the order of the agents as it is. */
@@ -173,8 +159,8 @@ function failureIn<T>(answer: Answer, url: string, request: Call<T>): Failure | 
   }
   if (request.isAnswer?.(answer) === true) return undefined;
   const error = errorIn(answer, answer.text);
-  // An agent that is not ready or is overloaded has run nothing. That is an error even if its status is in `accept`.
-  if (isRefusal(error)) return { error, mayHaveRun: false };
+  const isAgentUnreadyOrOverloaded = isRefusal(error);
+  if (isAgentUnreadyOrOverloaded) return { error, mayHaveRun: false }; // This holds even for a status in `accept`.
   if (request.accept?.includes(answer.status) === true) return undefined;
   if (!usesDefaultFailover(request)) return { error, mayHaveRun: true };
   // Only a denial by an agent proves that nothing ran. A proxy's error (code `http`) does not.

@@ -41,26 +41,29 @@ export class WatchedPlacement {
     this.resumeToken = undefined; // After an error below, the watch starts over with a snapshot.
     const { placements, token } = this.#updateLatest(events as readonly WatchEvent[], previousToken, url);
 
-    const lastUsable = placements.at(-1);
-    const isFromOldRelease = lastUsable !== undefined && lastUsable.complete === undefined;
+    const lastReturned = placements.at(-1);
+    const isFromOldRelease = lastReturned !== undefined && lastReturned.complete === undefined;
     if (isFromOldRelease) {
       this.latest = undefined;
       throw agentTooOld(url);
     }
 
     const { latest } = this;
-    if (latest !== undefined && latest !== previous) {
-      const hasUsableList = latest === lastUsable && latest.endpoints !== undefined;
-      this.#recordArrival(latest, url, hasUsableList);
+    const hasNewPlacement = latest !== undefined && latest !== previous;
+    if (hasNewPlacement) {
+      this.senderUrl = url;
+      this.arrivedMs = performance.now();
+      // `placements` omits a placement for which the agent could not find out where the app runs.
+      const isLocationKnown = latest === lastReturned;
+      if (isLocationKnown && latest.endpoints !== undefined) this.#agentsWithoutList.clear();
+      else this.#throwUnlessAllAgentsTried(url);
+      this.#scout.note(latest);
     }
     this.resumeToken = token;
     return placements;
   }
 
-  /**
-   * Applies each event to `latest`, and returns the last event's resume token and the usable placements. A placement is
-   * usable unless the agent says that it could not find out where the app runs.
-   */
+  /** Applies each event to `latest`. Returns the placements for the application, and the last event's resume token. */
   #updateLatest(
     events: readonly WatchEvent[],
     previousToken: string | undefined,
@@ -79,19 +82,11 @@ export class WatchedPlacement {
     return { placements, token };
   }
 
-  #recordArrival(placement: Placement, url: string, hasUsableList: boolean): void {
-    this.senderUrl = url;
-    this.arrivedMs = performance.now();
-    if (hasUsableList) this.#agentsWithoutList.clear();
-    else this.#failOverUnlessAllTried(url);
-    this.#scout.note(placement);
-  }
-
   /**
    * Notes that this agent has no endpoint list, and throws so that the next agent is tried. At the last agent, or at
    * one that was tried before, the watch stays connected and waits for a list.
    */
-  #failOverUnlessAllTried(url: string): void {
+  #throwUnlessAllAgentsTried(url: string): void {
     const { agents, onRetry = warnOfRetries } = this.#clientSettings;
     if (this.#agentsWithoutList.has(url)) return;
     this.#agentsWithoutList.add(url);

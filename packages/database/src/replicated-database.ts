@@ -7,11 +7,6 @@
  * For example, `commit` stores a client's UPDATE as version 7 of this origin and returns it as a change, which peers
  * pass to `apply`. For a peer that missed it, `extract` rebuilds version 7 from the current rows. A change that cannot
  * be applied is set aside in the "quarantine". Replicas check that they agree by a "digest", the sum of all row hashes.
- *
- * Two connections are used, never at the same time: `sql` runs users' SQL with triggers that capture the changed rows,
- * and `plain` writes whole objects and replicated changes without triggers. Local writes are synced to disk, so an
- * acknowledged write survives a power failure. Replicated changes can be lost in a power failure, but then the record
- * of holding them is lost too, so they are fetched again.
  */
 import { existsSync } from "node:fs";
 import {
@@ -82,7 +77,9 @@ import { assertUsable } from "./tables/schema-rules.js";
 
 export class ReplicatedDatabase {
   readonly cluster: ClusterId;
+  /** The connection for users' SQL, with triggers that capture the changed rows. */
   readonly #sql: Database;
+  /** The connection for whole objects and replicated changes, without triggers. The two are never used at once. */
   readonly #plain: Database;
   readonly #context: DatabaseContext;
   readonly #newDbId: () => DbId;
@@ -136,10 +133,14 @@ export class ReplicatedDatabase {
     try {
       createEngineTables(sql);
       this.cluster = { name: options.cluster.name, generation: checkCluster(sql, options.cluster, options.path) };
+
+      // Choose the schema, and migrate the file to it. Data that does not fit the schema is kept as "unknown".
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
       const previousSchemaSql = readMeta(sql, "schema");
       const adoption = new Adoption(sql, unknownData);
       const schema = adoption.open(readSchemaFiles);
+
+      // Load this database's identity and the system tables.
       const db = adoptDbId(sql, options.node, options.newDbId);
       this.#newDbId = options.newDbId;
       const self = originId(options.node, db);
@@ -149,6 +150,8 @@ export class ReplicatedDatabase {
       this.orders = new WorkerOrders(plain);
       this.registrars = new Registrars(plain);
       this.moves = new MoveNotes(plain);
+
+      // Load the replication state. The fence rejects the writes that a restore has reverted.
       const sync = { isDurable: false };
       const origins = new Origins(sql);
       const fence = new GenerationFence(sql, origins);
@@ -165,6 +168,8 @@ export class ReplicatedDatabase {
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
       const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
       this.#context = context;
+
+      // Create the components that work on that shared state.
       this.#activeSchema = new ActiveSchema(context, adoption);
       this.schemas = new Schemas({ db: plain, author: options.node, adoption, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
@@ -288,7 +293,10 @@ export class ReplicatedDatabase {
     return this.#guard.read(() => this.#engine.snapshot.piece(after, bytesMax));
   }
 
-  /** Makes held versions survive a power loss. Call it before telling peers what is held. Throws like `commit`. */
+  /**
+   * Syncs replicated changes to disk. Until then, a power failure can lose them together with the record of holding
+   * them, so that they are fetched again. Call it before telling peers what is held. Throws like `commit`.
+   */
   makeDurable(): void {
     const { sync, plain } = this.#context;
     if (sync.isDurable) return;
@@ -398,14 +406,18 @@ export class ReplicatedDatabase {
   maintain(keysMax: number): boolean {
     this.#activeSchema.adoptIfPostponed();
     const { eraser, quarantineSweep, log, transactions } = this.#engine;
-    // Erasing dropped data has priority. Otherwise the tombstone collector takes turns with the log's sweep, because it
-    // keeps revisiting tombstones that must stay.
-    const dueSweepers = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
-    const sweeper = dueSweepers[this.#maintenanceCalls++ % dueSweepers.length];
+    // Erasing the data of dropped tables and columns has priority. Otherwise the tombstone collector takes turns with
+    // the log's cleanup, because the collector keeps revisiting tombstones that must stay.
+    const candidates = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
+    const taskInTurn = candidates[this.#maintenanceCalls++ % candidates.length];
     // The quarantine is always due under a flood of writes, so it runs beside the others, not in turn.
-    const sweepers = [sweeper, quarantineSweep.isDue ? quarantineSweep : undefined].filter((it) => it !== undefined);
-    if (sweepers.length === 0) return false;
-    this.#guard.write(() => transactions.run("NORMAL", () => sweepers.forEach((it) => it.sweep(keysMax))));
+    const isQuarantineDue = quarantineSweep.isDue;
+    if (taskInTurn === undefined && !isQuarantineDue) return false;
+    const runBatch = (): void => {
+      taskInTurn?.sweep(keysMax);
+      if (isQuarantineDue) quarantineSweep.sweep(keysMax);
+    };
+    this.#guard.write(() => transactions.run("NORMAL", runBatch));
     if (eraser.hasErasedTable) this.#activeSchema.rebuild();
     return true;
   }

@@ -1,13 +1,9 @@
 /**
  * Tells apart machines that have had the same id, so that a move never deletes a new machine as another's leftover.
  *
- * When `m1` moves from iad to fra at 10:00, each region writes a note: iad "gone to fra", and fra "here, from iad". All
- * notes about this machine, including those of later moves, have the time and the source of its first move:
- * `{ life: 10:00, origin: "iad" }`. Suppose that iad later has a row `m1` without a note. If the row was written at
- * 09:00, it is the old row, which a restore has brought back. If it was written at 11:00, it is another machine.
- *
- * A `MachineAt`, or "place", is what one region has for an id: at most one row and one note, each with its own app and
- * write time. A note expires a week after its move has finished.
+ * When `m1` moves from iad to fra, each region writes a note: iad "gone to fra", and fra "here, from iad". A note
+ * expires a week after its move has finished. A `MachineAt` is what one region has for an id: at most one `row` (with
+ * its `app` and `writtenMs`), and at most one `note` (with its `noteApp` and `notedMs`).
  */
 import { isSameLife, type MoveNote, type RegionNote, originOf } from "@patina/endpoints";
 import { isExpired, isUnfinished, type StoredNote, type MachineAt, visibleNote } from "./in-region.js";
@@ -44,6 +40,7 @@ export function visibleNoteAt(noted: NotedAt): MoveNote | undefined {
 
 /** Whether two notes are about the same machine. */
 export function isSameMachine(a: NotedAt, b: NotedAt): boolean {
+  // All notes about a machine repeat the time (`life`) and the source region (`origin`) of its first move.
   const bothNameFirstMove = a.note.life !== undefined && b.note.life !== undefined;
   if (bothNameFirstMove) return isSameLife(a.note, b.note) && a.note.origin === b.note.origin;
   // Notes of earlier releases lack `life`. They match if they are the two ends of one move, or have the same app.
@@ -54,7 +51,8 @@ export function isSameMachine(a: NotedAt, b: NotedAt): boolean {
 
 /** Whether the region's note is about the row that it has now. */
 export function hasNotedRow(place: MachineAt): boolean {
-  if (place.row === undefined || !isNoted(place) || !isSameApp(appOfNote(place), place.app)) return false;
+  if (place.row === undefined || !isNoted(place)) return false;
+  if (!isSameApp(appOfNote(place), place.app)) return false;
   // `gone` says that the machine has left this region. Once that note has expired, a new machine may reuse the id.
   const isIdReusable = place.note.state === "gone" && hasExpired(place);
   return !isIdReusable;
@@ -65,24 +63,29 @@ export function hasUnexpiredNotedRow(place: MachineAt): boolean {
   return isNoted(place) && hasNotedRow(place) && !hasExpired(place);
 }
 
-/** Whether the row in `place` is the machine that the note in `noted`, which may be another region, is about. */
-export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
-  if (place.row === undefined) return false;
-  // The row's own note is the best evidence. Once expired, it can still confirm a match, but cannot rule one out.
-  if (isNoted(place) && hasNotedRow(place)) {
-    if (isSameMachine(place, noted)) return true;
-    if (!hasExpired(place)) return false;
+/** Whether one region's row is the machine that a note, possibly in another region, is about. */
+export function isRowOf(rowRegion: MachineAt, noteRegion: NotedAt): boolean {
+  if (rowRegion.row === undefined) return false;
+  // If the row has a note of its own, compare the two notes.
+  if (isNoted(rowRegion) && hasNotedRow(rowRegion)) {
+    if (isSameMachine(rowRegion, noteRegion)) return true;
+    const isMismatchConclusive = !hasExpired(rowRegion);
+    if (isMismatchConclusive) return false;
   }
-  return isRowFromBeforeFirstMove(place, noted);
+  // A moved row always arrives together with a note, so only the machine's original row can lack one.
+  return isRowFromBeforeFirstMove(rowRegion, noteRegion);
 }
 
-/** A row always arrives together with a note, so only the machine's original row can lack one. */
-function isRowFromBeforeFirstMove(place: MachineAt, noted: NotedAt): boolean {
-  const isInFirstRegion = originOf(noted) === place.region;
+/**
+ * Suppose that `m1` first moved out of iad at 10:00, and iad now has a row `m1`. If that row was written at 09:00, it
+ * is the original, which a restore has brought back. If it was written at 11:00, it is another machine.
+ */
+function isRowFromBeforeFirstMove(rowRegion: MachineAt, noteRegion: NotedAt): boolean {
+  const isInFirstRegion = originOf(noteRegion) === rowRegion.region;
   // Notes of earlier releases have no `life`, so the time at which the note was written is used instead.
-  const firstMoveMs = noted.note.life ?? noted.notedMs ?? Infinity;
-  const rowWrittenMs = place.writtenMs ?? 0;
-  return isInFirstRegion && isSameApp(place.app, appOfNote(noted)) && rowWrittenMs <= firstMoveMs;
+  const firstMoveMs = noteRegion.note.life ?? noteRegion.notedMs ?? Infinity;
+  const rowWrittenMs = rowRegion.writtenMs ?? 0;
+  return isInFirstRegion && isSameApp(rowRegion.app, appOfNote(noteRegion)) && rowWrittenMs <= firstMoveMs;
 }
 
 /** Whether the region has an unfinished move of the machine that `noted` is about. */

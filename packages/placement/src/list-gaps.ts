@@ -5,8 +5,6 @@
  * - Is there a region that may have the app, but has never reported its machines? For example, the global index lists
  *   `shop` in `fra`, and `fra` does not respond.
  * - Has the client's own selection hidden machines, for example by a misspelt region or a strict `max_age`?
- *
- * `hasPartialMap` means that the agent's map of apps to regions is incomplete, so the app may run anywhere.
  */
 import type { Endpoint } from "@patina/endpoints";
 import { type Candidates, isListable } from "./candidates.js";
@@ -28,17 +26,22 @@ export function findUnreportedRegion(
   const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
   if (requestedRegions?.every(hasReported) === true) return "none";
 
-  // Only two kinds of region are waited for. If every region that cannot be ruled out counted, one broken region would
-  // make proxies in the whole fleet keep their drained machines.
-  const isAwaited = (name: string): boolean => {
+  // A report is expected only from the agent's own region, and from regions where the index lists the app. If every
+  // region counted, one broken region would make proxies in the whole fleet keep their drained machines.
+  const lacksExpectedReport = (name: string): boolean => {
     if (requestedRegions !== undefined && !requestedRegions.includes(name)) return false;
     const isKnownOnlyFromIndex = sourceOf(name) === "index";
     const isUnreportedOwnRegion = name === viewpoint.ownRegion && !hasReported(name);
     return isKnownOnlyFromIndex || isUnreportedOwnRegion;
   };
   const { missing: unansweredRegions, regions: regionsWithApp } = placement;
-  if (unansweredRegions.some(({ region }) => isAwaited(region))) return "known";
-  if (hasPartialMap === true) return regionsWithApp.some(({ region }) => isAwaited(region)) ? "known" : "possible";
+  if (unansweredRegions.some(({ region }) => lacksExpectedReport(region))) return "known";
+
+  // If the agent's map of apps to regions is incomplete, the app may run anywhere, so `none` is ruled out.
+  if (hasPartialMap === true) {
+    const knowsUnreportedRegion = regionsWithApp.some(({ region }) => lacksExpectedReport(region));
+    return knowsUnreportedRegion ? "known" : "possible";
+  }
 
   // A name in parentheses is a placeholder for regions whose names the agent does not know.
   const lacksUnnamedRegions = unansweredRegions.some(({ region }) => region.startsWith("("));

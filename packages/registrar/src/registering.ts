@@ -1,14 +1,7 @@
 /**
  * The entry points of `patina register`, which keeps a row in the `machines` table for each service on a worker (a host
- * that runs apps). `keepRegistered` starts up in this order:
- *
- * 1. Wait for the worker's agent, and open the chosen sources of services: Docker, files and Consul.
- * 2. Create the shared health checks, and one `Registrar` for each source. A registrar writes its source's rows, and
- *    renews a lease that tells the agent that those rows are current.
- * 3. Start tracking the worker's address, and with `--consul`, start serving Consul's API.
- * 4. Run the registrars. Each source wakes its registrar when its services change.
- *
- * `leave` implements `--leave`, which removes everything that was registered.
+ * that runs apps). The services come from up to three sources: Docker, files and Consul. `keepRegistered` runs one
+ * `Registrar` for each source, and `leave` implements `--leave`.
  */
 import { AppError } from "@patina/base";
 import { waitForAgent } from "./agent-wait.js";
@@ -21,26 +14,22 @@ import { openSources, type Sources, withCurrentHost, type Worker } from "./open-
 import { OwnRows } from "./own-rows.js";
 import { Registrar } from "./registrar.js";
 import type { StoredRows } from "./row-changes.js";
-import { forgetState } from "./state-file.js";
+import { forgetState, type StateLocation } from "./state-file.js";
 import { WorkerAddress } from "./worker-address.js";
 
 /** Runs until `stop`. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
-  const { client, stateDir, say } = worker;
+  const { client, stateDir, say } = worker; // `say` prints a line for the user.
   const { isOnlyPassing } = wanted;
   const address = new WorkerAddress(client, worker.self.host, worker.isHostFixed);
   const self = withCurrentHost(address, worker.self);
   const { node } = self;
-  const place = { dir: stateDir, worker: node };
   const opened = await waitForAgent(async () => openSources({ ...worker, self }, wanted, address), say, stop);
   if (opened === undefined) return;
   const { sources, consulServer, rowsAtStart } = opened;
 
-  const statesAtStart = new Map([...rowsAtStart].map(([name, rows]) => [name, statesByServiceId(rows)]));
-  // Maintenance mode that was set through the Consul API stays in effect, even if this run has no Consul source.
-  const keptMaintenance = sources.has("consul") ? undefined : new Registrations(place).listing().maintenance;
-  const reports = new TtlReports(place, say);
-  const health = new HealthChecks({ worker: address, earlier: statesAtStart, keptMaintenance, reports });
+  const health = createHealthChecks(opened, address, { dir: stateDir, worker: node }, say);
+  // A registrar writes its source's rows, and renews a lease that tells the agent that those rows are current.
   const registrars = [...sources].map(([name, source]) => {
     const rows = new OwnRows(client, node, name);
     const lease = new Lease(client, name);
@@ -56,6 +45,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       wakeAll();
     });
     await address.follow(stop);
+
     // Load the service files before serving the Consul API, because its first request may refer to one of their
     // services.
     const fileListing = await sources
@@ -66,19 +56,35 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
     // Consul API requests wait for their rows to be written, but not for Docker, which may be slow to list its
     // containers.
     const awaitedRegistrars = registrars.filter(({ name }) => name !== "docker");
-    const server = await consulServer?.serve(health, wakeAll, async () => {
+    const untilRowsWritten = async (): Promise<void> => {
       await Promise.all(awaitedRegistrars.map(async ({ registrar }) => registrar.untilListed()));
-    });
+    };
+    const server = await consulServer?.serve(health, wakeAll, untilRowsWritten);
+
     say(`registering for ${node} in ${self.datacenter}, at ${address.host}. The rows stay when this command ends.`);
-    await Promise.all(
-      registrars.flatMap(({ source, registrar }) => [
-        registrar.run(stop),
-        source.watch?.(registrar.wake, stop) ?? Promise.resolve(),
-      ]),
-    ).finally(() => void server?.close());
+    // Each source wakes its registrar when its services change.
+    const runningTasks = registrars.flatMap(({ source, registrar }) => [
+      registrar.run(stop),
+      source.watch?.(registrar.wake, stop) ?? Promise.resolve(),
+    ]);
+    await Promise.all(runningTasks).finally(() => void server?.close());
   } finally {
     health.stop();
   }
+}
+
+/** Creates the health checks that all sources share, from the rows and the state files that the last run left. */
+function createHealthChecks(
+  { sources, rowsAtStart }: Awaited<ReturnType<typeof openSources>>,
+  address: WorkerAddress,
+  stateFiles: StateLocation,
+  say: Worker["say"],
+): HealthChecks {
+  const statesAtStart = new Map([...rowsAtStart].map(([name, rows]) => [name, statesByServiceId(rows)]));
+  // Maintenance mode that was set through the Consul API stays in effect, even if this run has no Consul source.
+  const keptMaintenance = sources.has("consul") ? undefined : new Registrations(stateFiles).listing().maintenance;
+  const reports = new TtlReports(stateFiles, say);
+  return new HealthChecks({ worker: address, earlier: statesAtStart, keptMaintenance, reports });
 }
 
 function statesByServiceId(rows: StoredRows): Map<string, string> {

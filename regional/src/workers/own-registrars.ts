@@ -19,10 +19,10 @@ import {
   RegistrarLeases,
   type RegistrarReport,
   type RegistrarState,
-  UnwrittenLapses,
 } from "@patina/endpoints";
 import { bootId } from "@patina/system";
 import type { HostAgent } from "../machines/host-agent.js";
+import { ExpiryExchange } from "./expiry-exchange.js";
 import { SchedulerLeases } from "./scheduler-leases.js";
 import { writeRows } from "./write-rows.js";
 
@@ -32,8 +32,9 @@ const CLUSTERS_MAX = 256;
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
   readonly #workerLeases: RegistrarLeases;
-  readonly #schedulerLeases: SchedulerLeases;
-  readonly #unwrittenExpiries = new UnwrittenLapses();
+  /** The extra rules for those worker leases that belong to schedulers, such as the limit on their number. */
+  readonly #schedulerRules: SchedulerLeases;
+  readonly #expiryExchange: ExpiryExchange;
   readonly #kubernetesLeases: ClusterLeases;
   /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
   readonly #holders: Holders;
@@ -42,8 +43,9 @@ export class OwnRegistrars {
   constructor(daemon: HostAgent, holders: Holders) {
     this.#daemon = daemon;
     this.#holders = holders;
+    this.#expiryExchange = new ExpiryExchange(daemon);
     this.#workerLeases = new RegistrarLeases(bootId() ?? "", this.#storedWorkerLeases());
-    this.#schedulerLeases = new SchedulerLeases(daemon, this.#workerLeases);
+    this.#schedulerRules = new SchedulerLeases(daemon, this.#workerLeases);
     this.#kubernetesLeases = new ClusterLeases(daemon.database.owners.self.worker);
   }
 
@@ -53,27 +55,26 @@ export class OwnRegistrars {
     return this.#enqueueRows(() => this.#renewKubernetesLease(source, report));
   }
 
-  /**
-   * Renews one of this worker's leases. It writes only that lease, so that another lease's pending write cannot make
-   * the renewal fail.
-   */
   async #renewWorkerLease(source: string, report: RegistrarReport): Promise<void> {
-    const { registrars, owners } = this.#daemon.database;
-    // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write. Only a
-    // scheduler's new lease has to wait for its turn, because the number of those leases is limited.
-    if (!this.#schedulerLeases.isNew(source)) this.#workerLeases.renew(source, report);
+    // Renew in memory at once, so that this lease does not expire while it is queued behind another's slow write.
+    const needsLimitCheckFirst = this.#schedulerRules.isNew(source);
+    if (!needsLimitCheckFirst) this.#workerLeases.renew(source, report);
     return this.#enqueue(async () => {
-      const isNewSchedulerLease = this.#schedulerLeases.isNew(source);
-      if (isNewSchedulerLease) await this.#schedulerLeases.makeRoom();
-      // This creates a scheduler's new lease. Any other lease is merely renewed once more.
-      this.#workerLeases.renew(source, report);
-      const due = this.#workerLeases.due(this.#storedWorkerLeases()).filter((state) => state.source === source);
-      const writes = due.map((state) => registrars.writing(owners.self.worker, state));
-      await writeRows(this.#daemon, writes).catch((thrown: unknown) => {
+      const isNewSchedulerLease = this.#schedulerRules.isNew(source); // This may have changed during the wait.
+      if (isNewSchedulerLease) await this.#schedulerRules.makeRoom();
+      this.#workerLeases.renew(source, report); // Renewing twice does no harm.
+      await writeRows(this.#daemon, this.#dueWritesOfLease(source)).catch((thrown: unknown) => {
         if (isNewSchedulerLease) this.#workerLeases.forget(source);
         throw thrown;
       });
     });
+  }
+
+  /** A renewal writes only its own lease, so that another lease's pending write cannot make it fail. */
+  #dueWritesOfLease(source: string): RowWrite[] {
+    const { registrars, owners } = this.#daemon.database;
+    const due = this.#workerLeases.due(this.#storedWorkerLeases()).filter((state) => state.source === source);
+    return due.map((state) => registrars.writing(owners.self.worker, state));
   }
 
   #renewKubernetesLease(source: string, report: RegistrarReport): RowWrite[] {
@@ -92,7 +93,7 @@ export class OwnRegistrars {
    */
   async forget(source: string, isForced = false): Promise<void> {
     const { registrars, owners } = this.#daemon.database;
-    if (isSchedulerLease(source)) return this.#enqueue(async () => this.#schedulerLeases.release(source, { isForced }));
+    if (isSchedulerLease(source)) return this.#enqueue(async () => this.#schedulerRules.release(source, { isForced }));
     this.#workerLeases.forget(source);
     if (!isKubernetesLease(source)) return this.#enqueueRows(() => [registrars.forgetting(owners.self.worker, source)]);
     // A whole cluster's rows include those of its namespaces, so release the namespaces' leases too.
@@ -111,7 +112,7 @@ export class OwnRegistrars {
     this.#workerLeases.tick(database.refusesWrites);
     this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
     if (!database.refusesWrites) this.#writeDue();
-    return this.#exchangeUnwrittenExpiries();
+    return this.#expiryExchange.exchange(this.#workerLeases.unwritten(this.#storedWorkerLeases()));
   }
 
   #writeDue(): void {
@@ -135,23 +136,6 @@ export class OwnRegistrars {
       ...this.#workerLeases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
       ...kubernetesStates.map((state) => registrars.writing(NO_WORKER, state)),
     ];
-  }
-
-  /**
-   * An agent that cannot write an expiry, for example on a full disk, reports it to its peers in a bit mask. This
-   * publishes this agent's mask in `lapses.own`, and reads the peers' masks. `#unwrittenExpiries` then decides which
-   * count. None does if most running nodes report one, because the whole region would lose its healthy machines.
-   */
-  #exchangeUnwrittenExpiries(): ReadonlyMap<string, readonly string[]> {
-    const { lapses, nodeId } = this.#daemon;
-    const ownReport = this.#workerLeases.unwritten(this.#storedWorkerLeases());
-    lapses.own = ownReport;
-    const { heard: peerMasks, asked: askedPeers } = lapses;
-    const masksByNode = new Map(peerMasks);
-    const hasUnwrittenExpiries = ownReport.leases !== 0;
-    if (hasUnwrittenExpiries) masksByNode.set(nodeId, ownReport.leases);
-    const runningNodes = new Set([...askedPeers, nodeId]);
-    return this.#unwrittenExpiries.tick(masksByNode, runningNodes);
   }
 
   #storedWorkerLeases(): RegistrarState[] {

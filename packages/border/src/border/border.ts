@@ -1,17 +1,9 @@
 /**
- * Publishes a region's list of apps (the "summary") to the routers' global index. Every regional agent runs a `Border`,
- * but only one publishes. The class does no I/O: its driver calls `handle`, performs the returned effects, and reports
- * their results as further inputs. The main timers are:
+ * Publishes a region's list of apps (the "summary") to the routers' global index. For example, when `shop` starts its
+ * first machine, the app is "touched". Shortly afterwards its rows are examined, and an index row is sent to a router.
  *
- * - `role`: `Election` decides whether this agent publishes. The first live agent in hash order does, and another
- *   stands in if that agent's heartbeats stop. An elected agent examines all apps before it starts.
- * - `look`: `SummaryKeeper` examines the "touched" apps, whose rows have changed. If `shop` has started its first
- *   machine, for example, a row for `shop` goes into the `Outbox`, which sends it to a router.
- * - `heartbeat`: the publisher tells a router that the region is alive, and where its agents are.
- * - `audit`: `Auditor` compares the index with the summary, and repairs the differences.
- *
- * The next few agents in the order also keep a summary, so that they can take over at once. On the remaining agents,
- * `#keeper.state` is undefined.
+ * Every regional agent runs a `Border`, but only one publishes. The class does no I/O: its driver calls `handle`,
+ * performs the returned effects, and reports their results as further inputs.
  */
 import { isUpFor, type Now, unreachable, usableApi } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -39,12 +31,17 @@ export class Border {
   readonly #view: RegionView;
   readonly #config: BorderConfig;
   #hasRouters: boolean;
+  /** Sends index rows, and chooses the router for each request. */
   readonly #outbox: Outbox;
+  /** Notices when the publisher's heartbeats stop reaching the routers, so that another agent can stand in. */
   readonly #failover: PublisherFailover;
   readonly #rounds: AuditRounds;
   readonly #effects = new EffectQueue();
+  /** Elects the first live agent in hash order, or its stand-in. */
   readonly #election: Election;
+  /** Examines touched apps when the `look` timer fires. Its `state` is undefined if this agent keeps no summary. */
   readonly #keeper: SummaryKeeper;
+  /** Regularly compares the index with the summary, and repairs the differences. */
   readonly #auditor: Auditor;
   #isPublishing = false;
   /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
@@ -177,18 +174,12 @@ export class Border {
     if ("atMs" in timer && !this.#effects.acceptTimer(timer.kind, timer.atMs)) return;
     switch (timer.kind) {
       case "look":
-        this.#keeper.reviewDefinition(now);
+        this.#keeper.reviewDefinition(now); // Touches all apps if the schema's definition of an app has changed.
         return this.#examineApps(now);
       case "role":
         return this.#reviewRole(now);
       case "heartbeat":
-        // Check the role again, because an agent can stop counting as synced without any event.
-        this.#reviewRole(now);
-        if (!this.#isPublishing) return;
-        // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
-        if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#requestLastHeartbeat();
-        else this.#sendHeartbeat();
-        return this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
+        return this.#onHeartbeatDue(now);
       case "audit":
         return this.#auditor.audit(now);
       case "retry":
@@ -198,7 +189,18 @@ export class Border {
     }
   }
 
-  /** Examines some of the touched apps. */
+  /** A heartbeat tells a router that the region is alive, and where its agents are. */
+  #onHeartbeatDue(now: Now): void {
+    // Check the role again, because an agent can stop counting as synced without any event.
+    this.#reviewRole(now);
+    if (!this.#isPublishing) return;
+    // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
+    if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#requestLastHeartbeat();
+    else this.#sendHeartbeat();
+    this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
+  }
+
+  /** Examines some of the touched apps. After the last one, a newly elected agent can start publishing. */
   #examineApps(now: Now): void {
     if (!this.keepsSummary) return;
     this.#keeper.examineSomeApps(now);
@@ -206,19 +208,17 @@ export class Border {
     if (this.#isCatchingUp) this.#reviewRole(now);
   }
 
-  /**
-   * Decides whether this agent publishes. The first live agent does so only once it has synced with its peers,
-   * because with incomplete data it would withdraw apps that exist. An agent that takes over must also have examined
-   * all apps first.
-   */
+  /** Decides whether this agent publishes, and whether it keeps a summary. */
   #reviewRole(now: Now): void {
     this.#roleReviewedMs = now.monotonicMs;
     const { hasSynced } = this.#view;
     const schemaDefinesApps = this.#view.definition !== undefined;
+    // An agent that has not synced with its peers has incomplete data, and would withdraw apps that exist.
     const isEligible = hasSynced && schemaDefinesApps;
     if (!isEligible) this.#failover.reset();
     const isElected = isEligible && this.#runElection(now);
 
+    // The next few agents in the election's order keep a summary too, so that they can take over at once.
     const mayHaveToStandIn = this.#failover.isAlarmed;
     const needsSummary = isElected || mayHaveToStandIn || this.#election.isAmongFirst();
     this.#keeper.keepSummary(needsSummary, now);

@@ -1,12 +1,9 @@
 /**
  * Decides between the local state of a row and the state that a peer has sent. The greater timestamp wins, so every
- * member keeps the same state, whatever the order of arrival. This file also detects when the losing write must be
- * reported, so that its worker learns that the row has another owner.
+ * member keeps the same state, whatever the order of arrival. A timestamp begins with the row's epoch, which rises with
+ * each change of the worker that owns the row, so a new owner's writes always win.
  *
- * A timestamp begins with the row's epoch, which rises with each change of owner, so a new owner's writes always win.
- * Suppose that worker A writes its row at times 10 and 20, and that worker B claims the row after seeing only the first
- * write. B records 10 as the hand-over timestamp (`cut`). A's write at 20 has lost to an owner who never saw it, and is
- * reported as _fenced_. If worker C claims the row in the same epoch as B, the row is reported as _contested_.
+ * This file also detects the conflicts that must be reported, so that a worker learns that its row has another owner.
  */
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -26,11 +23,13 @@ export interface Self {
   readonly worker: string;
 }
 
-/** Two states that cannot come from a single owner. The losing write was fenced, the row is contested, or both. */
+/** Two states that cannot come from a single owner. One or both of the flags are set. */
 export interface StateConflict {
   readonly winner: RowState;
   readonly loser: RowState;
+  /** The losing write was overruled by another owner, who had not seen it. */
   readonly isFenced: boolean;
+  /** Two workers have claimed the row in the same epoch. */
   readonly isContested: boolean;
 }
 
@@ -61,9 +60,7 @@ function areCompetingClaims(a: RowState, b: RowState): boolean {
  */
 function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   const ownerChanges = winner.stamp.epoch - loser.stamp.epoch;
-  if (ownerChanges === 0) {
-    return isWrittenHere(loser, self) && (winner.owner !== loser.owner || hasSameWorkerName(winner, self));
-  }
+  if (ownerChanges === 0) return isWrittenHere(loser, self) && isFromRival(winner, loser, self);
 
   const lastSeenByNewOwner = winner.cut;
   // A client may also raise the epoch by giving an explicit timestamp. No owner has then lost the row.
@@ -76,25 +73,27 @@ function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   return isWrittenHere(loser, self) && !gaveRowAway;
 }
 
+/** Whether our write has lost to a rival in the same epoch, rather than to a later write of our own. */
+function isFromRival(winner: RowState, ourWrite: RowState, self: Self): boolean {
+  if (winner.owner !== ourWrite.owner) return true;
+  // Another node can also write under our worker's name. Either two agents share the name, or the previous owner has
+  // just handed the row over to us.
+  return winner.owner === self.worker && !isWrittenHere(winner, self);
+}
+
 /** `lastSeen` is the latest write of the loser's epoch that the next owner knew of. */
 function wasMissedByNextOwner(loser: RowState, lastSeen: HandoverStamp, self: Self): boolean {
+  // A writes at times 10 and 20, and B claims the row after seeing only the first write. The write at 20 is fenced.
   const isAfterLastSeen = compareStamps(loser.stamp, { ...lastSeen, epoch: loser.stamp.epoch }) > 0;
   if (isAfterLastSeen) return true;
 
   // An earlier write can be fenced too. We write as the owner at time 10, a rival in the same epoch writes at 15, and
   // the next owner takes over the rival's state. Our write had already lost to the rival, and must still be reported.
   const wroteAsOwner = isWrittenHere(loser, self) && loser.owner === self.worker;
-  return wroteAsOwner && originNode(lastSeen.origin) !== self.node;
+  const wasTakenOverFromRival = originNode(lastSeen.origin) !== self.node;
+  return wroteAsOwner && wasTakenOverFromRival;
 }
 
 function isWrittenHere({ stamp }: RowState, self: Self): boolean {
   return originNode(stamp.origin) === self.node;
-}
-
-/**
- * Whether another node wrote this state under our worker's name. Either two agents share the name, or the previous
- * owner has just handed the row over to us.
- */
-function hasSameWorkerName({ stamp, owner }: RowState, { node, worker }: Self): boolean {
-  return owner === worker && originNode(stamp.origin) !== node;
 }

@@ -3,15 +3,10 @@
  * known in advance, so no triggers are needed to find the affected rows. Each row is read once and compared with the
  * object. Only rows that change are passed on to `LocalWriter`, which stores and replicates them.
  *
- * For each row, the steps are:
- * 1. Check the write's condition, such as "only if the row does not exist".
- * 2. If the client gave an explicit timestamp (`stamp`), skip the write if the row is newer. For example, a region
- *    publishes its apps to the global index with its own timestamps, so that a delayed update cannot undo a later one.
- * 3. Compute the row's new values and their encoded form (`state`), and skip the write if they are the same as before.
- * 4. Yield a pending row, whose `todo` says what `LocalWriter` must still do in the table: insert, update or delete the
- *    row, or only set its timestamp ("stamp").
+ * A write may bring an explicit timestamp. For example, a region publishes its apps to the global index with its own
+ * timestamps, so that a delayed update cannot undo a later one.
  */
-import { type HlcClock, must, type RowWrite, type SqlValue } from "@patina/base";
+import { type Hlc, type HlcClock, must, type RowWrite, type SqlValue } from "@patina/base";
 import { isStoredAsIs } from "../tables/affinity.js";
 import type { Table } from "../tables/layout.js";
 import { checkCondition, tagAt } from "./object.js";
@@ -24,8 +19,13 @@ import { notUnicode } from "../rows/unicode.js";
 import { isRepair, losesTo } from "./explicit-stamps.js";
 import { type Target, targetOf, targetsOf, valueIn } from "./object-targets.js";
 
-/** The new state of a row. */
+/**
+ * A row's new values, and their encoded form (`state`). `todo` says what `LocalWriter` must still do in the table:
+ * insert, update or delete the row, or only set its timestamp ("stamp").
+ */
 type NewState = Pick<PendingRow, "state" | "values" | "unknownColumns" | "todo">;
+
+const NO_EXPLICIT_TIME = { hlc: undefined, hasLaterStamp: false } as const;
 
 export class ObjectWrites {
   readonly #clock: HlcClock;
@@ -65,29 +65,25 @@ export class ObjectWrites {
     if (allWrites !== undefined || condition !== undefined) this.#checkConditions(allWrites ?? [write], current);
 
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
+    // A row that does not fit the schema is "unknown", and is kept outside its table.
     const unknownRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
-    // A row that does not fit the schema is "unknown", and is kept outside its table. `before` is the timestamp of the
-    // existing row in either place. If the row was deleted, `lastStamp` is the timestamp of that deletion.
-    const before = current?.clock ?? unknownRow?.clock;
-    const lastStamp = before ?? tombstone;
-    if (lastStamp !== undefined && losesTo(write, lastStamp)) return undefined;
+    const existingRowStamp = current?.clock ?? unknownRow?.clock;
+    const lastChangeStamp = existingRowStamp ?? tombstone;
+    const isOutdatedWrite = lastChangeStamp !== undefined && losesTo(write, lastChangeStamp);
+    if (isOutdatedWrite) return undefined;
 
-    // A client can correct a row by sending other values under the row's present timestamp. One extra tick makes the
-    // correction win on every replica.
-    const repeatsLastStamp = explicitStamp !== undefined && isRepair(write, lastStamp);
-    const hasLaterStamp = explicitStamp !== undefined && !repeatsLastStamp;
-    const hlc = repeatsLastStamp ? explicitStamp.hlc + 1n : explicitStamp?.hlc;
+    const { hlc, hasLaterStamp } = explicitTimeOf(write, lastChangeStamp);
     // A later write without an explicit timestamp must still win against this one.
     if (hlc !== undefined) this.#clock.observe(hlc);
 
     // Deleting a missing row does nothing, unless the write has a new explicit timestamp. It then leaves a tombstone,
     // so that older writes which arrive later lose.
-    const deletesMissingRow = deleted === true && before === undefined;
+    const deletesMissingRow = deleted === true && existingRowStamp === undefined;
     if (deletesMissingRow && !hasLaterStamp) return undefined;
     // The row takes a later explicit timestamp even if its values stay the same, so that delayed older writes lose.
     const needsNewTimestamp = hasLaterStamp || (current !== undefined && this.#needsStamp(rows, key, current));
     const newState =
-      deleted === true ? deletionOf(current) : this.#stageValues(target, current, before, needsNewTimestamp);
+      deleted === true ? deletionOf(current) : this.#stageValues(target, current, existingRowStamp, needsNewTimestamp);
     if (newState === undefined) return undefined;
 
     const { state, values, unknownColumns, todo } = newState;
@@ -95,13 +91,13 @@ export class ObjectWrites {
       rows,
       key,
       keyBytes,
-      before,
+      before: existingRowStamp,
       state,
       values,
       unknownColumns,
       todo,
       hlc,
-      epoch: explicitStamp?.epoch ?? lastStamp?.epoch ?? 0, // The part of a timestamp that counts changes of owner.
+      epoch: explicitStamp?.epoch ?? lastChangeStamp?.epoch ?? 0, // The epoch counts the row's changes of owner.
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
@@ -152,6 +148,18 @@ export class ObjectWrites {
     const isSame = before !== undefined && isUnchanged(this.#origins, rows.table, keyBytes, before, state);
     return isSame && !needsNewTimestamp ? undefined : { state, values, unknownColumns, todo: "stamp" };
   }
+}
+
+/** The time at which to store a write that has an explicit timestamp, and whether that is later than the row's. */
+function explicitTimeOf(
+  write: RowWrite,
+  lastChangeStamp: { readonly epoch: number; readonly hlc: Hlc } | undefined,
+): { readonly hlc: Hlc | undefined; readonly hasLaterStamp: boolean } {
+  if (write.stamp === undefined) return NO_EXPLICIT_TIME;
+  // A client can correct a row by sending other values under the row's present timestamp. One extra tick makes the
+  // correction win on every replica.
+  if (isRepair(write, lastChangeStamp)) return { hlc: write.stamp.hlc + 1n, hasLaterStamp: false };
+  return { hlc: write.stamp.hlc, hasLaterStamp: true };
 }
 
 /** The new state for values that SQLite stores as they are. They can be compared without writing anything yet. */

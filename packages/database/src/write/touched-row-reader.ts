@@ -5,8 +5,6 @@
  * The SQL has already overwritten the old values. What remains is the row's old clock (its timestamp and hash), and
  * what triggers saved in a `TouchedRow` while the SQL ran. If the new values give the old hash, the row is unchanged.
  * Otherwise it becomes a pending row, which `LocalWriter` gives a new timestamp and replicates.
- *
- * Data that does not fit this member's schema is called unknown, and is stored outside the table.
  */
 import { must } from "@patina/base";
 import type { Origins } from "../log/origins.js";
@@ -37,25 +35,25 @@ export class TouchedRowReader {
     const { table, key, keyBytes } = touched;
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const row = writeBackHiddenColumns(rows, touched, rows.read(key, keyBytes));
-    // A row that looks new may replace one that a peer sent, and that was kept outside the table as unknown.
-    const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
-    const before = previousClock(touched, row) ?? unknownRow?.clock;
-    const existed = before !== undefined;
-    const app = previousApp(rows, touched, row);
-    const owner = previousOwner(rows, touched, row, unknownRow);
-    // The row was created and deleted again within the transaction.
-    if (row === undefined && !existed) return undefined;
+    const isDeleted = row === undefined;
 
-    // A deleted row has no state (encoded values).
-    let state: Uint8Array | undefined;
-    const unknownColumns = row === undefined ? [] : unknownColumnsLeft(rows.table, row.values, row.unknownColumns);
-    if (row !== undefined) {
+    // Find out what was there before the SQL. A row that looks new may replace a peer's row that did not fit this
+    // member's schema. Such data is called unknown, and is stored outside the table.
+    const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
+    const oldClock = previousClock(touched, row) ?? unknownRow?.clock;
+    const existed = oldClock !== undefined;
+    const oldApp = previousApp(rows, touched, row);
+    const oldOwner = previousOwner(rows, touched, row, unknownRow);
+    if (isDeleted && !existed) return undefined; // The transaction created the row, and deleted it again.
+
+    let encodedValues: Uint8Array | undefined;
+    const unknownColumns = isDeleted ? [] : unknownColumnsLeft(rows.table, row.values, row.unknownColumns);
+    if (!isDeleted) {
       rows.assertText(key, row.values);
-      state = encodeState(rows.table, row.values, unknownColumns);
-      const hasSameValues = existed && isUnchanged(this.#origins, table, keyBytes, before, state);
-      if (hasSameValues && !this.#needsStamp(rows, key, { values: row.values, clock: before })) {
-        // Restore the old clock if a REPLACE cleared it, or if the row came from another key.
-        if (row.clock?.hash !== before.hash) rows.stamp(key, before);
+      encodedValues = encodeState(rows.table, row.values, unknownColumns);
+      const hasSameValues = existed && isUnchanged(this.#origins, table, keyBytes, oldClock, encodedValues);
+      if (hasSameValues && !this.#needsStamp(rows, key, { values: row.values, clock: oldClock })) {
+        writeBackClock(rows, touched, row, oldClock);
         return undefined;
       }
     }
@@ -65,16 +63,16 @@ export class TouchedRowReader {
       rows,
       key,
       keyBytes,
-      before,
-      state,
+      before: oldClock,
+      state: encodedValues,
       values: row?.values,
       unknownColumns,
       todo: "stamp", // The SQL has already written the values, so only the timestamp is left to set.
       hlc: undefined,
-      epoch: before?.epoch ?? tombstone?.epoch ?? 0,
+      epoch: oldClock?.epoch ?? tombstone?.epoch ?? 0,
       hasTombstone: tombstone !== undefined,
-      appBefore: existed ? app : undefined,
-      ownerBefore: existed ? owner : undefined,
+      appBefore: existed ? oldApp : undefined,
+      ownerBefore: existed ? oldOwner : undefined,
     };
   }
 }
@@ -98,6 +96,11 @@ function writeBackHiddenColumns(
   const changed = changedColumns(row.values.slice(0, values.length), values);
   if (changed.length > 0) rows.update(key, changed, values, row.clock ?? UNSTAMPED);
   return { ...row, values };
+}
+
+/** Gives an unchanged row its old clock again, if a REPLACE cleared it, or if the row came from another key. */
+function writeBackClock(rows: TableRows, { key }: TouchedRow, row: StoredRow, oldClock: HashedClock): void {
+  if (row.clock?.hash !== oldClock.hash) rows.stamp(key, oldClock);
 }
 
 /** The triggers saved the clock of a deleted row. An updated row still carries it, unless it came from another key. */

@@ -1,16 +1,8 @@
 /**
- * Keeps the journal up to date, which is the agent's local SQLite file of machine changes (`history.db`). The history
- * routes read the journal through `ask`. Changed rows are queued, and recorded in small steps that do not hold up the
- * agent. Each step does the following:
- *
- * 1. Open the journal if it is closed. If changes may have been missed, start a scan that compares all rows with it.
- * 2. Copy a batch of queued or scanned rows into the journal's open transaction.
- * 3. If a save is due, delete old changes ("prune") and commit. If SQLite's write-ahead log has grown long, another
- *    thread then "restarts" it, by moving its pages into the main file. Steps pause meanwhile.
- * 4. Schedule the next step: soon if work is left, and otherwise for the next save.
- *
- * For example, when a machine stops, its row is copied 50 ms later, and saved within a second. If a step fails, the
- * recorder closes the journal, deletes the file if it is damaged, and retries. The agent keeps running.
+ * Keeps the journal up to date, which is the agent's local SQLite file of machine changes (`history.db`). Changed rows
+ * are queued, and recorded in small steps that do not hold up the agent. For example, when a machine stops, its row is
+ * copied to the journal 50 ms later, and saved (committed) within a second. If a step fails, the recorder retries, and
+ * the agent keeps running. The history routes read the journal through `ask`.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +30,7 @@ const SAVE_EVERY_MS = { changed: 1000, unchanged: 5000 };
 const RETRY_AFTER_MS = 30_000;
 /** How many queued rows are recorded in one go before a read or a shutdown. */
 const ROWS_AT_ONCE = 500;
-/** How long a read waits for a restart of the write-ahead log that is holding up queued changes. */
+/** How long a read waits for a checkpoint of SQLite's write-ahead log that is holding up queued changes. */
 const LOG_WAIT_MS = 2000;
 /** How long `patina status` reports a replaced file. */
 const DAMAGE_SHOWN_MS = 3_600_000;
@@ -49,19 +41,19 @@ export class Recorder {
   readonly #daemon: Daemon;
   readonly #options: RecorderOptions;
   readonly #path: string;
-  /** Holds the queue of changed rows and the scan. */
+  /** Queues the changed rows. If it may have missed changes, as when its queue overflows, it scans all rows instead. */
   readonly #copier: RowCopier;
   readonly #timer = new StepTimer(() => this.#step("routine"));
   /** Undefined while the file is closed, as it is after a failure. The next step opens it again. */
   #journal: HistoryJournal | undefined;
   #savedMs = NEVER_SAVED;
   /** True while old changes remain to be deleted. Each step then saves, which deletes another batch. */
-  #isPruning = false;
+  #hasMoreToPrune = false;
   /** Why the journal last failed, worded to follow "this agent's history". A successful step clears it. */
   #failure: string | undefined;
   #isClosing = false;
-  /** Set while another thread is restarting the write-ahead log. A write would then block inside SQLite. */
-  #restartingLog: Promise<void> | undefined;
+  /** Set while another thread is checkpointing the write-ahead log. Steps pause, because a write would block. */
+  #walCheckpoint: Promise<void> | undefined;
   /** The last replacement of a damaged file, for the finding `damaged-history`. */
   #damage: { readonly text: string; readonly atMs: number } | undefined;
 
@@ -83,17 +75,16 @@ export class Recorder {
    * are then missing from the result.
    */
   readonly ask: AskJournal = async (question) => {
-    // Queued changes cannot be recorded during a restart of the log, so wait a limited time for it to finish.
-    const blockingRestart = this.#copier.queuedCount > 0 ? this.#restartingLog : undefined;
-    const wasBlocked = blockingRestart !== undefined;
-    if (wasBlocked) {
-      await Promise.race([blockingRestart, delay(LOG_WAIT_MS, undefined, { ref: false })]);
-      const isStillRestarting = this.#restartingLog === blockingRestart;
-      if (isStillRestarting) throw notReady("is waiting for the disk");
+    const checkpoint = this.#walCheckpoint;
+    const areChangesHeldUp = checkpoint !== undefined && this.#copier.queuedCount > 0;
+    if (areChangesHeldUp) {
+      await Promise.race([checkpoint, delay(LOG_WAIT_MS, undefined, { ref: false })]);
+      const hasTimedOut = this.#walCheckpoint === checkpoint;
+      if (hasTimedOut) throw notReady("is waiting for the disk");
+      this.#flushBeforeRead();
+    } else if (this.#journal?.hasUnsaved === true) {
+      this.#flushBeforeRead();
     }
-    const needsSave = wasBlocked || this.#journal?.hasUnsaved === true;
-    const mayFlush = !this.#copier.isScanning && !this.#isClosing;
-    if (needsSave && mayFlush) this.#step("flush");
     return this.askAtOnce(question);
   };
 
@@ -120,30 +111,37 @@ export class Recorder {
 
   async close(): Promise<void> {
     this.#isClosing = true;
-    await this.#restartingLog;
+    await this.#walCheckpoint;
     if (this.#journal !== undefined) this.#step("flush");
     this.#timer.cancel();
     this.#closeJournal();
+  }
+
+  #flushBeforeRead(): void {
+    // During a scan, the read is rejected anyway, and `close` does its own flush.
+    if (this.#copier.isScanning || this.#isClosing) return;
+    this.#step("flush");
   }
 
   #onChanged(rows: readonly ChangedRow[]): void {
     // In both cases, a later scan will find these changes.
     if (this.#journal === undefined || this.#copier.hasOverflowed) return;
     this.#copier.enqueue(this.#journal, rows);
-    this.#timer.wakeAfter(GATHER_MS);
+    this.#timer.wakeAfter(GATHER_MS); // This reschedules the next step only if the recorder is idle.
   }
 
   /** A `flush`, which precedes a read or a shutdown, copies a larger batch than a `routine` step, and always saves. */
   #step(kind: "routine" | "flush"): void {
-    if (this.#restartingLog !== undefined) return this.#timer.runAfter(GATHER_MS);
+    if (this.#walCheckpoint !== undefined) return this.#timer.runAfter(GATHER_MS);
     try {
       const beganMs = monotonicMs();
       const journal = this.#prepareJournal();
       this.#copier.copyBatch(journal, kind === "flush" ? ROWS_AT_ONCE : ROWS_PER_STEP);
-      const mustSave = kind === "flush" || this.#isPruning;
+      const mustSave = kind === "flush" || this.#hasMoreToPrune;
       if (mustSave || this.#msUntilSaving(journal) <= 0) this.#save(journal);
       this.#failure = undefined;
-      const hasWorkLeft = this.#isPruning || this.#copier.hasRowsLeft;
+      // Continue once the agent's other work has had its turn, or else sleep until the next save is due.
+      const hasWorkLeft = this.#hasMoreToPrune || this.#copier.hasRowsLeft;
       if (hasWorkLeft) this.#timer.runAfterYield(monotonicMs() - beganMs);
       else this.#timer.idleFor(this.#msUntilSaving(journal));
     } catch (thrown) {
@@ -169,20 +167,20 @@ export class Recorder {
   }
 
   #save(journal: HistoryJournal): void {
-    this.#isPruning = journal.prune(nowMs(), this.#options.keepMs, this.#options.changesMax);
+    this.#hasMoreToPrune = journal.prune(nowMs(), this.#options.keepMs, this.#options.changesMax);
     // The fingerprint changes whenever any machine row does. If it still matches at the next start, the scan is
     // skipped, so save it only if every row has been copied.
     journal.save(nowMs(), this.#copier.hasRowsLeft ? undefined : this.#copier.replicaFingerprint());
     this.#savedMs = monotonicMs();
-    if (journal.hasLongLog && !this.#isClosing) this.#restartLog();
+    if (journal.hasLongLog && !this.#isClosing) this.#startWalCheckpoint();
   }
 
   /** Has another thread checkpoint and restart the write-ahead log. After a failure, the next save tries again. */
-  #restartLog(): void {
-    this.#restartingLog = this.#daemon
+  #startWalCheckpoint(): void {
+    this.#walCheckpoint = this.#daemon
       .restartLogOf(this.#path)
       .catch((err: unknown) => this.#daemon.log.warn({ err }, "cannot flush the write-ahead log of history.db yet"))
-      .finally(() => (this.#restartingLog = undefined));
+      .finally(() => (this.#walCheckpoint = undefined));
   }
 
   /** Closes the journal, deletes it if it is damaged, and schedules a retry. Only the first retry follows quickly. */

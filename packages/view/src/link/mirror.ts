@@ -1,15 +1,11 @@
 /**
- * A link's cache of its subscribed apps, as one agent at the other end (the primary) has sent them. One app's state is
- * called a "part". The mirror also tracks the time up to which each part is known to be current. `Link` drives it:
- *
- * 1. `follow` subscribes to an app, and `take` stores each state that arrives.
- * 2. `confirm` handles each response to a ping. If a ping sent at 1000 ms reports a lag of 20 ms, the parts are current
- *    up to 980 ms, except for those that the response lists as late.
- * 3. `detach` is called when the primary is lost. The parts stay, and grow older.
- * 4. `attach` requests them again from the next primary, in batches ("resuming").
+ * Caches the apps to which this agent subscribes at another agent (the primary), and tracks how old each may be. One
+ * app's state is called a "part". If the primary is lost, the parts stay in the cache and grow older, until the next
+ * primary has sent them again. `Link` owns the connection, and calls the methods here.
  */
 import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
 import { AppRetries } from "./app-retries.js";
+import { ReportedLags } from "./reported-lags.js";
 import { Resumption } from "./resumption.js";
 
 export interface MirrorEntry<Part> {
@@ -57,12 +53,10 @@ export class Mirror<Part> {
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #sendToPrimary: ((request: LinkRequest) => void) | undefined;
+  /** Requests the subscribed apps from a new primary, in batches of `resumingMax`. */
   readonly #resumption: Resumption;
   readonly #retries = new AppRetries((app) => this.#sendFollow(app));
-  /** The apps that the last response listed as late, and whose entries therefore have `lateSinceMs`. */
-  #reportedLate: readonly string[] = [];
-  /** On a worker, how much further behind than `currentAtMs` each slow region is. */
-  #extraLagMsByRegion: ReadonlyMap<string, number> | undefined;
+  readonly #lags = new ReportedLags();
   #followsAllApps = false;
   /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
@@ -89,16 +83,17 @@ export class Mirror<Part> {
     return this.#resumption.interruptedAtMs === undefined;
   }
 
-  /** The time up to which all apps except `lateApps` are current, including those that a new primary has not sent. */
+  /** The time up to which all apps except `lateApps` are current. */
   get allCurrentAtMs(): number {
+    // After a switch of primary, the whole cache counts as old until only a few apps (stragglers) have yet to arrive.
     if (this.#resumption.hasOnlyStragglers) return this.currentAtMs;
     return this.#resumption.interruptedAtMs ?? this.currentAtMs;
   }
 
-  /** The apps that the primary reports as late, and the last few ("stragglers") that a new primary has yet to send. */
+  /** The apps that are older than the rest: the stragglers, and those that the primary reports as late. */
   lateApps(): (readonly [app: string, currentAtMs: number])[] {
     const stragglers = this.#resumption.hasOnlyStragglers ? this.#resumption.inFlight : [];
-    return [...new Set([...this.#reportedLate, ...stragglers])].flatMap((app) => {
+    return [...new Set([...this.#lags.lateApps, ...stragglers])].flatMap((app) => {
       const entry = this.#entries.get(app);
       return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
     });
@@ -112,31 +107,12 @@ export class Mirror<Part> {
     return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
   }
 
-  /**
-   * Updates the ages from the primary's response to a request that was sent at `sentMs`. `late` lists the apps that
-   * have their own lag, and `slow` lists each region that lags by more than `lag_ms`, with the excess.
-   */
+  /** Handles a ping's response. If a ping sent at 1000 ms reports a lag of 20 ms, the cache is current up to 980 ms. */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
-    // The response measures a slow region from `confirmedAtMs`, but the mirror measures it from `currentAtMs`. If these
-    // are 980 and 990, a region that is reported as 100 ms behind is stored as 110 ms behind.
-    const aheadMs = this.currentAtMs - confirmedAtMs;
-    this.#extraLagMsByRegion =
-      slow && new Map(slow.map(([region, excessMs]) => [region, Math.ceil(excessMs + aheadMs)]));
-    this.#replaceLateApps(sentMs, late);
-  }
-
-  /** Sets `lateSinceMs` for each late app, and clears it for the apps that are no longer late. */
-  #replaceLateApps(sentMs: number, late: NonNullable<AgentStatus["late"]>): void {
-    if (this.#reportedLate.length + late.length === 0) return;
-    const lags = new Map(late);
-    for (const app of [...this.#reportedLate, ...lags.keys()]) {
-      const entry = this.#entries.get(app);
-      const ms = lags.get(app);
-      if (entry !== undefined) entry.lateSinceMs = ms === undefined ? undefined : sentMs - ms;
-    }
-    this.#reportedLate = [...lags.keys()];
+    this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
+    this.#lags.replaceLateApps(late, sentMs, this.#entries);
   }
 
   get(app: string): Readonly<MirrorEntry<Part>> | undefined {
@@ -154,7 +130,7 @@ export class Mirror<Part> {
 
   /** What to add to `ageMs` for this region. */
   slowerMs(region: string): number {
-    return this.#extraLagMsByRegion?.get(region) ?? 0;
+    return this.#lags.extraMsByRegion?.get(region) ?? 0;
   }
 
   onChanged(listener: (app: string) => void): void {
@@ -219,7 +195,7 @@ export class Mirror<Part> {
     for (const app of apps) {
       const entry = this.#entries.get(app);
       if (entry?.isFollowed !== true) continue;
-      if (entry.staleSinceMs !== undefined && entry.failure === undefined) this.#resumption.requestEarly(app);
+      if (isAwaitingNewPrimary(entry)) this.#resumption.requestEarly(app);
     }
   }
 
@@ -285,9 +261,7 @@ export class Mirror<Part> {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
     for (const [app, entry] of this.#entries) {
-      // `detach` has marked every cached state as stale, and only a state from the new primary clears that mark.
-      const hasPrimaryReplied = entry.staleSinceMs === undefined || entry.failure !== undefined;
-      if (entry.isFollowed || hasPrimaryReplied) continue;
+      if (entry.isFollowed || !isAwaitingNewPrimary(entry)) continue;
       this.#setPart(entry, undefined);
       this.#entries.delete(app);
       this.notify(app);
@@ -329,4 +303,9 @@ export class Mirror<Part> {
     const wantsRows = this.#entries.get(app)?.rowsSinceMs !== undefined;
     this.#sendToPrimary?.(wantsRows ? { follow: app, rows: true } : { follow: app });
   }
+}
+
+/** `detach` marks every cached part as stale. The new primary's reply either clears that mark or sets a failure. */
+function isAwaitingNewPrimary({ staleSinceMs, failure }: MirrorEntry<unknown>): boolean {
+  return staleSinceMs !== undefined && failure === undefined;
 }

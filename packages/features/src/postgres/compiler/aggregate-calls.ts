@@ -21,23 +21,35 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
   // SQLite re-evaluates the arguments of JSON aggregates for each frame, so they must not be random.
   if (call.over !== undefined && template.sql.includes("json_group_"))
     rejectIfRandom(argumentSqls.join(), `in ${call.name} with OVER`);
+  // SQLite cannot always remove a row from a sliding window's result accurately. This clause then makes it recompute.
   const over = accurateOverClause(call, args, scope);
   const sqlWithArguments = (sqls: readonly string[]): string =>
     template.sql.replace("(#)", () => argumentsAndClauses({ ...call, over }, sqls, scope));
   const result: Typed = { ...template, sql: sqlWithArguments(argumentSqls) };
-
-  // Unlike PostgreSQL, Patina lets queries mix some text with numbers. `loose` marks such values, and says where they
-  // came from. In two cases, the aggregate inherits that mark from its argument.
   const [argument] = args;
-  if (argument === undefined) return result;
-  const isMinOrMax = call.name === "min" || call.name === "max";
+  return argument === undefined ? result : inheritLooseTyping(call, argument, result, sqlWithArguments);
+}
+
+/**
+ * Unlike PostgreSQL, Patina lets a query use some text as a number, as in `meta ->> 'n' > 5`. Such values are marked as
+ * `loose`. This passes the mark on to the aggregate's result, so that `max(meta ->> 'n') > 5` works too.
+ */
+function inheritLooseTyping(
+  { name }: Call,
+  argument: Typed,
+  result: Typed,
+  sqlWithArguments: (sqls: readonly string[]) => string,
+): Typed {
+  const isMinOrMax = name === "min" || name === "max";
   const isNumberFromText = argument.loose === "number";
+  if (isNumberFromText && (isMinOrMax || name === "sum")) return { ...result, loose: "number" };
+
   const isJsonMember = argument.loose === "member";
-  if (isNumberFromText && (isMinOrMax || call.name === "sum")) return { ...result, loose: "number" };
   if (isJsonMember && isMinOrMax) {
-    // `->>` returns text, but `max(meta ->> 'n') > 5` needs the numeric maximum. Such a use takes the SQL in `native`.
+    // As text, the maximum of 9 and 10 is '9'. A numeric use therefore needs a second version of the SQL.
     const memberWithJsonType = coerce(argument, "any").sql;
-    return { ...result, loose: "member", native: sqlWithArguments([memberWithJsonType]) };
+    const sqlForNumericUse = sqlWithArguments([memberWithJsonType]);
+    return { ...result, loose: "member", native: sqlForNumericUse };
   }
   return result;
 }

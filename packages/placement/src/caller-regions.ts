@@ -1,12 +1,6 @@
 /**
- * Ranks an app's regions for one client (the "caller"), and divides the client's traffic among them. `callerList` calls
- * this with the candidates: the app's machines by region, with their health already evaluated.
- *
- * 1. Sort the regions by health, and then by distance from the caller. A "lost" region, with which the routers have no
- *    contact, ranks behind live ones.
- * 2. In each region, keep the machines that have the caller's tags.
- * 3. Keep the regions that the caller asks for, and give each its share of the traffic. Shares are counted in capacity
- *    slots (`seats`), so a region without seats gets no traffic.
+ * Ranks an app's regions for one client (the "caller"), and divides the client's traffic among them. Healthy and near
+ * regions come first. A "lost" region, with which the routers have no contact, ranks behind live ones.
  */
 import { type EndpointRules, canFailOpen, sharesOf, type SteeredRegion } from "@patina/endpoints";
 import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
@@ -16,6 +10,10 @@ import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-quest
 
 type RankedRegion = Omit<SteeredRegion, "machines"> & { readonly machines: readonly Candidate[] };
 
+/**
+ * `placement` says which regions run the app, and `candidates` has their machines, with their health already evaluated.
+ * `question` holds the caller's options, and `viewpoint` the responding agent's region and settings.
+ */
 export function listRegions(
   placement: KnownApp["placement"],
   candidates: Candidates,
@@ -26,7 +24,7 @@ export function listRegions(
   return withShares(ranked, question, viewpoint.rules);
 }
 
-/** Steps 1 and 2. Each region is described by the facts from which `sharesOf` later divides the traffic. */
+/** Sorts the regions, and keeps the machines that have the caller's tags. */
 function rankRegions(
   placement: KnownApp["placement"],
   candidates: Candidates,
@@ -39,19 +37,14 @@ function rankRegions(
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
   const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
   const reported = ranked.map((placed, position) => {
-    const { region, out: outOfService, grade: freshness } = placed;
-    const isOutdated = freshness === "stale" || freshness === "expired";
-    const lacksCurrentData = isOutdated || placement.missing.some((it) => it.region === region);
-    const hasLostMostAgents = placed.minority === true;
-    // The routers' global index says whether a region serves the app, but names no machines.
-    const servesWithUnknownMachines = placed.source === "index" && placed.class === "serving";
+    const { region } = placed;
     return {
       region,
       contact: contactIn(placed),
-      isMinority: hasLostMostAgents,
-      out: outOfService,
-      isUnheard: lacksCurrentData,
-      isUncounted: servesWithUnknownMachines,
+      isMinority: placed.minority === true, // The region has lost most of its agents.
+      out: placed.out, // Set if the region is out of service.
+      isUnheard: lacksCurrentData(placed, placement),
+      isUncounted: servesWithUnknownMachines(placed),
       nearerThan: fartherRegionsBefore(position, ranked, distances),
       machines: machinesOf(region),
     };
@@ -60,10 +53,25 @@ function rankRegions(
   const moveDestinations = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
-  // If only lost regions are left, the one with the most recent contact keeps its traffic, and only the others'
-  // machines are marked `isOfLostRegion`. Sorting by that mark puts the region in use first, even if it is farther.
-  const lostLast = ({ region }: RankedRegion): number => Number(candidates.get(region)?.some(isOfLostRegion) ?? false);
-  return [...reported, ...moveDestinations].sort((a, b) => lostLast(a) - lostLast(b));
+  return withUnusedLostRegionsLast([...reported, ...moveDestinations], candidates);
+}
+
+function lacksCurrentData({ region, grade }: PlacedRegion, { missing }: KnownApp["placement"]): boolean {
+  return grade === "stale" || grade === "expired" || missing.some((it) => it.region === region);
+}
+
+/** The routers' global index says whether a region serves the app, but names no machines. */
+function servesWithUnknownMachines(placed: PlacedRegion): boolean {
+  return placed.source === "index" && placed.class === "serving";
+}
+
+/**
+ * If all regions are lost, the one with the most recent contact stays in use, and must come first even if it is farther
+ * away. It is the only one whose machines are not marked as lost.
+ */
+function withUnusedLostRegionsLast(regions: RankedRegion[], candidates: Candidates): RankedRegion[] {
+  const isMarkedLost = ({ region }: RankedRegion): boolean => candidates.get(region)?.some(isOfLostRegion) ?? false;
+  return regions.sort((a, b) => Number(isMarkedLost(a)) - Number(isMarkedLost(b)));
 }
 
 /**
@@ -105,9 +113,8 @@ function selectMachines(
 }
 
 /**
- * Keeps the regions that the caller asks for, and adds their shares. A region's unused machines are listed by reason:
- * the region is `lost`, their worker or registrar is unreachable (`silent`), or their worker is not confirmed to be
- * running (`demoted`).
+ * Keeps the regions that the caller asks for, and adds their shares of the traffic, counted in `seats`. With `spills`,
+ * a region whose machines are mostly unhealthy shares its traffic with the next nearest regions.
  */
 function withShares(
   all: readonly RankedRegion[],
@@ -124,7 +131,9 @@ function withShares(
     return {
       used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
       lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
+      // The worker or registrar of these machines is unreachable.
       silent: unused.filter(({ reason }) => canFailOpen(reason)).map(({ endpoint }) => endpoint),
+      // The worker of these machines is not confirmed to be running.
       demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
       ...share,
     };

@@ -46,21 +46,29 @@ const REPAIR_TIMERS = new Set<AgentTimer["kind"]>(["sync", "heads", "pull"]);
 export class Agent {
   readonly #node: NodeId;
   readonly #config: AgentConfig;
+  /** The other members, and which of them are up. */
   readonly #peers: PeerSelection;
   readonly #streams: PeerStreams;
+  /** Chooses the members that get a permanent stream, and sends changes to them. */
   readonly #delivery: Delivery;
+  /** Opens temporary streams to the remaining members in turn. */
   readonly #rotatingSync: RotatingSync;
   readonly #seedDialer: SeedDialer;
+  // After a host is cloned, two processes share a node id, and the later one supersedes the earlier. These three parts
+  // detect and track that.
   readonly #duplicatePeers: DuplicatePeerDetector;
   readonly #supersededState: SupersededState;
   readonly #duplicateSelf: DuplicateSelfDetector;
+  /** Asks peers which members they can reach. */
   readonly #reachability: Reachability;
   readonly #replica: Replica;
+  /** Measures how far the replica lags behind the other members. */
   readonly #freshnessMonitor: FreshnessMonitor;
   #isStreamUpdateDue = false;
   #hasSynced: boolean;
   /** The factor by which an overloaded host lengthens the intervals of its periodic work. */
   #slowdown = 1;
+  /** Makes an agent that started with an empty database wait for its cluster's data. */
   readonly #joining: Joining;
   readonly #frameRouter: FrameRouter;
 
@@ -241,14 +249,14 @@ export class Agent {
       case "forgotten":
         this.#peers.onForgotten(input.node);
         return [];
-      case "fitness":
+      case "fitness": // A slow or unstable member is unfit to relay changes.
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "slowdown":
         this.#slowdown = input.factor;
         this.#freshnessMonitor.slowdown = input.factor;
         return [];
-      case "own-seed":
+      case "own-seed": // A seed has turned out to be this agent's own address.
         this.#joining.noteOwnSeed(input.seed);
         return [];
       default:
@@ -418,10 +426,10 @@ export class Agent {
   /** Handles the replica's report that it has caught up with a peer, and passes the event on if it counts. */
   #onSynced(syncedEvent: Effect): Effect[] {
     this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-    // A newcomer may only have caught up with another empty agent, which does not count. The exception is an agent that
-    // waits because the routers know other agents of its region: `isJoining` alone keeps that one from being ready.
-    const isWaitingForClusterData = this.isJoining && !this.#joining.clusterMayExist;
-    if (isWaitingForClusterData) return [];
+    // If the routers know other agents of the region, the event counts, but `isJoining` keeps this agent unready.
+    const isHeldBackByRouters = this.#joining.clusterMayExist;
+    // Otherwise, an agent that is still joining may only have caught up with another empty one, which does not count.
+    if (this.isJoining && !isHeldBackByRouters) return [];
     this.#hasSynced = true;
     return [syncedEvent];
   }

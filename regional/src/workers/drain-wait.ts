@@ -60,26 +60,12 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const haveAllRoutersFailed = (): boolean =>
     routerChecks.length > 0 && wait.routers.every((api) => errorsByAgent.has(api));
   let pending = [...checksOfMembers(wait), ...routerChecks];
-  // An agent whose check fails is reported, but no longer awaited. After the deadline, checks stay pending without
-  // being run.
-  const isPending = async ({ api, isListing }: DrainCheck): Promise<boolean> => {
-    if (errorsByAgent.has(api)) return false;
-    if (monotonicMs() > deadlineMs) return true;
-    return isListing(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch((thrown: unknown) => {
-      errorsByAgent.set(api, asAppError(thrown).message);
-      return false;
-    });
-  };
   let routerRetries = 0;
   for (;;) {
-    const stillPending = await mapLimited(pending, isPending);
+    const stillPending = await mapLimited(pending, (check) => runCheck(check, deadlineMs, errorsByAgent));
     pending = pending.filter((_, at) => stillPending[at]);
-    // Retry if no router has responded. They may all have been busy, and without them nothing is known about the other
-    // regions' lists.
-    const hasTime = monotonicMs() + ROUTER_RETRY_AFTER_MS + TIMEOUT_MS < deadlineMs;
-    const mayRetry = hasTime && routerRetries < ROUTER_RETRIES_MAX;
-    const lacksOnlyRouters = pending.length === 0 && haveAllRoutersFailed();
-    if (lacksOnlyRouters && mayRetry) {
+    if (pending.length === 0 && haveAllRoutersFailed() && mayRetryRouters(routerRetries, deadlineMs)) {
+      // The routers may just have been busy, and only they know about the other regions' lists, so ask them again.
       routerRetries++;
       await delay(ROUTER_RETRY_AFTER_MS);
       for (const api of wait.routers) errorsByAgent.delete(api);
@@ -91,6 +77,22 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const listing = [...new Set(pending.map(({ api }) => api))];
   const progress = { listing, unasked: [...errorsByAgent.values()], silent: deadMembers(wait) };
   return haveAllRoutersFailed() ? { ...progress, unconfirmed: true } : progress;
+}
+
+/** Returns whether the check is still pending. An agent that fails is added to `errorsByAgent`, and not awaited. */
+async function runCheck(check: DrainCheck, deadlineMs: number, errorsByAgent: Map<string, string>): Promise<boolean> {
+  const { api, isListing } = check;
+  if (errorsByAgent.has(api)) return false;
+  if (monotonicMs() > deadlineMs) return true;
+  return isListing(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch((thrown: unknown) => {
+    errorsByAgent.set(api, asAppError(thrown).message);
+    return false;
+  });
+}
+
+function mayRetryRouters(retries: number, deadlineMs: number): boolean {
+  const hasTime = monotonicMs() + ROUTER_RETRY_AFTER_MS + TIMEOUT_MS < deadlineMs;
+  return hasTime && retries < ROUTER_RETRIES_MAX;
 }
 
 function deadMembers({ daemon, worker }: DrainWait): DrainProgress["silent"] {

@@ -49,7 +49,7 @@ export async function keyForInit(
   const url = flags.checkpoints ?? before?.checkpoints;
   // Reuse a key that an interrupted run created, because the operator may already have backed it up.
   const existingKey = currentKey ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
-  const ring = await chosenKey(flags, existingKey);
+  const ring = await keyFromFlags(flags, existingKey);
   if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
 
@@ -57,12 +57,13 @@ export async function keyForInit(
   const isStoreInUse = hasHosts && isSameStore(before.checkpoints, url);
   // If the directory has no key, `--checkpoint-key` is accepted, because hosts may have it in their local settings.
   const mayHostsHaveKey = currentKey === undefined ? flags.checkpointKey !== undefined : isSameKey(currentKey, ring);
-  if (!isStoreInUse || mayHostsHaveKey) return { store: openObjectStore(url).url, ring };
-  throw new AppError(
-    "sealing-mismatch",
-    `the fleet's hosts use ${url} with ${currentKey === undefined ? "no" : "another"} key`,
-    { hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key." },
-  );
+  if (isStoreInUse && !mayHostsHaveKey) {
+    const which = currentKey === undefined ? "no" : "another";
+    throw new AppError("sealing-mismatch", `the fleet's hosts use ${url} with ${which} key`, {
+      hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
+    });
+  }
+  return { store: openObjectStore(url).url, ring };
 }
 
 /** Adopts the key from `keyForInit`, after it has been prepared. */
@@ -74,8 +75,8 @@ export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, fl
 }
 
 /**
- * Chooses and prepares the key for the store that the fleet is moving to. Without a key option, this is the key that an
- * earlier run prepared, or else the current key. `isAlreadyCopied` means that an earlier run has filled the new store.
+ * Chooses and prepares the key for the store that the fleet is moving to. `isAlreadyCopied` means that an earlier run
+ * has filled that store.
  */
 export async function prepareKeyForMove(
   { keys }: FleetDir,
@@ -83,28 +84,36 @@ export async function prepareKeyForMove(
   flags: KeyFlags,
   { currentKey, isAlreadyCopied }: { readonly currentKey: KeyRing | undefined; readonly isAlreadyCopied: boolean },
 ): Promise<KeyRing | undefined> {
-  const earlierChoice = keys.prepared(store) ?? (isAlreadyCopied ? currentKey : undefined);
-  const choice = (await chosenKey(flags, earlierChoice)) ?? earlierChoice ?? currentKey;
-  // Once a run has prepared a key or filled the store, its choice is final, even if it was to use no key.
-  const isChoiceFinal = earlierChoice !== undefined || isAlreadyCopied;
-  if (isChoiceFinal && !isSameKey(choice, earlierChoice)) {
-    const which = earlierChoice === undefined ? "no" : "another";
-    throw new AppError("sealing-mismatch", `${store} has ${which} key already`, {
-      hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
-    });
-  }
+  const preparedKey = keys.prepared(store);
+  const isFirstRun = preparedKey === undefined && !isAlreadyCopied;
+  let ring: KeyRing | undefined;
+  if (isFirstRun) ring = (await keyFromFlags(flags, undefined)) ?? currentKey;
+  else ring = await keyForRepeatedMove(store, flags, preparedKey ?? currentKey);
   // Prefer the current key file, which may have been rotated since an earlier run copied it.
-  const isCopyOfCurrentKey = flags.checkpointKey === undefined && isSameKey(choice, currentKey);
-  const ring = isCopyOfCurrentKey ? currentKey : choice;
+  if (flags.checkpointKey === undefined && isSameKey(ring, currentKey)) ring = currentKey;
   if (ring !== undefined && !isAlreadyCopied) keys.prepare(store, ring);
   return ring;
+}
+
+/** The first run's choice is final, even if it was to use no key. Throws if the flags now select a different key. */
+async function keyForRepeatedMove(
+  store: string,
+  flags: KeyFlags,
+  firstRunKey: KeyRing | undefined,
+): Promise<KeyRing | undefined> {
+  const ring = (await keyFromFlags(flags, firstRunKey)) ?? firstRunKey;
+  if (isSameKey(ring, firstRunKey)) return ring;
+  const which = firstRunKey === undefined ? "no" : "another";
+  throw new AppError("sealing-mismatch", `${store} has ${which} key already`, {
+    hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
+  });
 }
 
 /**
  * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
  * requested mode.
  */
-async function chosenKey(
+async function keyFromFlags(
   { encrypt, sign, checkpointKey }: KeyFlags,
   existing: KeyRing | undefined,
 ): Promise<KeyRing | undefined> {

@@ -17,7 +17,9 @@ import { findHost } from "./resolve-host.js";
 
 interface Flags {
   readonly region?: string;
+  /** Remove only the earlier hosts that had this worker name. */
   readonly former?: boolean;
+  /** Evict the host without deleting its rows. */
   readonly keepRows?: boolean;
   readonly force?: boolean;
 }
@@ -30,9 +32,6 @@ interface Search {
   readonly name: string;
   readonly flags: Flags;
 }
-
-/** `worker` is the member's worker name, if it has one. */
-type Member = Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined };
 
 const NOT_FOUND_CODES = ["member-unknown", "region-unreachable", "region-unknown"];
 const NOT_A_WORKER = { machines: undefined, wasRemoved: false };
@@ -51,20 +50,28 @@ export interface Host {
   readonly listed: FleetHost | undefined;
 }
 
+/** `worker` is the member's worker name, if it has one. */
+type Member = Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined };
+
 /**
  * Throws `member-unknown` if there is no such host, and `region-unreachable` if its cluster is unreachable from here
  * but the host may be running.
  */
 export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
   const search = { fleet, dir, directoryHosts: dir?.read().machines ?? [], name, flags };
-  if (flags.region === GLOBAL_CLUSTER)
-    return findMemberOrEntry(search, new AppError("member-unknown", `there is no router ${name}`));
+  if (flags.region === GLOBAL_CLUSTER) {
+    const router = await findMemberOrEntry(search); // The routers' cluster has no workers.
+    if (router === undefined) throw new AppError("member-unknown", `there is no router ${name}`);
+    return router;
+  }
   try {
     const worker = await lookUpWorker(fleet, name, flags);
     return { ...worker, listed: entriesWithName(search, worker.cluster)[0] };
   } catch (thrown) {
     if (!NOT_FOUND_CODES.includes(asAppError(thrown).code)) throw thrown;
-    return findMemberOrEntry(search, thrown);
+    const host = await findMemberOrEntry(search);
+    if (host === undefined) throw thrown;
+    return host;
   }
 }
 
@@ -84,28 +91,36 @@ function entriesWithName({ directoryHosts, name }: Search, onlyCluster: string |
   return onlyCluster === undefined ? entries : entries.filter((it) => it.cluster === onlyCluster);
 }
 
-/** Runs lookups 2 and 3. `notFoundError` says why the first lookup found nothing. */
-async function findMemberOrEntry(search: Search, notFoundError: unknown): Promise<Host> {
+/** Looks for a cluster member, and then for an entry in the fleet directory. */
+async function findMemberOrEntry(search: Search): Promise<Host | undefined> {
   const { fleet, dir, name, flags } = search;
   // `--former` applies only to worker names, so it has no fallback.
-  if (flags.former === true) throw notFoundError;
+  if (flags.former === true) return undefined;
   const [entry, ...otherEntries] = entriesWithName(search, flags.region);
   // Without --region, the cluster is known only if exactly one host in the directory has this name.
   const cluster = flags.region ?? (otherEntries.length === 0 ? entry?.cluster : undefined);
-  if (cluster === undefined) throw notFoundError;
+  if (cluster === undefined) return undefined;
 
   const entryNode = entry && dir?.nodeOf(entry);
   let member: Member;
   try {
     member = await lookUpMember(fleet, cluster, entryNode ?? name);
   } catch (memberError) {
-    // If all lookups have failed in a region, the worker lookup's error is the more helpful one.
-    if (entry === undefined) throw cluster === GLOBAL_CLUSTER ? memberError : notFoundError;
+    if (entry === undefined) {
+      if (cluster === GLOBAL_CLUSTER) throw memberError;
+      return undefined; // In a region, the worker lookup's error is the more helpful one.
+    }
+    // Stop if the cluster may be running, and is merely unreachable from this workstation.
     if (flags.force !== true && isUnreachable(memberError)) await refuseIfOutOfReach(fleet, cluster, name);
-    const nodes = entryNode === undefined ? [] : [{ node: entryNode, api: undefined }];
-    return { name, cluster, ...NOT_A_WORKER, listed: entry, nodes, client: undefined, isRunning: false };
+    return hostFromEntry(entry, entryNode);
   }
   return hostFromMember(search, cluster, member);
+}
+
+function hostFromEntry(entry: FleetHost, node: string | undefined): Host {
+  const { name, cluster } = entry;
+  const nodes = node === undefined ? [] : [{ node, api: undefined }];
+  return { name, cluster, ...NOT_A_WORKER, listed: entry, nodes, client: undefined, isRunning: false };
 }
 
 /** Looks up a cluster member. This is used for routers, and for hosts given by address or node id. */

@@ -38,29 +38,27 @@ export async function generationToBegin(
   return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
-/**
- * The store normally reveals a newer generation through its record or its checkpoints. It also keeps a spare copy of
- * each record. If the record of generation 3 is lost, for example, the normal search finds an earlier generation,
- * or generation 3 without a record. In both cases, the spare copy gives the better result.
- */
+/** The store keeps a spare copy of each generation's record, which is used if the original has been lost. */
 async function findNewerGeneration(
   objects: ObjectStore,
   cluster: string,
   localGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [normalResult, newestWithSpares] = await Promise.all([
-    generationAfter(objects, cluster, localGeneration),
-    recordedOrSpareGeneration(objects, cluster),
+  const [found, highestRecordNumber] = await Promise.all([
+    generationAfter(objects, cluster, localGeneration), // Searches the original records and the checkpoints.
+    recordedOrSpareGeneration(objects, cluster), // Also counts the spare copies.
   ]);
-  if (newestWithSpares <= localGeneration) return normalResult;
-  if (normalResult !== undefined) {
-    const isNewerThanAllRecords = normalResult.generation > newestWithSpares;
-    const hasNewestRecord = normalResult.opened?.generation === newestWithSpares;
-    if (isNewerThanAllRecords || hasNewestRecord) return normalResult;
-  }
-  // The normal search has missed the newest record. `latestGeneration` can read it from the spare copy.
-  const record = await latestGeneration(objects, cluster).catch(unlessDamage);
-  return record === undefined ? normalResult : { generation: record.generation, opened: record };
+  const needsSpareCopy = highestRecordNumber > localGeneration && hasMissedRecord(found, highestRecordNumber);
+  if (!needsSpareCopy) return found;
+  const spareRecord = await latestGeneration(objects, cluster).catch(unlessDamage);
+  return spareRecord === undefined ? found : { generation: spareRecord.generation, opened: spareRecord };
+}
+
+/** If record 3 is lost, for example, the search finds nothing, an earlier generation, or 3 without its record. */
+function hasMissedRecord(found: CurrentGeneration | undefined, recordNumber: number): boolean {
+  if (found === undefined) return true;
+  if (found.generation > recordNumber) return false; // A later generation makes the record irrelevant.
+  return found.opened?.generation !== recordNumber;
 }
 
 /** A `catch` handler that treats a damaged object as absent, and rethrows every other error. */
@@ -70,8 +68,8 @@ export function unlessDamage(thrown: unknown): undefined {
 }
 
 /**
- * Handles a store that was emptied, and so looks like a new region's until the members refill it. Returns the seeds'
- * generation if the store has no checkpoint and the seeds are past the first generation.
+ * A store that was emptied looks like a new region's until the members refill it. If the store has no checkpoint, this
+ * therefore asks the seeds (the peers to join), and returns their generation if it is later than the first.
  */
 export async function seedGenerationIfStoreEmpty(
   start: StartOptions,

@@ -7,61 +7,61 @@ import { assert } from "@patina/base";
 import { checkSummaryConfig, defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "../config.js";
 
 export interface BorderConfig {
+  /** The limits of the published list (the "summary"), and the delays before an app is removed from it. */
   readonly summary: SummaryConfig;
-  /** How long changes are collected before the touched apps are examined. */
+
+  // Updating the list. When an app's data changes, the border reads the app again.
+
+  /** How long the publisher collects changes before it reads the changed apps. */
   readonly gatherMs: number;
-  /**
-   * The same for an agent that is not publishing. It is longer, because reading an app's rows takes time, and nobody is
-   * waiting for the result.
-   */
+  /** The same for the other agents. It is longer, because reading takes time and nobody is waiting for the result. */
   readonly restingGatherMs: number;
-  /**
-   * The apps examined per step. The next step follows `lookAgainMs` later, so that a flood of changes never blocks the
-   * thread.
-   */
+  /** The most apps that are read in one batch, so that a flood of changes never blocks the thread. */
   readonly appsPerLook: number;
+  /** The pause between two batches. */
   readonly lookAgainMs: number;
-  /**
-   * This many agents at the front of the publishing order keep the summary of all apps, so that they can take over at
-   * once.
-   */
-  readonly keepersMax: number;
-  /**
-   * With at least this many apps, a publisher continues until its successor has started. A successor examines fewer
-   * apps within about a second.
-   */
-  readonly handOverFromApps: number;
-  /** The shortest time between two decisions about who publishes, because many members often change at once. */
-  readonly roleMs: number;
-  readonly heartbeatMs: number;
-  /** Without a heartbeat at the global tier for this long, the next agent publishes. */
-  readonly standInAfterMs: number;
-  /** How often the region's whole index is compared with its data. */
-  readonly auditMs: number;
-  /** An audit compares checksums of parts with about this many rows each, up to `INDEX_PARTS_MAX` parts. */
-  readonly rowsPerPart: number;
-  /**
-   * An audit reads the differing parts in rounds of about this many rows, and sends each round's repairs before the
-   * next.
-   */
-  readonly rowsPerRound: number;
-  /**
-   * The shortest time between audits that are triggered by a router's report of a wrong row, because the index may be
-   * large.
-   */
-  readonly reportAuditMs: number;
-  /** How long such reports are collected before the audit starts. */
-  readonly reportGatherMs: number;
-  /** The time within which a change is assumed to reach every agent of the region. */
-  readonly settledMs: number;
-  /** The most rows in one message to a router. */
+
+  // Sending the list to the routers, the servers of the global index. Each app is one row there.
+
+  /** The most rows in one message. */
   readonly rowsPerPublish: number;
   /** Limits the total length of the app names in a message, so that it does not time out on a slow connection. */
   readonly charsPerPublish: number;
   readonly retryMinMs: number;
   readonly retryMaxMs: number;
+  /** How often the publisher sends the routers a heartbeat. */
+  readonly heartbeatMs: number;
   /** The most agent URLs that a heartbeat lists. */
   readonly apisMax: number;
+
+  // Choosing the publisher. The agents are ranked, and normally the first one publishes.
+
+  /** The shortest time between two decisions about who publishes, because many members often change at once. */
+  readonly roleMs: number;
+  /** If the routers get no heartbeat for this long, the next agent publishes. */
+  readonly standInAfterMs: number;
+  /** How many of the first agents keep the whole list up to date, so that they can take over at once. */
+  readonly keepersMax: number;
+  /**
+   * In a region with at least this many apps, the old publisher continues until the new one has started. In a smaller
+   * region, the new publisher needs only about a second to read all apps.
+   */
+  readonly handOverFromApps: number;
+
+  // Auditing. The publisher compares the index with the region's data, and repairs wrong rows.
+
+  /** How often an audit runs. */
+  readonly auditMs: number;
+  /** An audit divides the rows into parts of about this size (at most `INDEX_PARTS_MAX`), and compares checksums. */
+  readonly rowsPerPart: number;
+  /** It then reads about this many rows of the differing parts at a time, and sends their repairs before reading on. */
+  readonly rowsPerRound: number;
+  /** A router's report of a wrong row also triggers an audit. Reports are collected for this long first. */
+  readonly reportGatherMs: number;
+  /** The shortest time between two audits that reports trigger, because the index may be large. */
+  readonly reportAuditMs: number;
+  /** The time that a change may need to reach every agent. A row that is newer than the data is spared this long. */
+  readonly settledMs: number;
 }
 
 export const defaultBorderConfig: BorderConfig = {

@@ -44,35 +44,23 @@ export async function checkOwnership(
   cluster: string,
   claimant: Claimant,
 ): Promise<OwnershipVerdict> {
-  return judge(objects, cluster, claimant, await ownersFor(objects, cluster, claimant));
+  return judge(objects, cluster, claimant, await readOwners(objects, cluster, claimant));
 }
 
-/**
- * Checks the ownership, and updates the records if the store is the claimant's or `isForced` is set. A new record names
- * the claimant's CAs, and any CAs that an agent has stopped trusting.
- */
+/** Checks the ownership, and brings the records up to date if the store is the claimant's or `isForced` is set. */
 export async function claimStore(
   objects: ObjectStore,
   cluster: string,
   claimant: Claimant,
   isForced = false,
 ): Promise<OwnershipVerdict> {
-  const { authorities } = claimant;
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
-    const owners = await ownersFor(objects, cluster, claimant, isForced);
+    const owners = await readOwners(objects, cluster, claimant, isForced);
     const verdict = isForced ? "own" : await judge(objects, cluster, claimant, owners);
     if (verdict !== "own") return verdict;
-    // Only an agent may declare that a CA has been replaced.
-    const isAgent = claimant.issuer !== undefined;
-    const replacedAuthorities = isAgent ? replacedBy(authorities, owners.records) : [];
-    // A forced claim adopts the claimant's CAs: they are valid again, even if a record says that they were replaced.
-    const adopted = isForced && authorities.some((it) => replacementTimes(owners.records).has(it));
-    const changesValidity = adopted || replacedAuthorities.length > 0;
-    const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
-    if (!changesValidity && !hasNewAuthority) return verdict;
-    const nowMs = Math.floor(await objects.now());
-    const replacedAtMs = Object.fromEntries(replacedAuthorities.map((it) => [it, nowMs]));
-    const record = withChecksum({ fmt: 1, authorities: [...authorities], ended: replacedAtMs, adopted });
+    const change = unrecordedChange(claimant, owners, isForced);
+    if (change === undefined) return verdict;
+    const record = encodeRecord(change, Math.floor(await objects.now()));
     if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return verdict;
   }
   throw new AppError(
@@ -82,6 +70,35 @@ export async function claimStore(
       hint: "Try again.",
     },
   );
+}
+
+interface OwnerChange {
+  /** The CAs that the claimant trusts. */
+  readonly authorities: readonly string[];
+  /** The CAs that it has stopped trusting. */
+  readonly replaced: readonly string[];
+  /** Makes `authorities` valid again, although an earlier record says that they were replaced. */
+  readonly adopted: boolean;
+}
+
+/**
+ * Returns what a new record must say, or undefined if none is needed. For example, a rotation from CA A to B adds two
+ * records: "A and B are trusted", and later "B is trusted, and A was replaced".
+ */
+function unrecordedChange(claimant: Claimant, owners: Owners, isForced: boolean): OwnerChange | undefined {
+  const { authorities } = claimant;
+  const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
+  // Only an agent may declare that a CA has been replaced, and only a forced claim may revert that.
+  const isAgent = claimant.issuer !== undefined;
+  const replaced = isAgent ? replacedBy(authorities, owners.records) : [];
+  const isRecordedAsReplaced = (authority: string): boolean => replacementTimes(owners.records).has(authority);
+  const adopted = isForced && authorities.some(isRecordedAsReplaced);
+  return hasNewAuthority || replaced.length > 0 || adopted ? { authorities, replaced, adopted } : undefined;
+}
+
+function encodeRecord({ authorities, replaced, adopted }: OwnerChange, nowMs: number): Uint8Array {
+  const replacedAtMs = Object.fromEntries(replaced.map((it) => [it, nowMs]));
+  return withChecksum({ fmt: 1, authorities: [...authorities], ended: replacedAtMs, adopted });
 }
 
 /**
@@ -110,7 +127,7 @@ async function judge(
  * Reads the owner records. Every member does this regularly, so their copies (see `spare.ts`) are read only if a record
  * is missing or damaged, or if the claimant may have to add one.
  */
-async function ownersFor(
+async function readOwners(
   objects: ObjectStore,
   cluster: string,
   { authorities }: Claimant,

@@ -10,9 +10,11 @@ import { indexGrade, missingRegion, NEWER, placementClass, stamp, strings } from
 
 /** A router's explanation, which includes those of the regions. */
 export const explanation = named("Explanation", () => {
+  // A stored row's timestamp in milliseconds, the database that wrote it, and the number of that transaction.
   const stored = { high_water_ms: z.number(), origin: z.string(), version: z.int() };
   const router = z.object({
     node: z.string(),
+    // Whether the router has caught up with the other routers, and how many of them it reaches.
     synced: z.boolean(),
     peers: z.int(),
     // `index` has the app's stored rows, and `map` the router's in-memory version of them.
@@ -24,17 +26,19 @@ export const explanation = named("Explanation", () => {
   });
   const region = z.object({
     region: z.string(),
+    // Increases each time that the region is restored from a backup.
     generation: z.int().nullable(),
     ...regionHealth(),
     // The region's own explanation.
     says: regionExplanation().nullable(),
     problem: z.string().optional().describe("Why the region could not be asked."),
   });
+  // What a lookup of the app returns, and the regions that are missing from that result.
   const verdict = z.object({ result: result(), complete: z.boolean(), missing: z.array(missingRegion()) });
   return z.object({ app: z.string(), verdict, router, regions: z.array(region) });
 });
 
-/** One regional agent's explanation. */
+/** One regional agent's explanation. `NEWER` is the standard note for a field that earlier releases do not send. */
 export const regionExplanation = named("RegionExplanation", () =>
   z.object({
     region: z.string(),
@@ -42,6 +46,7 @@ export const regionExplanation = named("RegionExplanation", () =>
     node: z.string(),
     class: z.enum(["serving", "standby", "unreadable"]).nullable(),
     machines: z.int(),
+    // How many of the machines get no traffic.
     not_passing: z.int().optional().describe(NEWER),
     not_passing_machines: z.array(excludedMachine()).optional(),
     leases: z
@@ -63,12 +68,15 @@ export const regionExplanation = named("RegionExplanation", () =>
     publishes: z.boolean(),
     // How many of the region's index rows routers have reported as wrong.
     doubts: z.int(),
-    // The remaining fields describe the state of this agent's replication, rather than the app.
+    // Whether this agent has caught up with its peers, and how many of them it reaches.
     synced: z.boolean(),
     peers: z.int(),
+    // The gaps in the transactions that it has received.
     gaps: z.int(),
+    // How many replicated changes it could not apply, and the reasons that concern this app.
     quarantined: z.int(),
     quarantine_reasons: strings().optional(),
+    // The latest timestamp in its whole database.
     hlc: stamp(),
   }),
 );

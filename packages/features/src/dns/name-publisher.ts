@@ -1,11 +1,9 @@
 /**
- * Resolves DNS names on the main thread, and publishes what they resolve to (their "meaning") to the DNS thread, which
- * caches them and answers the clients. Meanings come from the view, the agent's cache of subscribed apps. For example:
+ * Resolves DNS names on the main thread for the DNS thread, which caches the results and answers the clients.
  *
- * 1. A client queries `web.internal`, which is not cached, so the DNS thread sends a question (`answer`).
- * 2. Once the view has the app `web`, `#publish` resolves the name, and listens for changes of the app.
- * 3. When `web` changes, `NameSync` tells the DNS thread that the name is outdated, and soon calls `#refresh`.
- * 4. When the name is idle or evicted, or the view drops `web`, the DNS thread evicts the name too (`#onRemoved`).
+ * For example, when a client first queries `web.internal`, the DNS thread asks this class. It takes a snapshot of the
+ * app `web` from the view (the agent's cache of apps), and sends back the name's "meaning", such as a list of machines.
+ * That snapshot is then one of the name's `dependencies`: whenever it changes, the name is resolved and sent again.
  */
 import { AppError } from "@patina/base";
 import { type AppChangeKind, type AppSnapshot, defaultViewConfig } from "@patina/view";
@@ -34,13 +32,14 @@ type Pending = Extract<Meaning, { kind: "pending" }>;
 export class NamePublisher {
   readonly #options: PublisherOptions;
   readonly #names = new PublishedNames((name) => this.#onRemoved(name));
-  readonly #sync: NameSync;
+  /** Sends updates to the DNS thread's cache, and schedules `#refresh` for outdated names. */
+  readonly #dnsThread: NameSync;
   #waitingQuestions = 0;
   #isClosed = false;
 
   constructor(options: PublisherOptions) {
     this.#options = options;
-    this.#sync = new NameSync(options, this.#names, (name) => this.#refresh(name));
+    this.#dnsThread = new NameSync(options, this.#names, (name) => this.#refresh(name));
   }
 
   /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
@@ -55,7 +54,7 @@ export class NamePublisher {
     } catch (thrown) {
       this.#report(thrown);
     }
-    this.#sync.reply(question.name, resolved);
+    this.#dnsThread.reply(question.name, resolved);
   }
 
   /** Records that clients are still querying these names, so that the view stays subscribed to their apps. */
@@ -69,25 +68,26 @@ export class NamePublisher {
 
   /** Sends everything that the DNS thread does not know yet. */
   flush(): void {
-    this.#sync.flush();
+    this.#dnsThread.flush();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#sync.close();
+    this.#dnsThread.close();
     this.#names.clear();
   }
 
   /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
   #resolveForQuery(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
+    // A name is cached in lower case, or under its exact spelling if its case matters.
     const cached = this.#names.get(question.lowerName) ?? this.#names.get(exactKey(question.name));
     const isUnchanged =
       cached?.regions === this.#options.view.regions &&
       cached.dependencies.every((snapshot) => snapshot.isCurrent(nowMs));
-    if (!isUnchanged) return this.#publish(question, cached, nowMs);
+    if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs);
     cached.askedMs = nowMs;
-    this.#sync.confirm(cached);
+    this.#dnsThread.confirm(cached); // Lets the DNS thread serve the name from its cache again.
     return cached;
   }
 
@@ -101,7 +101,7 @@ export class NamePublisher {
   }
 
   /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
-  #publish(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
+  #resolveAndSend(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
     const { meaning, dependencies, dependsOnCase } = new NameResolution(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
     const sent = forDnsThread(meaning, question, dependencies);
@@ -116,12 +116,12 @@ export class NamePublisher {
       machines: countMachines(dependencies),
       listener: (change) => this.#onAppChanged(name, change, hasRecords),
       askedMs,
-      isCurrent: false, // `#sync` manages this flag, which lets the DNS thread serve the name.
+      isCurrent: false, // `#dnsThread` sets this flag while the name may be served.
     };
     if (before !== undefined) this.#names.delete(before.key);
     this.#names.add(name, meaning.kind);
     for (const snapshot of dependencies) snapshot.dependents.add(name.listener);
-    this.#sync.add(name, sent);
+    this.#dnsThread.add(name, sent);
     return name;
   }
 
@@ -131,8 +131,8 @@ export class NamePublisher {
     // happens constantly during a bulk load, when invalidating would make queries wait for the busy main thread.
     // A name without records is still invalidated, because a stale agent must stop denying that there are machines.
     const areRecordsStillValid = change === "age" && hasRecords;
-    if (areRecordsStillValid) this.#sync.refreshWhileServing(name);
-    else this.#sync.invalidate(name);
+    if (areRecordsStillValid) this.#dnsThread.refreshWhileServing(name);
+    else this.#dnsThread.invalidate(name);
   }
 
   /** Brings an outdated name up to date in the background, without counting that as a use of its apps. */
@@ -141,11 +141,12 @@ export class NamePublisher {
     // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#names.delete(name.key);
     try {
-      // `recheck` succeeds if the change concerned only columns that do not affect the name.
-      if (name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs())))
-        return this.#sync.confirm(name);
-      const found = view.inBackground(() => this.#publish(name.question, name, name.askedMs));
-      if (isPending(found) && this.#names.includes(name)) this.#sync.retryAt(name, nowMs() + PENDING_RETRY_MS);
+      // The app may have changed only in columns that do not affect the name.
+      const isUnaffected =
+        name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs()));
+      if (isUnaffected) return this.#dnsThread.confirm(name);
+      const found = view.inBackground(() => this.#resolveAndSend(name.question, name, name.askedMs));
+      if (isPending(found) && this.#names.includes(name)) this.#dnsThread.retryAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {
       this.#names.delete(name.key);
       this.#report(thrown);
@@ -154,7 +155,7 @@ export class NamePublisher {
 
   #onRemoved(name: PublishedName): void {
     for (const snapshot of name.dependencies) snapshot.dependents.delete(name.listener);
-    this.#sync.evict(name);
+    this.#dnsThread.evict(name);
   }
 
   /** Reports unexpected errors. An `AppError` is expected here, and only means that the view is full. */

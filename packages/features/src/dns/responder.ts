@@ -42,10 +42,14 @@ interface ExistingName {
 /** A cached name. It exists, is `absent` or `unknown`, or is `unsupported` because only Consul can resolve it. */
 type CachedName = ExistingName | Exclude<SentMeaning, { kind: "exists" }>;
 
-/** The main thread's result for a name, which is passed back in when a waiting query is retried. */
+/** The main thread's result for a name that a query has waited for: a cache entry, or `WAIT_FAILED`. */
 export type NameAnswer = Answered<CachedName>;
 
-/** Returned instead of a reply if the query has to wait. It calls `retry` when the query should be retried. */
+/**
+ * Returned instead of a reply if the query has to wait. The server calls it like this:
+ *
+ *   wait((awaited) => responder.respond(query, arrival, awaited));
+ */
 type Wait = (retry: (awaited?: NameAnswer) => void) => void;
 
 /**
@@ -88,10 +92,11 @@ export class Responder {
     const isInternetClass = query.class === CLASS.IN || query.class === CLASS.ANY;
     if (this.#options.isOff() || !isInternetClass) return { code: CODE.REFUSED };
     if (awaited === WAIT_FAILED) return { code: CODE.SERVFAIL };
-    const cached = awaited ?? this.names.find(query);
-    if (cached?.prepared.kind === "exists")
-      return this.#answerExisting(query, arrival, cached.prepared, cached.rotationCounters);
-    return this.#answerOther(query, arrival, cached?.prepared.kind ?? "uncached");
+    const entry = awaited ?? this.names.find(query);
+    if (entry === undefined) return this.#answerOther(query, arrival, "uncached");
+    const cached: CachedName = entry.prepared;
+    if (cached.kind === "exists") return this.#answerExisting(query, arrival, cached, entry.rotationCounters);
+    return this.#answerOther(query, arrival, cached.kind);
   }
 
   #answerExisting(
@@ -100,12 +105,12 @@ export class Responder {
     { records, zone }: ExistingName,
     rotationCounters: number[],
   ): Reply | Wait {
-    const typeAt = ROTATED_TYPES.indexOf(query.type);
-    if (typeAt < 0) return zone.negative(query, CODE.NOERROR);
+    const typeIndex = ROTATED_TYPES.indexOf(query.type);
+    if (typeIndex < 0) return zone.negative(query, CODE.NOERROR);
     const { lookingUp: hostLookups } = records;
     if (hostLookups !== undefined) return (retry) => void hostLookups.then(() => retry());
     records.refresh(this.#options.nowMs);
-    const turn = this.#nextTurn(rotationCounters, typeAt, transport);
+    const turn = this.#nextTurn(rotationCounters, typeIndex, transport);
     const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
     if (query.type === TYPE.SRV) {
       const services = records.services();
@@ -120,8 +125,8 @@ export class Responder {
   }
 
   /** Advances the counter that picks a reply's first machine. The four types' UDP counters precede those for TCP. */
-  #nextTurn(counters: number[], typeAt: number, transport: Transport): number {
-    const counterIndex = transport === "datagram" ? typeAt : ROTATED_TYPES.length + typeAt;
+  #nextTurn(counters: number[], typeIndex: number, transport: Transport): number {
+    const counterIndex = transport === "datagram" ? typeIndex : ROTATED_TYPES.length + typeIndex;
     const turn = counters[counterIndex] ?? this.#answers.firstTurn();
     counters[counterIndex] = turn + 1;
     return turn;
@@ -130,25 +135,20 @@ export class Responder {
   /** Handles names that belong to no app, and names that are not cached yet. */
   #answerOther(query: Query, arrival: Arrival, kind: CachedName["kind"] | "uncached"): Reply | Wait {
     const name = decodeName(query.name);
-    // A zone returns the labels in front of its domain, such as `["web"]`, or undefined for a name outside it.
-    const ownLabels = this.#ownZone.labelsOf(query, name);
-    // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
-    const isMachineHost = this.#machineHostNames.has(name.toLowerCase());
-    const consulLabels = isMachineHost ? undefined : this.#consulZone.labelsOf(query, name);
-    if (ownLabels !== undefined) removeServicePrefix(ownLabels);
-    const labels = ownLabels ?? consulLabels;
+    const labelsByZone = this.#labelsByZone(query, name);
+    const labels = labelsByZone.own ?? labelsByZone.consul;
     // Outside both zones, the name can only be a machine's host name, such as `db1.example.com`.
     if (labels === undefined)
       return replyForHost(query, arrival.transport, name.toLowerCase(), this.#machineHostNames, this.#ownZone);
 
-    const zone = ownLabels === undefined ? this.#consulZone : this.#ownZone;
+    const zone = labelsByZone.own === undefined ? this.#consulZone : this.#ownZone;
     if (labels.length === 0) return zone.apex(query, arrival.self);
     // A synthetic name `ip-<hex>`, the target of an SRV record, contains its own address.
     const address = addressIn(labels.join("."));
     if (address !== undefined) return replyForAddress(query, address, zone);
 
     if (kind === "uncached") {
-      const labelsByZone = { own: ownLabels, consul: consulLabels };
+      // Ask the main thread, and wait for its result.
       return (retry) => this.names.ask({ name: query.name, lowerName: query.lowerName, labels: labelsByZone }, retry);
     }
     // A region that might have the app is unreachable.
@@ -156,6 +156,15 @@ export class Responder {
     // SERVFAIL makes the resolver try its next server, which may be Consul.
     if (kind === "unsupported" && this.#options.config.defersToConsul === true) return { code: CODE.SERVFAIL };
     return zone.negative(query, CODE.NXDOMAIN);
+  }
+
+  /** The labels in front of each zone's domain. `web.internal` gives `{ own: ["web"], consul: undefined }`. */
+  #labelsByZone(query: Query, name: string) {
+    const own = this.#ownZone.labelsOf(query, name);
+    if (own !== undefined) removeServicePrefix(own);
+    // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
+    const isMachineHost = this.#machineHostNames.has(name.toLowerCase());
+    return { own, consul: isMachineHost ? undefined : this.#consulZone.labelsOf(query, name) };
   }
 
   /** Converts what the main thread has sent for a name into the form that is cached. */

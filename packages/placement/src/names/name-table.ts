@@ -13,7 +13,7 @@ import { edit, split } from "./page-edits.js";
 const PAGE_BYTES_MAX = 4096;
 
 // Scratch space that all tables share, so that a search allocates nothing.
-const key = emptyBytes();
+const encodedName = emptyBytes();
 const encodedGreatestName = emptyBytes();
 /** Points at one entry of a page. The entry spans the offsets from `at` to `end`, and its value starts at `valueAt`. */
 const cursor = new PageReader();
@@ -21,6 +21,7 @@ const cursor = new PageReader();
 export class NameTable {
   /** Page `i` holds the names from `#firstNames[i]` up to, but not including, `#firstNames[i + 1]`. */
   readonly #firstNames = [""];
+  /** Each page is a `Bytes`: a buffer (`bytes`), of which only the first `length` bytes are in use. */
   readonly #pages = [emptyBytes()];
   /** Only the page that was edited last has room to grow. All others have their exact size. */
   #growablePage: Bytes | undefined;
@@ -38,17 +39,26 @@ export class NameTable {
   /** The result is valid until the table changes. */
   get(name: string): Uint8Array | undefined {
     const page = this.#page(this.#findPageIndex(name));
-    encodeName(name, key);
-    return cursor.seek(page, key) ? page.bytes.subarray(cursor.valueAt, cursor.end) : undefined;
+    encodeName(name, encodedName);
+    return cursor.seek(page, encodedName) ? page.bytes.subarray(cursor.valueAt, cursor.end) : undefined;
   }
 
   /** Sets the name's value, or removes the name if `value` is undefined. Returns the previous value. */
   set(name: string, value: Bytes | undefined): Uint8Array | undefined {
-    // `appendAfter` is set if the name sorts after all others, and can therefore be appended without a search.
-    const appendAfter = this.#greatestName !== undefined && name > this.#greatestName ? this.#greatestName : undefined;
-    const index = appendAfter === undefined ? this.#findPageIndex(name) : this.#pages.length - 1;
+    const greatestName = this.#greatestName;
+    const isAppend = greatestName !== undefined && name > greatestName;
+    const index = isAppend ? this.#pages.length - 1 : this.#findPageIndex(name);
     const page = this.#page(index);
-    const isFound = moveCursorTo(page, name, appendAfter);
+
+    // Move the cursor to the name's entry, or to where it would be inserted.
+    encodeName(name, encodedName);
+    let isFound = false;
+    if (isAppend) {
+      encodeName(greatestName, encodedGreatestName);
+      cursor.toEnd(page, encodedGreatestName, encodedName);
+    } else {
+      isFound = cursor.seek(page, encodedName);
+    }
 
     const isLast = index === this.#pages.length - 1 && isCursorAtLastName(page, isFound);
     this.#greatestName = isLast && value !== undefined ? name : undefined;
@@ -57,8 +67,7 @@ export class NameTable {
     if (isSame(before, value)) return before;
     // A value of the same length is overwritten in place, and needs no spare room.
     if (before?.length !== value?.length) this.#makeGrowable(page);
-    // Inserts, replaces or removes the entry. `moveCursorTo` has set both `cursor` and `key`.
-    edit(page, cursor, isFound, key, value);
+    edit(page, cursor, isFound, encodedName, value); // Inserts, replaces or removes the entry at the cursor.
     if (value === undefined) this.#size--;
     else if (!isFound) this.#size++;
     if (page.length > PAGE_BYTES_MAX) this.#split(index);
@@ -123,27 +132,15 @@ export class NameTable {
   }
 
   #split(index: number): void {
-    // `split` also writes the new page's first name to `key`.
-    const second = split(this.#page(index), key);
+    // `split` also writes the new page's first name to `encodedName`.
+    const second = split(this.#page(index), encodedName);
     if (second === undefined) return;
-    this.#firstNames.splice(index + 1, 0, decodeName(key));
+    this.#firstNames.splice(index + 1, 0, decodeName(encodedName));
     this.#pages.splice(index + 1, 0, second);
   }
 }
 
-/**
- * Encodes the name into `key`, and moves `cursor` to its entry, or to where it would be inserted. Returns whether the
- * page has the name.
- */
-function moveCursorTo(page: Bytes, name: string, appendAfter: string | undefined): boolean {
-  encodeName(name, key);
-  if (appendAfter === undefined) return cursor.seek(page, key);
-  encodeName(appendAfter, encodedGreatestName);
-  cursor.toEnd(page, encodedGreatestName, key);
-  return false;
-}
-
-/** Whether the name that `moveCursorTo` sought is the page's last entry, or would be inserted after that entry. */
+/** Whether the sought name is the page's last entry, or would be inserted after that entry. */
 function isCursorAtLastName(page: Bytes, isFound: boolean): boolean {
   return cursor.end === page.length && (isFound || cursor.at === page.length);
 }

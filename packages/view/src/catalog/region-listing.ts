@@ -1,19 +1,22 @@
 /**
- * Decides whether the catalog of all apps lists one region's machines, and keeps the link to that region subscribed to
- * all apps. The link stores what it receives in its `mirror`. A region is in one of five states:
- *
- *   loading    listed     The first load is in progress.
- *   unknown    unlisted   The region stopped responding before every app had arrived.
- *   arriving   listed     It was `unknown`, but is responding again. Its public `status` is still `unknown`.
- *   known      listed     Every app has arrived.
- *   lost       unlisted   The link has failed, and nothing has been confirmed for `keepMs`.
- *
- * If a region takes the catalog over its limit of machines, the catalog calls `refuse`. The region then becomes
- * `unknown` or `lost`, is unsubscribed, and is requested again after a long pause.
+ * A catalog lists the machines of all apps in all regions. This class decides whether the catalog includes one region,
+ * and keeps the connection (`link`) to that region subscribed to all apps. A region is left out if it is unreachable,
+ * or if it has too many machines.
  */
 import type { RegionLink } from "../sources/region-answers.js";
 
-export type RegionStatus = "loading" | "unknown" | "known" | "lost";
+export type RegionStatus =
+  /** The first load is in progress. */
+  | "loading"
+  /** The region stopped responding during the load, or was refused for its size within its first `keepMs`. */
+  | "unknown"
+  /** Every app has arrived. */
+  | "known"
+  /** The link has failed and the data is older than `keepMs`, or the region was later refused for its size. */
+  | "lost";
+
+/** An `unknown` region that responds again is `arriving`, so that its apps are listed while large ones still load. */
+type State = RegionStatus | "arriving";
 
 /**
  * The pause before retrying a region that was too large, and will probably send all its machines in vain again. It is a
@@ -25,9 +28,9 @@ export class RegionListing {
   readonly #link: RegionLink;
   readonly #addedMs: number;
   readonly #keepMs: number;
+  /** Notifies the catalog, which calls `refuse` at once if the newly listed machines exceed its limit. */
   readonly #onListedChange: () => void;
-  /** `arriving` exists so that the apps that have arrived are listed while large ones are still loading. */
-  #state: RegionStatus | "arriving" = "loading";
+  #state: State = "loading";
   /** When the region's machines were requested. Undefined once they have arrived. */
   #loadStartedAtMs: number | undefined;
   /** Set if the region was rejected for its size. It is not requested again before this time. */
@@ -56,16 +59,20 @@ export class RegionListing {
 
   /** Derives the status from the link. The catalog calls it regularly, and whenever the link's status changes. */
   update(nowMs: number): void {
-    const link = this.#link;
     if (this.#retryAtMs !== undefined) {
       if (nowMs < this.#retryAtMs) return;
       this.#loadStartedAtMs = nowMs;
       this.#retryAtMs = undefined;
     }
-    link.followAll(true);
-    const unconfirmedForMs = nowMs - Math.max(this.#addedMs, link.mirror.currentAtMs);
-    const isLost = link.failure !== undefined && unconfirmedForMs > this.#keepMs;
-    const hasEveryApp = link.mirror.isWhole;
+    this.#link.followAll(true);
+    this.#updateState(nowMs);
+    if (this.#state === "known") this.#loadStartedAtMs = undefined;
+  }
+
+  #updateState(nowMs: number): void {
+    const { currentAtMs: lastConfirmedMs, isWhole: hasEveryApp } = this.#link.mirror; // The link's received data.
+    const dataAgeMs = nowMs - Math.max(this.#addedMs, lastConfirmedMs);
+    const isLost = this.#link.failure !== undefined && dataAgeMs > this.#keepMs;
     if (isLost) {
       if (hasEveryApp) this.#requestEveryAppAgain();
       this.#setState("lost");
@@ -74,8 +81,6 @@ export class RegionListing {
     } else {
       this.#updateWhileAppsAreMissing();
     }
-    // Check the state again: listing the region may have exceeded the catalog's limit, and made it call `refuse`.
-    if (this.#state === "known") this.#loadStartedAtMs = undefined;
   }
 
   /** Subscribing anew clears `mirror.isWhole`, so a lost region is `known` only after it has sent everything again. */
@@ -93,12 +98,13 @@ export class RegionListing {
     if (this.#state === "unknown" || this.#state === "arriving") this.#setState(isResponding ? "arriving" : "unknown");
   }
 
+  /** Unlists a region that has too many machines, and unsubscribes from it. `update` retries after a long pause. */
   refuse(nowMs: number): void {
     const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
     const loadMs = nowMs - (this.#loadStartedAtMs ?? nowMs);
     this.#wasEverRefused = true;
     this.#retryAtMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * loadMs));
-    // As in `update`, a region cannot be lost during its first `keepMs` in the catalog.
+    // A region cannot be lost during its first `keepMs` in the catalog.
     const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;
     this.#setState(isNewRegion ? "unknown" : "lost");
     this.#link.followAll(false);
@@ -109,7 +115,7 @@ export class RegionListing {
     this.#setState("lost");
   }
 
-  #setState(state: RegionStatus | "arriving"): void {
+  #setState(state: State): void {
     const wasListed = this.isListed;
     this.#state = state;
     if (this.isListed !== wasListed) this.#onListedChange();

@@ -1,14 +1,7 @@
 /**
  * Decides which app's state an agent sends next to one subscriber, so that a change of a small app does not wait behind
- * an app with 10,000 machines. A subscriber asks for apps by name (`isNamed`), or for all apps (`isListing`).
- *
- * 1. An app is queued when it changes (`changed`) or is newly subscribed (`mayBegin`).
- * 2. The outbox asks the scheduler for a turn, which is a chance to send a few messages. Each message comes from the
- *    app's topic, which serialises it once for all subscribers.
- * 3. An urgent turn sends changes, and then initial states if only a few are waiting. A long message is put aside as a
- *    "transfer".
- * 4. A bulk turn sends pieces of the transfers, then initial states, and then continues the load of all apps.
- * 5. `wake` asks for further turns while work is left and the connection has room.
+ * an app with 10,000 machines. The outbox queues the apps, and asks a scheduler for turns, in each of which it sends a
+ * few messages. Changes get `urgent` turns, and large amounts of data get `bulk` turns.
  */
 import { FullLoad } from "./full-load.js";
 import { PacedOutput } from "./paced-output.js";
@@ -32,11 +25,15 @@ const TURN_PIECES = 2;
 const FULL_RETRY_MS = 10;
 
 export class Outbox implements TopicReader, TurnTaker {
+  /** Wraps the connection, and limits the data that the subscriber has not acknowledged yet. */
   readonly pacedOutput: PacedOutput;
+  /** The subscriber asks for apps by name (`isNamed`), or for all apps (`isListing`). */
   readonly subscriptions: Subscriptions;
   readonly #context: OutboxContext;
   readonly #queue = new UpdateQueue();
+  /** The long messages that are being sent piece by piece. */
   readonly #transfers: Transfers;
+  /** Goes through every app once, for a subscriber that wants all apps. */
   readonly #fullLoad: FullLoad;
   #isWakeScheduled = false;
 
@@ -61,7 +58,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#context.turns.ask(this, "urgent");
   }
 
-  /** Queues the app's initial state. */
+  /** Queues the initial state of a newly subscribed app. It counts as urgent if only a few are waiting. */
   mayBegin(app: string): void {
     this.#queue.addInitialState(app);
     this.#context.turns.ask(this, this.#queue.hasUrgentInitialStates ? "urgent" : "bulk");
@@ -100,6 +97,7 @@ export class Outbox implements TopicReader, TurnTaker {
   /** Sends an app's pending update without waiting for a turn, because the subscriber asks for its current state. */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
+    // An app's topic produces its messages, and may be holding a change back.
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sendApp(app);
     if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `#sendApp` has refused the subscription.
@@ -165,18 +163,23 @@ export class Outbox implements TopicReader, TurnTaker {
     const subscription = subscriptions.isListing ? subscriptions.getOrAdd(app) : subscriptions.get(app);
     if (subscription === undefined) return;
     const topic = subscriptions.joinTopic(app, subscription);
-    if (topic === undefined || this.#transfers.byApp.has(app)) return;
+    if (topic === undefined) return; // The subscription was rejected, for example because there are too many.
+    if (this.#transfers.byApp.has(app)) return; // The app's previous message has to finish first.
     const isInSameProcess = this.#context.output.take !== undefined;
-    if (isInSameProcess) return this.#passAsObject(app, subscription, topic);
+    if (isInSameProcess) this.#passAsObject(app, subscription, topic);
+    else this.#sendAsText(app, subscription, topic, changedDuringTransferMs ?? queuedMs ?? nowMs);
+  }
+
+  /** Sends the text that the topic has serialised once for all subscribers. */
+  #sendAsText(app: string, subscription: Subscription, topic: Topic<TopicReader>, unsentSinceMs: number): void {
     // There is no update for an unchanged app, unless the subscriber is waiting for a reply (`mustSend`).
     const update = topic.next(subscription.deliveredVersion, subscription.mustSend);
     if (update === undefined) return;
     if (typeof update.text === "string") {
       this.pacedOutput.send(update.text);
-      return subscriptions.noteDelivered(app, subscription, update.version);
+      return this.subscriptions.noteDelivered(app, subscription, update.version);
     }
     // The text is too long for one message, and comes in pieces.
-    const unsentSinceMs = changedDuringTransferMs ?? queuedMs ?? nowMs;
     this.#transfers.start(app, update.text, update, unsentSinceMs);
     this.#context.turns.ask(this, "bulk");
   }

@@ -33,6 +33,7 @@ export interface WorkerSourceOptions {
    */
   readonly connect: Connect<AnyPart>;
   readonly routers: () => readonly string[];
+  /** The worker's own region, as its local replica has it. */
   readonly own: OwnRegion;
   readonly rules: EndpointRules;
   /** How long the other regions' machines are kept while no router reports on them. */
@@ -70,10 +71,11 @@ export class WorkerSource implements ViewSource {
       onUpdate: options.onUpdate,
       connect: (api, events) => {
         const channel = connect(api, events);
-        channel.send({ without: own.name });
+        channel.send({ without: own.name }); // Asks the router to leave out this worker's region.
         return channel;
       },
       sizeOf: ({ regions }) => regions.reduce((sum, { instances }) => sum + instances.length, 0),
+      // Keep an unreachable region's last known machines, even if a newly started router has never seen them.
       merge: (next, before) => carryOver(next, before, options.keepMs),
       onRegions: (places) => this.setRegions(places),
     });
@@ -89,18 +91,23 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * Decides how a worker that reaches less than half of its region marks that region in lookups:
-   * - `lost`: clients should prefer other regions.
-   * - `minority`: the routers tell the worker which hosts are running (a "roll call"), so its lists are still valid.
-   * - No mark, which is also the result for a worker that is not cut off.
+   * A worker is "cut off" if it reaches less than half of its region. This returns the fields with which such a worker
+   * marks its region in lookups. There are none for a worker that is not cut off.
    */
   ownContact(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
-    // If a router reaches a current agent, the region is intact, and usually only this host's gossip port is blocked.
-    if (this.borrowed.isCurrent && own.reachesNoPeer?.() !== true) return {};
-    if (!this.borrowed.isCurrent && own.hasRollCall?.() === true) return AS_MINORITY;
+    const routerSeesIntactRegion = this.borrowed.isCurrent;
+    if (routerSeesIntactRegion) {
+      // Usually only this host's gossip port is blocked, and its proxies can still use the region's machines.
+      const areAllPortsBlocked = own.reachesNoPeer?.() === true;
+      if (!areAllPortsBlocked) return {};
+    } else if (own.hasRollCall?.() === true) {
+      // The routers tell the worker which hosts are still running, so its endpoint lists remain valid.
+      return AS_MINORITY;
+    }
     // If no router is reachable either, it is more likely that the worker is isolated than that the region is lost.
     if (!hearsRouter) return {};
+    // `lost` makes clients prefer other regions.
     return clock.monotonicMs() >= this.#ownRegionLostAtMs ? { contact: "lost" } : {};
   }
 
@@ -171,27 +178,18 @@ export class WorkerSource implements ViewSource {
     const nowMs = clock.monotonicMs();
     const others = need === "own" ? NO_OTHERS : this.#otherRegions(entry, need, nowMs);
     // A `liveAge` computes how far a connection to a router lags. It is set only for data that is arriving that way.
-    const { here, failure, isPending: isOwnPending = false, liveAge: ownLiveAge } = this.own(app, need);
     const hearsRouter = others.liveAge !== undefined;
+    const local = this.own(app, need);
     const lostAtMs = hearsRouter ? this.#ownRegionLostAtMs : Infinity;
-    const regions = this.#listRegions(here, others.regions, hearsRouter);
-
-    // An app that runs only in this region does not age with the link to the router.
-    const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
-    const liveAges = [dependsOnRouter ? others.liveAge : undefined, ownLiveAge].filter((it) => it !== undefined);
-    // The snapshot expires at the next check of an awaited app, or when the worker's own region starts to count as
-    // lost.
-    let { expiresAtMs } = others;
-    if (isOwnPending) expiresAtMs = Math.min(expiresAtMs, nowMs + CHECK_EVERY_MS);
-    if (nowMs < lostAtMs) expiresAtMs = Math.min(expiresAtMs, lostAtMs);
+    const regions = this.#listRegions(local.here, others.regions, hearsRouter);
     return {
-      placement: combineRegions(app, regions, { name: own.name, failure }, others),
-      isPending: isOwnPending || others.isPending === true,
+      placement: combineRegions(app, regions, { name: own.name, failure: local.failure }, others),
+      isPending: local.isPending === true || others.isPending === true,
       hasPartialMap: others.isWhole !== true, // The app may run in regions that this worker does not know about.
       expectsNoOtherRegion: others.expectsNoOtherRegion,
-      names: joinSpellings(own.spellingsOf(app), entry?.part?.names),
-      expiresAtMs,
-      ageMs: ageAt(regions, nowMs, liveAges),
+      names: joinSpellings(own.spellingsOf(app), entry?.part?.names), // For DNS, which finds `Shop` under `shop`.
+      expiresAtMs: snapshotExpiryMs(local, others, lostAtMs, nowMs),
+      ageMs: snapshotAge(local, others, regions, nowMs),
     };
   }
 
@@ -233,4 +231,18 @@ export class WorkerSource implements ViewSource {
   #notify(app: string, kind?: AppChangeKind): void {
     for (const listener of this.#listeners) listener(app, kind);
   }
+}
+
+/** When the view must compose the app again, even if no change is reported. */
+function snapshotExpiryMs(local: OwnRegionState, others: OtherRegions, lostAtMs: number, nowMs: number): number {
+  const nextCheckMs = local.isPending === true ? nowMs + CHECK_EVERY_MS : Infinity;
+  const ownRegionLossMs = nowMs < lostAtMs ? lostAtMs : Infinity;
+  return Math.min(others.expiresAtMs, nextCheckMs, ownRegionLossMs);
+}
+
+function snapshotAge(local: OwnRegionState, others: OtherRegions, regions: readonly PlacedRegion[], nowMs: number) {
+  // An app that runs only in this region does not age with the link to the router.
+  const runsOnlyHere = regions.length > 0 && others.regions.length === 0;
+  const liveAges = [runsOnlyHere ? undefined : others.liveAge, local.liveAge].filter((it) => it !== undefined);
+  return ageAt(regions, nowMs, liveAges);
 }

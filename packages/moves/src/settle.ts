@@ -24,25 +24,12 @@ import { Survey } from "./survey.js";
  */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
   const survey = new Survey(places, isWhole);
-  const latestNotes = survey.heads();
-  return settleLives(survey, latestNotes) ?? findDuplicates(survey);
+  // An id can be reused, so the notes may be about several machines (the id's "lives").
+  const latestNoteOfEachMachine = survey.heads();
+  return settleLives(survey, latestNoteOfEachMachine) ?? findDuplicates(survey);
 }
 
-/**
- * Detects a machine that has ended up in two regions. For example, it moved from iad to fra, a restore brought its row
- * back in iad, and that row then moved to syd.
- */
-function findDuplicates(survey: Survey): Settling | undefined {
-  const recentlyMoved = survey.machines().filter(hasUnexpiredNotedRow);
-  const duplicates = recentlyMoved.filter((one) => recentlyMoved.some((it) => it !== one && it.app === one.app));
-  if (duplicates.length === 0) return undefined;
-  return { kind: "ambiguous", regions: duplicates.map(({ region }) => region) };
-}
-
-/**
- * An id can be reused, so several machines ("lives") may have had it. Given the latest note of each, this returns the
- * first possible step, or else the first obstacle.
- */
+/** Makes a plan for each machine, and returns the first that is a step to take, or else the first obstacle. */
 export function settleLives(survey: Survey, latestNotes: readonly NotedAt[]): Settling | undefined {
   const plannerByState = { leaving: cancel, gone: recoverArrival, here: finishMove };
   // A lost arrival is detected because the destination has no note as new as the source's. Any other step there would
@@ -56,9 +43,24 @@ export function settleLives(survey: Survey, latestNotes: readonly NotedAt[]): Se
 /** The machine has not arrived at its destination, so it stays where it is. */
 function cancel(survey: Survey, source: NotedAt): Settling {
   const destination = source.note.region;
-  const isDestinationUnread = survey.at(destination) === undefined && !survey.isWhole;
-  if (isDestinationUnread) return { kind: "unread" };
-  // A `leaving` note is in the same region as the row to keep. The new note says that the machine is back there.
-  const placeToKeep = source;
-  return keepMachineAt(survey, source, placeToKeep, destination);
+  const hasReadDestination = survey.isWhole || survey.at(destination) !== undefined;
+  if (!hasReadDestination) return { kind: "unread" }; // The machine may have arrived after all.
+  // The source replaces "leaving for fra" with "here, from fra", as if the machine had come back.
+  const regionWithLatestNote = source;
+  const regionToStayIn = source;
+  return keepMachineAt(survey, regionWithLatestNote, regionToStayIn, destination);
+}
+
+/**
+ * Detects a machine that has ended up in two regions. For example, it moved from iad to fra, a restore brought its row
+ * back in iad, and that row then moved to syd.
+ */
+function findDuplicates(survey: Survey): Settling | undefined {
+  const currentRows = survey.machines(); // This omits the old rows that moves have left behind.
+  // Notes expire, so a row that still has its note has moved recently.
+  const recentlyMoved = currentRows.filter(hasUnexpiredNotedRow);
+  const hasTwinInSameApp = (row: MachineAt): boolean => recentlyMoved.some((it) => it !== row && it.app === row.app);
+  const duplicates = recentlyMoved.filter(hasTwinInSameApp);
+  if (duplicates.length === 0) return undefined;
+  return { kind: "ambiguous", regions: duplicates.map(({ region }) => region) };
 }

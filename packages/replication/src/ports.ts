@@ -1,16 +1,9 @@
 /**
- * The interfaces through which replication uses the database. This package does no I/O, so the `database` package
- * implements them with SQLite.
+ * Declares `DatabasePort`, through which replication uses the database, followed by its parts. This package does no
+ * I/O, so the `database` package implements them with SQLite. ops/guide/inside/replication.md describes the protocol.
  *
- * Each database writes under an id, its origin, and numbers its transactions as versions. A replica holds a version
- * once it has received and recorded it. `Heads` maps each origin to one version, and an `Hlc` is a timestamp.
- *
- * A peer rebuilds old changes from its current rows. If version 9 has overwritten a row of version 5, the peer sends
- * version 5 without that row. Version 9 is then a dependency: the receiver's rows are incomplete until it holds that
- * version too. A change that arrives but cannot be applied is set aside, in quarantine.
- *
- * Start with `DatabasePort`, at the end: the other interfaces are its parts. ops/guide/inside/replication.md describes
- * the whole protocol.
+ * Each database writes under an id, its origin, and numbers its transactions as versions. `Heads` maps each origin to
+ * one version, and an `Hlc` is a timestamp.
  */
 import type {
   ApplyOutcome,
@@ -31,6 +24,91 @@ import type {
   Write,
   WriteOutcome,
 } from "@patina/base";
+
+/** All methods are synchronous, so that a step runs to completion. Their results are committed when they return. */
+export interface DatabasePort {
+  /** The id under which this database issues versions. */
+  readonly origin: OriginId;
+  /**
+   * Switches to a new origin id, because another copy of this database may already have used the next version numbers.
+   * Throws `store-failed`.
+   */
+  renew(): void;
+  readonly cluster: ClusterId;
+
+  /** The versions that this replica has received and recorded. */
+  readonly held: HeldVersions;
+  /**
+   * A copy of all of `held`. Its cost grows with the number of origins, so do not call it for every change or frame.
+   */
+  holdings(): Holdings;
+  /** The held versions of an origin that could not be applied, and were set aside ("in quarantine"). */
+  quarantinedIn(origin: OriginId): Ranges;
+  /**
+   * Changes for peers are rebuilt from the current rows. If version 9 has overwritten a row of version 5, version 5 is
+   * sent without that row, so the receiver depends on getting version 9 too. This returns each origin's latest version
+   * that the rows here may depend on, whether held or not. The result is sent with all rebuilt changes.
+   */
+  dependencies(): Heads;
+  /** Whether all dependencies are held. */
+  readonly isComplete: boolean;
+
+  /**
+   * Commits all writes in one durable transaction and returns one outcome per write. Throws `store-failed` if nothing
+   * was committed.
+   */
+  commit(writes: readonly Write[], wallMs: number): WriteOutcome[];
+  /**
+   * Applies the changes and records their versions as held, in one transaction. Throws `store-failed` if nothing was
+   * committed. `dependencies` lists the later versions that have overwritten rows of these changes, and
+   * `empties` are those whose rows have all been overwritten.
+   */
+  apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;
+  /** True while every `commit` and `apply` would fail, as on a full disk. */
+  readonly refusesWrites?: boolean;
+  /** The latest timestamp issued or observed. */
+  highWater(): Hlc;
+  /**
+   * Reads the held versions among `wanted`, oldest first. It stops after about `bytesMax`, or when `lookups` runs out.
+   */
+  extract(
+    origin: OriginId,
+    wanted: Ranges,
+    bytesMax: number,
+    lookups?: LookupBudget,
+  ): { readonly changes: readonly Change[]; readonly empty: Ranges };
+  /**
+   * Reads one piece of a snapshot, starting at the cursor `after`, or at the beginning if that is invalid. Rows are
+   * grouped by the version that wrote them. Together, the pieces contain the effect of every version that was held when
+   * the first piece was read, unless a later version has overwritten it. Versions in quarantine are left out.
+   */
+  snapshot(
+    after: Uint8Array | undefined,
+    bytesMax: number,
+  ): { readonly changes: readonly Change[]; readonly next: Uint8Array | undefined };
+  /**
+   * Merges a piece of a peer's snapshot without marking any version as held. `dependencies` are those of the peer's
+   * rows. Changes that cannot be merged are returned as quarantined and not stored.
+   */
+  join(changes: readonly Change[], dependencies: Heads): ApplyOutcome;
+  /**
+   * The digest of all rows, as 64 hex digits. Replicas that hold the same versions must have the same digest. It is
+   * undefined while the rows may differ for a known reason: a dependency is missing, or a change is in quarantine.
+   */
+  comparableDigest(): string | undefined;
+  /** Digest of the cluster's data as it is now. */
+  digest(): string;
+  /** Whether everything that is held would survive a power loss. */
+  readonly isDurable: boolean;
+  /** Syncs everything that is held to disk, before other members are told of it. Throws `store-failed`. */
+  makeDurable(): void;
+
+  readonly members: MembersPort;
+  readonly merges: MergesPort;
+  readonly deletions: DeletionsPort;
+  readonly chains: ChainsPort;
+  readonly lineage: LineagePort;
+}
 
 /**
  * The cluster's replicated member table. A node enlists by adding itself, and stays enlisted until it is evicted, even
@@ -64,11 +142,18 @@ export type Departure = "left" | "dead";
 /** Manages tombstones, which are the records of deleted rows. A deletion is forgotten once its tombstone is purged. */
 export interface DeletionsPort {
   /**
-   * Reports that all members hold the versions in `heads`, as well as any older write that these replaced. Their
-   * tombstones may be purged if they are older than `before`, or than `beforeIfMany` when there are very many.
-   * `settled` is what this replica held when it last had all its dependencies, and defaults to `heads`.
+   * Allows the tombstones that no member needs any more to be purged.
    */
-  noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled?: Heads): void;
+  noteStable(
+    /** Every member holds these versions, and any older write that they replaced. */
+    heldByAll: Heads,
+    /** The tombstones of those versions may be purged if they are older than this. */
+    purgeBefore: Hlc,
+    /** Replaces `purgeBefore` when there are very many tombstones. */
+    purgeBeforeIfMany: Hlc,
+    /** What this replica held when it last had all its dependencies. The default is `heldByAll`. */
+    heldWhenLastComplete?: Heads,
+  ): void;
   /** Whether the number of tombstones is nearing the limit above which they are purged early. Throws `store-failed`. */
   areMany(): boolean;
   /** Stops purging until the next `noteStable`. */
@@ -108,7 +193,7 @@ export interface MergesPort {
     rowsMax: number,
   ): { readonly rows: readonly ChangedRow[]; readonly isDone: boolean };
   /** Records the versions as held and adopts the peer's record of purged tombstones, in one transaction. */
-  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: PurgeRecord | undefined): void;
+  finish(held: ReadonlyMap<OriginId, Ranges>, peerPurge: PurgeRecord | undefined): void;
   /**
    * Stops waiting for the lost versions of these origins. Returns whether any rows remain whose versions are not held.
    */
@@ -138,83 +223,4 @@ export interface LineagePort {
   readonly forks: Heads;
   /** Replaces `forks`. The next durable commit writes the new value to disk. */
   setForks(forks: Heads): void;
-}
-
-/** All methods are synchronous, so that a step runs to completion. Their results are committed when they return. */
-export interface DatabasePort {
-  /** The id under which this database issues versions. */
-  readonly origin: OriginId;
-  /**
-   * Switches to a new origin id, because another copy of this database may already have used the next version numbers.
-   * Throws `store-failed`.
-   */
-  renew(): void;
-  readonly chains: ChainsPort;
-  readonly lineage: LineagePort;
-  readonly cluster: ClusterId;
-  /**
-   * Commits all writes in one durable transaction and returns one outcome per write. Throws `store-failed` if nothing
-   * was committed.
-   */
-  commit(writes: readonly Write[], wallMs: number): WriteOutcome[];
-  /**
-   * Applies the changes and records their versions as held, in one transaction. Throws `store-failed` if nothing was
-   * committed. `dependencies` lists the later versions that have overwritten rows of these changes.
-   */
-  apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;
-  /** True while every `commit` and `apply` would fail, as on a full disk. */
-  readonly refusesWrites?: boolean;
-  /** Whether all versions that the rows here depend on are held. */
-  readonly isComplete: boolean;
-  /**
-   * For each origin, the latest version that the rows here may depend on, whether held or not. It is sent with all
-   * changes that are rebuilt from these rows.
-   */
-  dependencies(): Heads;
-  readonly held: HeldVersions;
-  /**
-   * A copy of all of `held`. Its cost grows with the number of origins, so do not call it for every change or frame.
-   */
-  holdings(): Holdings;
-  /** The latest timestamp issued or observed. */
-  highWater(): Hlc;
-  /**
-   * Reads the held versions among `wanted`, oldest first. It stops after about `bytesMax`, or when `lookups` runs out.
-   */
-  extract(
-    origin: OriginId,
-    wanted: Ranges,
-    bytesMax: number,
-    lookups?: LookupBudget,
-  ): { readonly changes: readonly Change[]; readonly empty: Ranges };
-  /**
-   * Reads one piece of a snapshot, starting at the cursor `after`, or at the beginning if that is invalid. Rows are
-   * grouped by the version that wrote them. Together, the pieces contain the effect of every version that was held when
-   * the first piece was read, unless a later version has overwritten it. Versions in quarantine are left out.
-   */
-  snapshot(
-    after: Uint8Array | undefined,
-    bytesMax: number,
-  ): { readonly changes: readonly Change[]; readonly next: Uint8Array | undefined };
-  /**
-   * Merges a piece of a peer's snapshot without marking any version as held. `dependencies` are those of the peer's
-   * rows. Changes that cannot be merged are returned as quarantined and not stored.
-   */
-  join(changes: readonly Change[], dependencies: Heads): ApplyOutcome;
-  /** Versions of an origin that are held but could not be applied. */
-  quarantinedIn(origin: OriginId): Ranges;
-  /**
-   * The digest of all rows, as 64 hex digits. Replicas that hold the same versions must have the same digest. It is
-   * undefined while the rows may differ for a known reason: a dependency is missing, or a change is in quarantine.
-   */
-  comparableDigest(): string | undefined;
-  /** Digest of the cluster's data as it is now. */
-  digest(): string;
-  readonly members: MembersPort;
-  readonly merges: MergesPort;
-  readonly deletions: DeletionsPort;
-  /** Whether everything that is held would survive a power loss. */
-  readonly isDurable: boolean;
-  /** Syncs everything that is held to disk, before other members are told of it. Throws `store-failed`. */
-  makeDurable(): void;
 }

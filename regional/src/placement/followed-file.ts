@@ -16,25 +16,14 @@ import { Database } from "@patina/sqlite";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { FleetPart, View, WorkerSource } from "@patina/view";
 import { DeadlineTimer } from "./deadline-timer.js";
-import {
-  CREATE_TABLES,
-  expireApps,
-  FollowedTables,
-  prepareStatements,
-  readRegions,
-  type Statements,
-  writeContact,
-} from "./followed-tables.js";
+import { CREATE_TABLES, FollowedTables, prepareStatements, type Statements, writeContact } from "./followed-tables.js";
+import { loadSavedApps } from "./load-followed.js";
+import { LogRestarter } from "./log-restarter.js";
 
+/** To avoid waiting for the disk, the setup runs without syncs, and log checkpoints are left to `LogRestarter`. */
 const SCHEMA = `
   PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -1024;${CREATE_TABLES}
   PRAGMA synchronous = NORMAL;`;
-
-/**
- * A commit waits for the disk only if it has to checkpoint or restart the write-ahead log. Another thread does both
- * once the log has this many pages.
- */
-const LOG_PAGES_MAX = 1000;
 
 /** The delay before changes are saved. A crash loses the changes made during this time. */
 const SAVE_AFTER_MS = 500;
@@ -76,44 +65,18 @@ export class FollowedFile {
    */
   #isDeletionPending = false;
   #hasLoggedFailure = false;
-  #restartingLog: Promise<void> | undefined;
+  readonly #logRestarter = new LogRestarter(() => this.#options.restartLog(this.#path));
 
   /** Loads the saved apps into the view, and starts saving changes. */
   constructor(options: FollowedFileOptions) {
     const { dir, source } = options;
     this.#options = options;
     this.#path = join(dir, "followed.db");
-    if (existsSync(this.#path)) this.#deleteFileOnError(() => this.#load());
+    if (existsSync(this.#path))
+      this.#deleteFileOnError(() => loadSavedApps(this.#open().exec(SCHEMA), this.#tables, options));
     source.link.mirror.onChanged((app) => this.#queueSave(app));
     source.onDropped((app) => this.#queueSave(app));
     source.link.onStatusChange(() => this.#saveWithin(SAVE_AFTER_MS));
-  }
-
-  #load(): void {
-    const { source, view, keepMs } = this.#options;
-    const db = this.#open().exec(SCHEMA);
-    const { wallMs, monotonicMs: nowMs } = systemNow();
-    // Converts a saved time to the monotonic clock. If the wall clock was set back, the result must still not lie in
-    // the future.
-    const toMonotonic = (ms: number): number => nowMs - Math.max(0, wallMs - ms);
-    expireApps(db, wallMs - keepMs);
-    source.setRegions(readRegions(db));
-    for (const { app, part, arrivedMs, staleSinceMs } of this.#tables.read(db)) {
-      // A `short` part has only the columns that endpoints need.
-      const hasAllColumns = part.short !== true;
-      source.link.follow(app, hasAllColumns, {
-        part,
-        atMs: toMonotonic(arrivedMs),
-        staleSinceMs: toMonotonic(staleSinceMs),
-      });
-      view.adopt(app, hasAllColumns ? "rows" : "endpoints");
-    }
-  }
-
-  #open(): Database {
-    if (this.#isDeletionPending) this.#delete();
-    this.#db ??= new Database(this.#path);
-    return this.#db;
   }
 
   #queueSave(app: string): void {
@@ -138,10 +101,10 @@ export class FollowedFile {
   }
 
   #onSaveDue(): void {
-    if (this.#restartingLog !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
+    if (this.#logRestarter.inProgress !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
     const isSaved = this.#deleteFileOnError(() => {
       this.#save(monotonicMs() + SAVING_MS_MAX);
-      this.#restartLogIfLong();
+      if (this.#db !== undefined) this.#logRestarter.restartIfLong(this.#db);
     });
     if (this.#unsaved.size === 0 && this.#tables.apps.size === 0) return;
     // Continue at once if the time slice left apps unsaved. Otherwise, come back to save the contact time, or to
@@ -197,21 +160,12 @@ export class FollowedFile {
     return Math.min(lastContactMs, ...delayedAppsCurrentAtMs);
   }
 
-  #restartLogIfLong(): void {
-    // `NOOP` only reports the log's length in pages.
-    const [state] = (this.#db?.pragma("wal_checkpoint(NOOP)") ?? []) as { log: number }[];
-    if (state === undefined || state.log < LOG_PAGES_MAX) return;
-    // A failure can be ignored here: the next save either tries again, or runs into the same error itself.
-    const allowSaves = (): void => void (this.#restartingLog = undefined);
-    this.#restartingLog = this.#options.restartLog(this.#path).then(allowSaves, allowSaves);
-  }
-
   /**
    * Waits until the other thread has finished with the log. Await it before `close`, or the last save could fail and
    * delete the file.
    */
   async settled(): Promise<void> {
-    await this.#restartingLog;
+    await this.#logRestarter.inProgress;
   }
 
   close(): void {
@@ -236,18 +190,29 @@ export class FollowedFile {
           "cannot save the subscribed apps for the next start, so the file will be recreated",
         );
       this.#hasLoggedFailure = true;
-      this.#db?.close();
-      this.#db = undefined;
-      for (const app of this.#tables.apps.keys()) this.#unsaved.add(app);
-      for (const app of this.#unsaved) if (this.#partToSave(app) === undefined) this.#unsaved.delete(app);
-      this.#tables.apps.clear();
-      try {
-        this.#delete();
-      } catch {
-        // The disk is read-only. The next save tries again.
-      }
+      this.#discardFileAndRequeueApps();
       return false;
     }
+  }
+
+  #discardFileAndRequeueApps(): void {
+    this.#db?.close();
+    this.#db = undefined;
+    for (const app of this.#tables.apps.keys()) this.#unsaved.add(app);
+    // The next file starts empty, so queued removals are no longer needed.
+    for (const app of this.#unsaved) if (this.#partToSave(app) === undefined) this.#unsaved.delete(app);
+    this.#tables.apps.clear();
+    try {
+      this.#delete();
+    } catch {
+      // The disk is read-only. The next save tries again.
+    }
+  }
+
+  #open(): Database {
+    if (this.#isDeletionPending) this.#delete();
+    this.#db ??= new Database(this.#path);
+    return this.#db;
   }
 
   #delete(): void {

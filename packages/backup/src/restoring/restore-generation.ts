@@ -12,7 +12,6 @@
  */
 import { messageOf } from "@patina/base";
 import {
-  authoritiesOf,
   ChainSearch,
   damagedCheckpoint,
   manifestKey,
@@ -28,17 +27,19 @@ import {
   type CurrentGeneration,
   readChain,
 } from "@patina/checkpoint";
-import { GuardedSearch, tipOf } from "./guarded-search.js";
+import { tipOf } from "./guarded-search.js";
 import { type BeginFrom, beginFrom } from "./prepare-data-dir.js";
 import { refuseLoss } from "./refused-loss.js";
 import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
+import { onlyTrusted } from "./trusted-search.js";
 
 type Outcome = "restored" | "start-empty";
 
 interface Restore {
   readonly start: StartOptions;
   readonly objects: ObjectStore;
+  /** The record of the operator's restore that began this generation, if there was one. */
   readonly opened: GenerationRecord | undefined;
   readonly nowMs: number;
   /** Rows of the old database that were written after this checkpoint are saved to a file. */
@@ -71,47 +72,35 @@ export async function restoreGeneration(
   try {
     return await restoreBestCandidate(restore);
   } catch (thrown) {
+    // Nothing could be restored, so only the other members are left as a source.
     await tolerateDamageIfSeedRuns(restore, thrown);
     return "start-empty";
   }
 }
 
 async function restoreBestCandidate(restore: Restore): Promise<Outcome> {
-  const { start, objects, opened, fence } = restore;
-  // Source 1: try the newest chains, and then older ones, until a restore succeeds.
-  const guard = await searchTrustedCheckpoints(restore);
-  for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
-    // A running seed may be behind the store, so the intact checkpoints are restored even if others are damaged.
+  const { start, objects, opened, fence, search } = restore;
+  // Try the newest chains, and then older ones, until a restore succeeds.
+  const candidates = await onlyTrusted(search, restore, opened);
+  for (let branches = await candidates.next(); branches !== undefined; branches = await candidates.next()) {
+    // If damage has cost these chains some writes, continue only if a seed is running. Restoring them is then still
+    // better than starting empty, because the seed may be behind the store.
     await recordAndRefuseLoss(restore, branches).catch(async (thrown: unknown) =>
       tolerateDamageIfSeedRuns(restore, thrown),
     );
     try {
-      await beginFrom({ ...start, objects, ...initialCheckpointFirst(branches, opened), fence, guard });
+      await beginFrom({ ...start, objects, ...initialCheckpointFirst(branches, opened), fence, guard: candidates });
       return "restored";
     } catch (thrown) {
-      guard.reject(branches, thrown); // The next round gets other candidates.
+      candidates.reject(branches, thrown); // The next round gets other candidates.
     }
   }
-  // No chain is left. Unless that loses writes, use source 2 if the generation has one, and otherwise source 3.
+  // No chain is left. Unless that loses writes, use the generation's initial checkpoint, or else start empty.
   await recordAndRefuseLoss(restore, []);
   if (opened === undefined || opened.manifestId === null) return "start-empty";
-  await beginFromInitialCheckpoint({ ...start, objects, opened, fence, refused: guard.refusedIds }, opened.manifestId);
+  const untrustedIds = candidates.refusedIds;
+  await beginFromInitialCheckpoint({ ...start, objects, opened, fence, refused: untrustedIds }, opened.manifestId);
   return "restored";
-}
-
-/** The search leaves out checkpoints from a revoked host or a replaced CA, and those with timestamps in the future. */
-async function searchTrustedCheckpoints({ start, objects, opened, nowMs, search }: Restore): Promise<GuardedSearch> {
-  const { cluster } = start;
-  const storeClockBehindMs = Math.max(0, (start.wallMs?.() ?? 0) - nowMs);
-  return new GuardedSearch(search, {
-    cluster,
-    clock: { nowMs, behindMs: storeClockBehindMs },
-    ended: (await authoritiesOf(objects, cluster)).ended,
-    revoked: [],
-    findMembers: async () => isAnyRunning(start.seeds ?? []),
-    hasInitialCheckpoint: typeof opened?.manifestId === "string",
-    say: (message) => start.say(message, {}),
-  });
 }
 
 /** Throws if restoring only these chains would lose writes, and records those writes in the store for the members. */

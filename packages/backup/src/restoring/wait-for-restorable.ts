@@ -12,13 +12,11 @@ import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
 import { WaitingReport } from "./waiting-report.js";
 
-/** The pause between polls for a change, which doubles from `min` to `max`. A poll costs only a few requests. */
-const POLL_AFTER_MS = { min: 1000, max: 10_000 } as const;
-/**
- * A restore attempt may download the whole region. While polls show no change, the time between attempts doubles up to
- * this limit.
- */
+/** A restore attempt may download the whole region, so the wait after each failed attempt doubles. */
+const FIRST_RETRY_AFTER_MS = 1000;
 const TRY_AFTER_MS_MAX = 10 * 60_000;
+/** During that wait, the agent polls at least this often for a reason to retry early. A poll costs a few requests. */
+const POLL_AFTER_MS = 10_000;
 
 /**
  * Restores the data directory if necessary, and retries while the backup is damaged. Returns the cluster's generation,
@@ -28,26 +26,33 @@ export async function prepareOrWait(
   start: StartOptions,
   pause: (ms: number) => Promise<unknown> = delay,
 ): Promise<number> {
-  // After `lookWithinMs`, an agent stops waiting for a slow store, and starts with its local data. Retries omit that
-  // timeout, because the first attempt has shown that the local data cannot be used.
-  const { objects, lookWithinMs: _, ...withoutTimeout } = start;
+  const { objects } = start;
   if (objects === undefined) return prepareDataDir(start);
   const report = new WaitingReport(objects, start.cluster);
   const watch = new ChangeWatch(start, objects, report);
   for (let tries = 0; ; tries++) {
     const beganMs = systemNow().monotonicMs;
     try {
-      return await prepareDataDir(tries === 0 ? start : { ...withoutTimeout, objects });
+      return await prepareDataDir(tries === 0 ? start : withoutStoreTimeout(start));
     } catch (thrown) {
       if (!isDamage(thrown)) throw thrown;
       const { code, message: reason, hint = "" } = thrown;
       start.say("this node has no usable data, and waits rather than start with a loss", { code, reason, hint });
       start.onWaiting?.({ code, reason, hint });
       report.onRestoreFailed(reason, systemNow().monotonicMs - beganMs);
-      const tryAfterMs = Math.min(POLL_AFTER_MS.min * 2 ** tries, TRY_AFTER_MS_MAX);
+      const tryAfterMs = Math.min(FIRST_RETRY_AFTER_MS * 2 ** tries, TRY_AFTER_MS_MAX);
       await watch.waitForChange(tryAfterMs, pause);
     }
   }
+}
+
+/**
+ * After `lookWithinMs`, an agent stops waiting for a slow store, and starts with its local data. Retries omit that
+ * timeout, because the first attempt has shown that the local data cannot be used.
+ */
+function withoutStoreTimeout(start: StartOptions): StartOptions {
+  const { lookWithinMs: _, ...otherOptions } = start;
+  return otherOptions;
 }
 
 /** Polls for a change that makes another attempt worthwhile: an operator's restore, or a seed that starts or stops. */
@@ -65,7 +70,7 @@ class ChangeWatch {
 
   /** Also returns after `timeoutMs`, because only another restore attempt can show that the store was repaired. */
   async waitForChange(timeoutMs: number, pause: (ms: number) => Promise<unknown>): Promise<void> {
-    const pauseMs = Math.min(timeoutMs, POLL_AFTER_MS.max);
+    const pauseMs = Math.min(timeoutMs, POLL_AFTER_MS);
     for (let waitedMs = 0; ; waitedMs += pauseMs) {
       try {
         if (await this.#pollForChange()) return;

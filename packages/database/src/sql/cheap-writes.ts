@@ -25,28 +25,31 @@ export const COPIED_BYTES_MAX = 32 << 20;
 const REMEMBERED_CHARS_MAX = 1 << 20;
 
 export class CheapWrites {
-  readonly #find: FindTarget;
+  readonly #findTable: FindTarget;
   /** Caches each statement's number of copies, as far as it follows from the SQL text alone. */
   readonly #copiesBySql = new Map<string, number>();
   #cachedChars = 0;
 
   constructor(find: FindTarget) {
-    this.#find = find;
+    this.#findTable = find;
   }
 
   /** Whether the whole transaction may begin in this thread. */
   includes(statements: readonly Statement[]): boolean {
-    const analysed = new Set<string>();
-    let chars = 0;
-    let bytes = 0;
+    const freeToRepeat = new Set<string>();
+    let charsToParse = 0;
+    let bytesToCopy = 0;
     for (const statement of statements) {
       const { sql } = statement;
-      if (!analysed.has(sql)) chars += sql.length;
-      if (sql.length > STATEMENT_CHARS_MAX || chars > TRANSACTION_CHARS_MAX) return false;
-      // A repeated statement counts only once, unless it has to be analysed again with each set of parameters.
-      if (this.#copiesWithoutParameters(sql) !== UNBOUNDED) analysed.add(sql);
-      bytes += this.copiesOf(statement) * sizeOf(statement);
-      if (bytes > COPIED_BYTES_MAX) return false;
+      // Limit the work of parsing. Repeating a statement adds none, unless its cost depends on its parameters.
+      if (!freeToRepeat.has(sql)) charsToParse += sql.length;
+      if (sql.length > STATEMENT_CHARS_MAX || charsToParse > TRANSACTION_CHARS_MAX) return false;
+      const isCostKnownFromText = this.#copiesWithoutParameters(sql) !== UNBOUNDED;
+      if (isCostKnownFromText) freeToRepeat.add(sql);
+
+      // Limit the work of executing. UNBOUNDED is infinite, and so always exceeds the limit.
+      bytesToCopy += this.copiesOf(statement) * sizeOf(statement);
+      if (bytesToCopy > COPIED_BYTES_MAX) return false;
     }
     return true;
   }
@@ -58,7 +61,7 @@ export class CheapWrites {
     const copies = this.#copiesWithoutParameters(statement.sql);
     if (copies !== UNBOUNDED) return copies;
     // A search such as `LIKE ?` is cheap if its pattern is short, so try again with the actual parameters.
-    return this.#analyse(statement.sql, (tokens) => textLookupWithParameters(tokens, statement));
+    return this.#countCopies(statement.sql, statement.params);
   }
 
   #copiesWithoutParameters(sql: string): number {
@@ -69,17 +72,18 @@ export class CheapWrites {
       this.#copiesBySql.clear();
       this.#cachedChars = sql.length;
     }
-    const copies = this.#analyse(sql, () => literalText);
+    const copies = this.#countCopies(sql);
     this.#copiesBySql.set(sql, copies);
     return copies;
   }
 
-  /** Computes a statement's number of copies. `textsIn` supplies the texts that are known for its tokens. */
-  #analyse(sql: string, textsIn: (tokens: Tokens) => TextOf): number {
+  /** Computes a statement's number of copies. Without `params`, only the strings in the SQL itself are known. */
+  #countCopies(sql: string, params?: Statement["params"]): number {
     try {
       const tokens = tokenize(sql);
       while (tokens.at(-1)?.text === ";") tokens.pop();
-      return copiesOfWrite(tokens, this.#find, textsIn(tokens));
+      const textOf = params === undefined ? literalText : textLookupWithParameters(tokens, params);
+      return copiesOfWrite(tokens, this.#findTable, textOf);
     } catch {
       return UNBOUNDED; // The statement is invalid. Its error is reported when the separate process runs it.
     }
@@ -91,7 +95,7 @@ export function sizeOf({ sql, params }: Statement): number {
 }
 
 /** Returns a function that gives the text of a string literal, or of the value that is bound to a parameter. */
-function textLookupWithParameters(tokens: Tokens, { params }: Statement): TextOf {
+function textLookupWithParameters(tokens: Tokens, params: Statement["params"]): TextOf {
   const { numberOf } = numberParameters(tokens);
   const values = params as Readonly<Record<number | string, SqlValue>>;
   return (token) => {

@@ -10,14 +10,14 @@
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { bootId } from "@patina/system";
+import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
 
 /**
  * The journal's tables:
  * - `present` has each machine's current state, and `changes` has its transitions.
  * - `runs` has the periods in which the agent was recording. The times between them are gaps.
  * - `complete` has the time at which the history begins.
- * - `level` has the fingerprint of the replica's rows at the last save: a text that changes whenever any machine
- *   row does. If the replica has the same fingerprint after a restart, the journal is level with it without a scan.
+ * - `level` has a fingerprint of the agent's machine rows (its replica) at the last save.
  */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
@@ -27,12 +27,6 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS runs (began INTEGER, ended INTEGER);
   CREATE TABLE IF NOT EXISTS complete (since INTEGER);
   CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);`;
-
-/**
- * Earlier releases write to the journal without updating the fingerprint, so it is valid only if the latest run saved
- * it.
- */
-const SAVED_FINGERPRINT_SQL = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
 
 /**
  * Large enough for the pages that a bulk load changes in a second. A smaller cache would reload a page for each row.
@@ -75,11 +69,7 @@ export class HistoryJournal {
   readonly #db: Database;
   readonly #bootId: string;
   readonly #statements = new Map<string, PreparedStatement>();
-  /**
-   * The fingerprint of the replica's rows that the journal contained when it was opened. It is undefined unless the
-   * previous run saved it since the host last booted, and "" if the journal lacked rows at that save. Neither matches a
-   * real fingerprint, so both make the recorder scan the replica.
-   */
+  /** The fingerprint that the previous run saved. If the replica still matches it, the recorder skips a full scan. */
   readonly fingerprint: string | undefined;
 
   /** Opens or creates the file, and starts a recording period. `boot` is the operating system's boot id. */
@@ -92,7 +82,7 @@ export class HistoryJournal {
         `PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
-      this.fingerprint = this.#readSavedFingerprint();
+      this.fingerprint = readFingerprint((sql) => this.#sql(sql), boot);
       this.beginRun(nowMs);
       this.#db.exec("PRAGMA synchronous = NORMAL");
     } catch (thrown) {
@@ -118,16 +108,6 @@ export class HistoryJournal {
     return state !== undefined && state.log >= LOG_PAGES_MAX;
   }
 
-  get completeSinceMs(): number {
-    return this.#sql("SELECT since FROM complete").pluck().get() as number;
-  }
-
-  /** Returns the periods in which the agent was not recording: from one run's end to the next run's start. */
-  gaps(): { from: number; to: number }[] {
-    const sql = `SELECT * FROM (SELECT lag(ended) OVER (ORDER BY rowid) AS "from", began AS "to" FROM runs) WHERE "from" NOT NULL`;
-    return this.#sql(sql).all() as { from: number; to: number }[];
-  }
-
   get hasUnsaved(): boolean {
     return this.#db.inTransaction;
   }
@@ -137,14 +117,39 @@ export class HistoryJournal {
     for (const observation of observations) this.#recordOne(observation, sinceMs);
   }
 
+  /** Compares a row with its last known state, and records any difference. `sinceMs` is when the history begins. */
+  #recordOne({ table, key, id, atMs, row }: RowObservation, sinceMs: number): void {
+    type Present = { app: string; at: number; value: string } | undefined;
+    const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
+    const value = row && JSON.stringify([row.state, row.worker, row.address]);
+    if (before?.app === row?.app && before?.value === value) return;
+    this.#ensureTransaction();
+    // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
+    const at = Math.max(atMs, before?.at ?? 0);
+    const insertChange = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
+    // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
+    const hasLeftApp = before !== undefined && before.app !== row?.app;
+    if (hasLeftApp) insertChange.run(at, before.app, table, id, before.value, null);
+    if (row === undefined) {
+      this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
+      return;
+    }
+    const staysInApp = before !== undefined && !hasLeftApp;
+    // A write from before the history began only sets the present state, and is not listed as a change.
+    if (at >= sinceMs) insertChange.run(at, row.app, table, id, staysInApp ? before.value : null, value);
+    // Prefer UPDATE, which unlike REPLACE does not have to touch the index by app.
+    if (staysInApp)
+      this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
+    else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
+  }
+
   /**
    * Commits, and extends the current run to now. Pass the replica's fingerprint only if the journal has all its rows.
    */
   save(nowMs: number, fingerprint: string | undefined): void {
     this.#ensureTransaction();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
-    const saved = this.#bootId + (fingerprint ?? "");
-    this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(saved);
+    saveFingerprint((sql) => this.#sql(sql), this.#bootId, fingerprint);
     this.#sql("COMMIT").run();
   }
 
@@ -152,7 +157,9 @@ export class HistoryJournal {
   prune(nowMs: number, keepMs: number, changesMax: number): boolean {
     this.#ensureTransaction();
     const inOldestBatch = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
-    const sql = `DELETE FROM changes WHERE ${inOldestBatch} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
+    const isTooOld = "at < ?";
+    const isBeyondCountLimit = "seq <= (SELECT max(seq) FROM changes) - ?";
+    const sql = `DELETE FROM changes WHERE ${inOldestBatch} AND (${isTooOld} OR ${isBeyondCountLimit}) RETURNING at`;
     const deletedTimes = this.#sql(sql)
       .pluck()
       .all(nowMs - keepMs, changesMax) as number[];
@@ -160,11 +167,20 @@ export class HistoryJournal {
       this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
     // The history is now complete only after the last deleted change, and from the oldest remaining run.
     if (deletedTimes.length > 0 || hasDeletedRuns) {
-      this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(
-        Math.max(0, ...deletedTimes) + 1,
-      );
+      const afterLastDeletedMs = Math.max(0, ...deletedTimes) + 1;
+      this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(afterLastDeletedMs);
     }
     return deletedTimes.length === PRUNED_MAX;
+  }
+
+  get completeSinceMs(): number {
+    return this.#sql("SELECT since FROM complete").pluck().get() as number;
+  }
+
+  /** Returns the periods in which the agent was not recording: from one run's end to the next run's start. */
+  gaps(): { from: number; to: number }[] {
+    const sql = `SELECT * FROM (SELECT lag(ended) OVER (ORDER BY rowid) AS "from", began AS "to" FROM runs) WHERE "from" NOT NULL`;
+    return this.#sql(sql).all() as { from: number; to: number }[];
   }
 
   /** Returns an app's changes from `sinceMs` up to but excluding `end`, newest first. */
@@ -219,41 +235,6 @@ export class HistoryJournal {
   rowsAfter(after: RowName | undefined, limit: number): RowName[] {
     const sql = `SELECT tbl AS "table", key FROM present WHERE (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT ?`;
     return this.#sql(sql).all(after?.table ?? "", after?.key ?? "", limit) as RowName[];
-  }
-
-  /** Compares a row with its last known state, and records any difference. `sinceMs` is when the history begins. */
-  #recordOne({ table, key, id, atMs, row }: RowObservation, sinceMs: number): void {
-    type Present = { app: string; at: number; value: string } | undefined;
-    const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
-    const value = row && JSON.stringify([row.state, row.worker, row.address]);
-    if (before?.app === row?.app && before?.value === value) return;
-    this.#ensureTransaction();
-    // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
-    const at = Math.max(atMs, before?.at ?? 0);
-    const insertChange = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
-    // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
-    const hasLeftApp = before !== undefined && before.app !== row?.app;
-    if (hasLeftApp) insertChange.run(at, before.app, table, id, before.value, null);
-    if (row === undefined) {
-      this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
-      return;
-    }
-    const staysInApp = before !== undefined && !hasLeftApp;
-    // A write from before the history began only sets the present state, and is not listed as a change.
-    if (at >= sinceMs) insertChange.run(at, row.app, table, id, staysInApp ? before.value : null, value);
-    // Prefer UPDATE, which unlike REPLACE does not have to touch the index by app.
-    if (staysInApp)
-      this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
-    else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
-  }
-
-  /**
-   * `save` prefixes the fingerprint with the boot id, so that it is trusted only until the host reboots. Earlier
-   * releases never sync the file, so a power cut could lose rows but keep the fingerprint.
-   */
-  #readSavedFingerprint(): string | undefined {
-    const saved = this.#sql(SAVED_FINGERPRINT_SQL).pluck().get() as string | undefined;
-    return saved?.startsWith(this.#bootId) === true ? saved.slice(this.#bootId.length) : undefined;
   }
 
   #ensureTransaction(): void {

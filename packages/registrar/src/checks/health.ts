@@ -31,7 +31,7 @@ export interface WatchedCheck {
 
 export interface HealthOptions {
   readonly worker: WorkerLocation;
-  /** For each source, the `state` that each service's row had when the registrar started. */
+  /** Has an entry for every source in use: the `state` that each service's row had when the registrar started. */
   readonly earlier: ReadonlyMap<SourceName, ReadonlyMap<string, string>>;
   /** The saved states of TTL checks, which services update themselves instead of being probed. */
   readonly reports: TtlReports;
@@ -84,7 +84,8 @@ export class HealthChecks {
     for (const [key, target] of wanted) {
       const existing = this.#watched.get(key)?.running;
       const isSameAddress = isDeepStrictEqual(existing?.address, target.address);
-      if (isSameAddress && isDeepStrictEqual(existing?.check, target.check)) continue;
+      const isUnchanged = isSameAddress && isDeepStrictEqual(existing?.check, target.check);
+      if (isUnchanged) continue;
       existing?.stop();
       // An edited check keeps its status, unless its service's address has changed too.
       this.#start(source, target, { existedAtStart: isFirstListing, replaced: isSameAddress ? existing : undefined });
@@ -100,7 +101,8 @@ export class HealthChecks {
     let initial = initialState(check, history);
     if (check.kind === "ttl") {
       if (existedAtStart) initial = { ...initial, ...this.#ttlStateBeforeRestart(source, wanted) };
-      this.#options.reports.set(key, initial, initial.leftMs);
+      const expiresInMs = initial.leftMs;
+      this.#options.reports.set(key, initial, expiresInMs);
     }
     const running = new RunningCheck(wanted, this.#options.worker, initial, {
       onChanged: () => void this.#events.emit("changed"),
@@ -145,7 +147,7 @@ export class HealthChecks {
     return this.#listings.get("consul")?.maintenance?.get(id);
   }
 
-  /** Returns a warning for each check of this source that has the same id as an earlier check. */
+  /** Returns a warning for each check of this source that has an earlier check's id. Docker's checks are exempt. */
   sharedIds(source: SourceName): string[] {
     const serviceIdByCheckId = new Map<string, string>();
     const warnings: string[] = [];
@@ -170,7 +172,8 @@ export class HealthChecks {
     );
     for (const [key, { running }] of ttlChecks) {
       const result = { status, output: output.slice(0, running.check.outputCharsMax) };
-      this.#options.reports.take(key, result, running.check.intervalMs);
+      const ttlMs = running.check.intervalMs;
+      this.#options.reports.take(key, result, ttlMs); // Saves the update, so that it survives a restart.
       running.report(result);
     }
     return ttlChecks.length > 0;
@@ -178,19 +181,21 @@ export class HealthChecks {
 
   /** Waits, for a few seconds at most, until every check that may apply to this source's services has a result. */
   async untilFirstResults(source: SourceName, stop: AbortSignal): Promise<void> {
-    // Any source except Docker can define checks for the services of other sources, so those sources must be listed
-    // first.
-    const sourcesInUse = (): SourceName[] => [...this.#options.earlier.keys()];
-    const areSourcesListed = (): boolean =>
-      sourcesInUse().every((name) => name === "docker" || this.#listings.has(name));
-    const mayApply = (it: WatchedCheck): boolean => it.source === source || it.isSeparate;
-    const hasAllResults = (): boolean =>
-      areSourcesListed() && this.checks().every((it) => it.running.hasResult || !mayApply(it));
     const timeout = new AbortController();
     const timer = setTimeout(() => timeout.abort(), FIRST_RESULTS_WITHIN_MS);
     const signal = AbortSignal.any([stop, timeout.signal]);
-    while (!hasAllResults() && !signal.aborted) await once(this.#events, "changed", { signal }).catch(() => undefined);
+    while (!this.#hasAllResults(source) && !signal.aborted)
+      await once(this.#events, "changed", { signal }).catch(() => undefined);
     clearTimeout(timer);
+  }
+
+  #hasAllResults(source: SourceName): boolean {
+    // Any source except Docker can define checks for the services of other sources, so its list is needed first.
+    const sourcesInUse = [...this.#options.earlier.keys()];
+    const isListMissing = sourcesInUse.some((name) => name !== "docker" && !this.#listings.has(name));
+    if (isListMissing) return false;
+    const relevantChecks = this.checks().filter((it) => it.source === source || it.isSeparate);
+    return relevantChecks.every(({ running }) => running.hasResult);
   }
 
   stop(): void {

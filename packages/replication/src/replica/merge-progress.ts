@@ -1,9 +1,9 @@
 /**
- * Records how far `Merge` has come in reading a peer's snapshot, and which versions (transactions) the pieces cover.
+ * Holds the state of a merge, in which this replica catches up by reading a snapshot of all of a peer's rows, piece by
+ * piece. `Merge` does the work, and updates these fields.
  *
- * An interrupted merge may resume with another peer, so the pieces can have several senders. The snapshot then covers
- * only what all of them held. For example, if the first sender held a writer's versions 1-50 and the second 1-40, this
- * replica may record only 1-40 as held at the end.
+ * Each writer (origin) numbers its transactions (versions), and a replica's holdings say which of them it has. This
+ * class works out which versions the replica may add to its holdings after the last piece.
  */
 import { coversHeads, heldVersions, type Holdings, type OriginId, type PurgeRecord, Ranges } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
@@ -12,7 +12,7 @@ import type { PurgeAnnouncement } from "./purge-announcements.js";
 export class MergeProgress {
   /** The cursor from which to request the next piece. */
   cursor: Uint8Array = NO_CURSOR;
-  /** The sender's state when the first piece was read. */
+  /** The sender's state at the first piece. It is kept for the merge's result. */
   readonly first: Pick<SnapshotPiece, "holdings" | "dependencies">;
   /** The versions that the senders of all pieces held. */
   coveredVersions: ReadonlyMap<OriginId, Ranges>;
@@ -23,11 +23,14 @@ export class MergeProgress {
    * through normal replication.
    */
   readonly skippedVersions = new Map<OriginId, Ranges>();
-  /** What the sender has announced about its purged tombstones. Undefined if it has purged none. */
+  /** Which tombstones (records of deleted rows) the sender has purged. Undefined if it has purged none. */
   senderPurge: PurgeAnnouncement | undefined;
-  /** Whether the merge has brought rows that were missing although their versions were held. */
+  /** For the merge's result: whether it has brought rows that this replica lacked, although it held their versions. */
   hasRecovered = false;
-  /** Set after the last piece if the sender has purged deletions that this replica missed. */
+  /**
+   * Set after the last piece if the sender has purged tombstones that this replica never received. `Merge` then removes
+   * the deleted rows, which it recognises by their absence from the snapshot.
+   */
   missedPurge: PurgeRecord | undefined;
   /** How many rows have been removed because of `missedPurge`. */
   removed = 0;
@@ -45,11 +48,16 @@ export class MergeProgress {
   isInvalidatedBy(purge: PurgeAnnouncement | undefined): boolean {
     if (purge === undefined) return false;
     if (this.senderPurge === undefined) return true;
-    // `settled` lists the versions that the sender held in full when it purged.
-    return !coversHeads(this.senderPurge.settled ?? new Map(), purge.settled ?? new Map());
+    const versionsAtKnownPurge = this.senderPurge.settled ?? new Map<OriginId, number>();
+    const versionsAtLatestPurge = purge.settled ?? new Map<OriginId, number>();
+    const hasPurgedNothingNew = coversHeads(versionsAtKnownPurge, versionsAtLatestPurge);
+    return !hasPurgedNothingNew;
   }
 
-  /** Adopts the state that a sender has reported, and narrows the covered versions to those that it holds. */
+  /**
+   * Adopts the state that a sender has reported. An interrupted merge may resume with another sender, and then covers
+   * only what both held. If the first held a writer's versions 1-50 and the second 1-40, only 1-40 are covered.
+   */
   noteSenderState(holdings: Holdings, purge: PurgeAnnouncement | undefined): void {
     const covered = new Map<OriginId, Ranges>();
     for (const [origin, holding] of holdings) {

@@ -15,17 +15,18 @@ import type { Database } from "@patina/sqlite";
 import type { WantedRow } from "../rewrite/compare.js";
 import { columnsOf, tableWithTimestamps } from "../rewrite/live-rows.js";
 import { type KeyRange, hashPages, keysWithHashes } from "../rewrite/row-hashes.js";
+import { boundsForRow } from "./row-bounds.js";
 import type { SelectedTable } from "./selection.js";
 
 /**
  * A row that was written directly to the SQLite file has no hash. It gets 1 here and 0 at the agent, so that it always
  * counts as different.
  */
-const PAST_HASH = "coalesce(_patina_hash, 1)";
+const CHECKPOINT_HASH = "coalesce(_patina_hash, 1)";
 
 /**
  * Returns the checkpoint's state of each selected row that differs. Consume the result before the next call, which
- * reuses the temporary tables.
+ * reuses the temporary tables. `bounds` says which writes the undo must keep, and is passed on with each row.
  */
 export async function differingRows(
   reader: PatinaClient,
@@ -41,6 +42,8 @@ export async function differingRows(
   db.exec(`DROP TABLE IF EXISTS temp._patina_now; DROP TABLE IF EXISTS temp._patina_differing;
     CREATE TEMP TABLE _patina_now (_patina_has, _patina_page, PRIMARY KEY (_patina_has, _patina_page)) WITHOUT ROWID;
     CREATE TEMP TABLE _patina_differing (${key.join()})`);
+
+  // Download the region's hashes, and remember the range of keys that each page covers.
   const ranges: KeyRange[] = [];
   const addHashes = db.prepare("INSERT OR IGNORE INTO _patina_now SELECT value, ? FROM json_each(?) ORDER BY value");
   for await (const { range, hashes } of hashPages(reader, table, where.present)) {
@@ -51,11 +54,12 @@ export async function differingRows(
 
   const addKey = db.prepare(`INSERT INTO _patina_differing VALUES (${key.map(() => "?").join()})`);
   addKeysOnlyInCheckpoint(db, selected);
+  // Only the agent knows the keys behind the hashes that the checkpoint lacks.
   for (const [page, hashes] of hashesOnlyInRegion(db, selected)) {
     const keys = await keysWithHashes(reader, table, ranges[page] ?? {}, hashes);
     db.transaction(() => keys.forEach((values) => addKey.run(...values)))();
   }
-  return pastRows(db, selected, bounds);
+  return checkpointRows(db, selected, bounds);
 }
 
 /** The SQL clauses that select the checkpoint's rows. */
@@ -68,7 +72,7 @@ function addKeysOnlyInCheckpoint(db: Database, selected: SelectedTable): void {
   try {
     const past = fromCheckpoint(selected);
     db.exec(`INSERT INTO _patina_differing SELECT ${selected.table.key.map(quoteName).join()} ${past}
-      AND NOT EXISTS (SELECT 1 FROM _patina_now WHERE _patina_has = ${PAST_HASH})`);
+      AND NOT EXISTS (SELECT 1 FROM _patina_now WHERE _patina_has = ${CHECKPOINT_HASH})`);
   } catch (thrown) {
     throw sqlError(thrown); // The operator's condition may fail on a row.
   }
@@ -79,7 +83,7 @@ function hashesOnlyInRegion(db: Database, selected: SelectedTable): [page: numbe
   try {
     const past = fromCheckpoint(selected);
     const lacking = `SELECT _patina_page, json_group_array(_patina_has) FROM _patina_now
-      WHERE _patina_has NOT IN (SELECT ${PAST_HASH} ${past}) GROUP BY 1`;
+      WHERE _patina_has NOT IN (SELECT ${CHECKPOINT_HASH} ${past}) GROUP BY 1`;
     return db.prepare<[], [number, string]>(lacking).raw().all();
   } catch (thrown) {
     throw sqlError(thrown); // The operator's condition may fail on a row.
@@ -87,7 +91,7 @@ function hashesOnlyInRegion(db: Database, selected: SelectedTable): [page: numbe
 }
 
 /** Yields the checkpoint's row for each differing key. `values` is undefined if the row did not exist then. */
-function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
+function* checkpointRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
   const key = table.key.map(quoteName);
   const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);
   const selectRow = db.prepare<SqlValue[], Record<string, SqlValue>>(
@@ -97,22 +101,7 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
   selectRow.safeIntegers(true);
   for (const differingKey of keys.raw().safeIntegers(true).iterate()) {
     const values = selectRow.get(...differingKey);
-    yield { key: differingKey, values, bounds: narrowProtectedInterval(values?.["_patina_hlc"], bounds) };
+    const timestamp = values?.["_patina_hlc"];
+    yield { key: differingKey, values, bounds: boundsForRow(timestamp, bounds) };
   }
-}
-
-/**
- * An undo to 12:05 may use a checkpoint from 12:00. Writes that the checkpoint may lack, say from 11:59 to 12:05, must
- * not be undone. `bounds.earlier` is that protected interval, and excludes its start.
- *
- * If the checkpoint has this row's write of 11:59:30, the row's interval starts there instead. This matters because
- * dropping a column erases values without changing timestamps: the erased row would still be dated 11:59:30, and would
- * be protected instead of reverted.
- */
-function narrowProtectedInterval(timestampInCheckpoint: SqlValue | undefined, bounds: Bounds): Bounds {
-  const { earlier: protectedInterval } = bounds;
-  if (protectedInterval === undefined) return bounds;
-  const isInCheckpoint = typeof timestampInCheckpoint === "bigint";
-  if (!isInCheckpoint || timestampInCheckpoint <= protectedInterval.after) return bounds;
-  return { ...bounds, earlier: { ...protectedInterval, after: timestampInCheckpoint } };
 }

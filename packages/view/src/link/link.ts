@@ -15,6 +15,7 @@
 import type { Contact } from "@patina/endpoints";
 import type { Answer, LinkReply, LinkRequest } from "../wire/messages.js";
 import { ContactWatch } from "./contact.js";
+import { Failover } from "./failover.js";
 import { type MirrorEntry, type SavedEntry, Mirror } from "./mirror.js";
 import type { LinkOptions } from "./options.js";
 import type { Peer } from "./peer.js";
@@ -31,49 +32,41 @@ interface Outage {
   readonly kind: "timed-out" | "refused";
 }
 
-const REPLACED = "a healthier agent has replaced it";
-
 export class Link<Part> {
   readonly mirror: Mirror<Part>;
   readonly #options: LinkOptions<Part>;
   readonly #peers: Peers<Part>;
   readonly #rounds: Rounds<Part>;
   readonly #pinger: Pinger<Part>;
+  readonly #failover: Failover<Part>;
   /** How far the primary says that its replica lags behind its own cluster. */
   readonly staleness = new Staleness();
   /** Decides whether the region is lost. Only a router's link to a region has it. */
   readonly #contactWatch: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
   #outage: Outage | undefined;
-  /**
-   * The previous primary, which stopped responding. It may only have paused, so it stays connected until its successor
-   * has sent every app.
-   */
-  #formerPrimary: Peer<Part> | undefined;
   /** The newest generation passed to `handoverEndMs`, and when it was first passed. */
   #handover = { generation: 0, sinceMs: -Infinity };
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
     this.#contactWatch = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
-    const tellAll = (request: LinkRequest): void =>
-      [this.#primary, this.#formerPrimary].forEach((it) => it?.send(request));
+    const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
     this.#peers = new Peers(options, {
       onReply: (peer, reply) => this.#onReply(peer, reply),
       onActivity: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
-      onClosed: (peer, reason) => this.#failPeer(peer, reason),
+      onClosed: (peer, reason) => this.#failover.failPeer(peer, reason),
     });
     this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onRoundExhausted(round));
+    const components = { clock: options.clock, mirror: this.mirror, peers: this.#peers, rounds: this.#rounds };
     this.#pinger = new Pinger({
-      clock: options.clock,
+      ...components,
       config: options.config,
-      mirror: this.mirror,
-      peers: this.#peers,
-      rounds: this.#rounds,
       beforePing: (nowMs) => this.#doUpkeep(nowMs),
       disconnect: () => this.#disconnect(),
     });
+    this.#failover = new Failover({ ...components, pinger: this.#pinger });
   }
 
   get #primary(): Peer<Part> | undefined {
@@ -114,15 +107,19 @@ export class Link<Part> {
 
   /** The routers' index of this region's apps may be outdated, even if the region's heartbeats are fresh. */
   get isIndexUnreliable(): boolean {
-    const hasLaggingMember = this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
-    return this.isSilent || hasLaggingMember;
+    const isPrimaryLagging = this.staleness.sinceMs !== undefined;
+    const reportsLaggingMember = this.#primary?.isUneven === true;
+    return this.isSilent || isPrimaryLagging || reportsLaggingMember;
   }
 
   /** The primary is responding, and reports that it lacks nothing. */
   get isCurrent(): boolean {
     const primary = this.#primary;
     if (this.#outage !== undefined || primary === undefined) return false;
-    return !primary.isBehind && !primary.isStale && primary.unreached === 0;
+    const hasCurrentReplica = !primary.isBehind && !primary.isStale;
+    // A router must reach every region, and a worker at least half of its own region.
+    const isWellConnected = primary.unreached === 0;
+    return hasCurrentReplica && isWellConnected;
   }
 
   /** The workers that were most recently drained or removed. Undefined until a primary has reported them. */
@@ -207,14 +204,12 @@ export class Link<Part> {
   #doUpkeep(nowMs: number): void {
     this.#peers.disconnectSilent(nowMs);
     // Once the new primary has sent every app, the former one is no longer needed.
-    if (this.mirror.hasResumed) this.#replaceFormerPrimary(undefined);
+    if (this.mirror.hasResumed) this.#failover.dropFormerPrimary();
     this.mirror.retry(nowMs);
   }
 
   #disconnect(): void {
-    this.#peers.disconnectAll();
-    this.#setPrimary(undefined);
-    this.#formerPrimary = undefined;
+    this.#failover.disconnectAll();
     this.#outage = undefined;
   }
 
@@ -223,27 +218,31 @@ export class Link<Part> {
     // `onActivity` has just set `heardMs` to the current time.
     const nowMs = peer.heardMs;
     if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
-    if (peer === this.#formerPrimary && "app" in reply) return this.mirror.takeFromFormer(reply, nowMs);
+    // Just after a switch, the former primary may still update the apps that the new one has not sent yet.
+    if (this.#failover.isFormerPrimary(peer) && "app" in reply) return this.mirror.takeFromFormer(reply, nowMs);
     if (peer !== this.#primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
       this.mirror.take(reply, nowMs);
     } else if ("whole" in reply) {
       this.mirror.takeWhole();
-      this.#notify();
+      this.#notifyStatusChange();
     }
   }
 
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
-    const request = peer.takeAnswered(answer.answered);
+    const requestId = answer.answered;
+    const request = peer.takeAnswered(requestId);
     if (request === undefined) return;
     // Reject an agent that still has the data from before its region was restored.
     const wanted = this.#options.generation?.() ?? 0;
     if (answer.generation < wanted) {
-      return this.#failPeer(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
+      const reason = `it answered from generation ${answer.generation}, which ${wanted} has replaced`;
+      return this.#failover.failPeer(peer, reason);
     }
-    const round = this.#rounds.find(answer.answered);
-    // A request that waited for a write says nothing about the round-trip time, and a finished round may have been one.
+    const round = this.#rounds.find(requestId);
+    // Sample the round-trip time, unless it includes the connection's handshakes (not `isTypical`) or a wait for a
+    // write. If the round has already finished, there is no telling whether it waited.
     const mayHaveWaited = round === undefined || round.question.wait !== undefined;
     if (request.isTypical && !mayHaveWaited) this.#peers.latency.note(nowMs - request.sentMs);
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
@@ -255,7 +254,7 @@ export class Link<Part> {
 
   /** Makes or keeps the peer as the primary. Its response updates the ages of the cached apps, and ends any outage. */
   #acceptAsPrimary(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
-    if (peer !== this.#primary) this.#switchTo(peer);
+    if (peer !== this.#primary) this.#failover.switchTo(peer);
     // After a switch, the apps that have changed in the last seconds are requested first.
     this.mirror.prioritize(answer.recent ?? []);
     this.mirror.confirm(sentMs, answer);
@@ -263,34 +262,7 @@ export class Link<Part> {
     const endsOutage = this.#outage !== undefined;
     this.#outage = undefined;
     const hasContactChanged = this.#updateContact();
-    if (hasStalenessChanged || endsOutage || hasContactChanged) this.#notify();
-  }
-
-  #switchTo(peer: Peer<Part>): void {
-    const previous = this.#primary;
-    peer.isUnlisted = false;
-    if (peer === this.#formerPrimary) this.#formerPrimary = undefined;
-    this.#setPrimary(peer);
-    if (previous !== undefined) this.#retire(previous);
-    if (this.mirror.isResuming) this.#pinger.pingSoon();
-  }
-
-  /** Disconnects the previous primary, unless its only fault was that it stopped responding. */
-  #retire(previous: Peer<Part>): void {
-    if (previous.isBehind) return this.#failPeer(previous, "it has not caught up");
-    // A flaw is a problem such as a stale replica, or a region that the agent cannot reach.
-    if (previous.flaws !== 0) return this.#failPeer(previous, REPLACED);
-    // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
-    // be mistaken for the end of the next one.
-    if (previous.isLoading) return this.#failPeer(previous, REPLACED);
-    this.#replaceFormerPrimary(previous);
-  }
-
-  /** Replaces the former primary. The old one is disconnected, which ends its subscriptions. */
-  #replaceFormerPrimary(peer: Peer<Part> | undefined): void {
-    if (this.#formerPrimary !== undefined) this.#failPeer(this.#formerPrimary, REPLACED);
-    this.#formerPrimary = peer;
-    if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
+    if (hasStalenessChanged || endsOutage || hasContactChanged) this.#notifyStatusChange();
   }
 
   /** Returns whether the region's contact state has changed. */
@@ -310,22 +282,6 @@ export class Link<Part> {
       this.#contactWatch?.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
     }
     return this.contact !== contactBefore || this.isMinority !== wasMinority;
-  }
-
-  #setPrimary(peer: Peer<Part> | undefined): void {
-    if (this.#primary !== undefined) this.mirror.detach();
-    this.#peers.primary = peer;
-    if (peer !== undefined) this.mirror.attach((request) => peer.send(request));
-  }
-
-  #failPeer(peer: Peer<Part>, reason: string): void {
-    peer.fail(reason, this.#options.clock.monotonicMs());
-    if (peer === this.#formerPrimary) this.#formerPrimary = undefined;
-    if (peer === this.#primary) {
-      this.#setPrimary(undefined);
-      this.#pinger.pingSoon();
-    }
-    this.#rounds.retryWithout(peer, reason);
   }
 
   /** Ends a round that got no good response. The link itself fails only if its primary is unresponsive too. */
@@ -349,7 +305,7 @@ export class Link<Part> {
     if (!this.#peers.isPrimaryResponsive(nowMs, config.failAfterMs)) this.#outage = { reason, atMs: nowMs, kind };
     if (this.#outage !== undefined) {
       const hasContactChanged = this.#updateContact();
-      if (hasContactChanged || wasWorking) this.#notify();
+      if (hasContactChanged || wasWorking) this.#notifyStatusChange();
     }
     this.#rounds.fail(round, reason);
   }
@@ -360,7 +316,7 @@ export class Link<Part> {
     return this.isSilent && [...round.tried].every((it) => it.failure === SILENT);
   }
 
-  #notify(): void {
+  #notifyStatusChange(): void {
     for (const listener of this.#listeners) listener();
   }
 }

@@ -1,0 +1,31 @@
+/**
+ * Keeps the write-ahead log of `followed.db` short without blocking the main thread. A commit waits for the disk only
+ * if it has to checkpoint or restart the log, so another thread does both.
+ */
+import type { Database } from "@patina/sqlite";
+
+/** The log is restarted once it has this many pages. */
+const LOG_PAGES_MAX = 1000;
+
+export class LogRestarter {
+  readonly #restartInThread: () => Promise<unknown>;
+  #inProgress: Promise<void> | undefined;
+
+  constructor(restartInThread: () => Promise<unknown>) {
+    this.#restartInThread = restartInThread;
+  }
+
+  /** The running restart, if any. Do not write to the database until it has finished. */
+  get inProgress(): Promise<void> | undefined {
+    return this.#inProgress;
+  }
+
+  restartIfLong(db: Database): void {
+    // `NOOP` only reports the log's length in pages.
+    const [state] = db.pragma("wal_checkpoint(NOOP)") as { log: number }[];
+    if (state === undefined || state.log < LOG_PAGES_MAX) return;
+    // A failure can be ignored here: the next save either tries again, or runs into the same error itself.
+    const finish = (): void => void (this.#inProgress = undefined);
+    this.#inProgress = this.#restartInThread().then(finish, finish);
+  }
+}

@@ -6,18 +6,14 @@
  * 2. Each router copies that row into its in-memory index, or quarantines the row if it is invalid.
  * 3. When a client looks up `web`, the router finds `iad` in memory, and fetches the app's instances from there.
  */
-import { serve } from "@patina/api";
-import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/view-io";
-import { defaultRouterConfig, type Feature, Rib } from "@patina/placement";
+import { Watches } from "@patina/view-io";
+import { defaultRouterConfig, Rib } from "@patina/placement";
 import { CleanupStack, systemNow } from "@patina/system";
 import { RouterMetrics, watchView } from "@patina/telemetry";
-import { Hono } from "hono";
 import type { RouterMap } from "@patina/view";
 import type { GlobalConfig } from "./config.js";
 import { PublisherAuth } from "./index/publisher-auth.js";
-import { featureContext } from "./feature-context.js";
 import { RepairRequests } from "./regions/repair-requests.js";
 import { recordOwnName } from "./own-name.js";
 import { introduceToExistingRegions } from "./regions/introductions.js";
@@ -25,41 +21,11 @@ import { RouterDriver } from "./placement/router-driver.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
 import { IndexRows } from "./index/index-rows.js";
-import { addAuditRoutes } from "./index/audit-routes.js";
-import { addIndexRoutes, publicationCheck } from "./index/index-routes.js";
-import { addRevokedHostsRoute } from "./index/revoked-hosts-route.js";
-import { addMapRoutes } from "./index/map-routes.js";
-import { addQueryRoutes } from "./query/query-routes.js";
-import { addRetireRoute } from "./index/retire-route.js";
-import { addRouterRoutes } from "./placement/router-routes.js";
+import { buildApi } from "./router-api.js";
+import { type Components, type IndexComponents, isSwitchedOff, type Lookups } from "./router-components.js";
 import { watchRegions } from "./region-watch.js";
 
 import * as features from "./features.js";
-
-interface IndexComponents {
-  /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
-  readonly memoryIndex: Rib;
-  /** The saved quarantine, and the "switches" with which an operator turns off features or parts of the index. */
-  readonly files: RibFiles;
-  /** Fills `memoryIndex` from the database. */
-  readonly reloads: Reloads;
-  /** Asks a region to correct a wrong row. */
-  readonly repairRequests: RepairRequests;
-  readonly metrics: RouterMetrics;
-}
-
-interface Components extends IndexComponents {
-  readonly daemon: Daemon;
-  /** Checks that published rows really come from their region. The settings call publishers `borders`. */
-  readonly publisherAuth: PublisherAuth;
-}
-
-interface Lookups {
-  /** Fetches apps' instances from their regions, and caches them. */
-  readonly routerDriver: RouterDriver;
-  /** Streams an app's changes to subscribed clients. */
-  readonly watches: Watches;
-}
 
 export class GlobalTier {
   readonly #closing = new CleanupStack();
@@ -74,7 +40,7 @@ export class GlobalTier {
       await tier.#start(daemon, config);
       return tier;
     } catch (thrown) {
-      tier.#reloads?.close();
+      tier.#reloads?.close(); // A running load of the index must stop before the daemon closes the database.
       tier.#closing.add(() => daemon.stop());
       return tier.#closing.closeAfter(thrown);
     }
@@ -110,6 +76,7 @@ export class GlobalTier {
   }
 
   #openIndex(daemon: Daemon, config: GlobalConfig): IndexComponents {
+    // These files hold the quarantine, and the switches with which an operator turns off features or index rows.
     const files = new RibFiles(config.node_dir, daemon.log);
     this.#closing.add(async () => files.close());
     // These two need each other: the index finds invalid rows, and also has the URLs to which they are reported.
@@ -155,32 +122,6 @@ export class GlobalTier {
     memoryIndex.follow((changedApp) => router.source.onRoutes(changedApp));
     return { routerDriver, watches };
   }
-}
-
-function buildApi(components: Components, { routerDriver, watches }: Lookups) {
-  const { daemon, memoryIndex, publisherAuth, files, reloads, metrics } = components;
-  const shared = { daemon, rib: memoryIndex, borders: publisherAuth };
-  const routes = new Hono();
-  addIndexRoutes(routes, { ...shared, metrics });
-  addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib: memoryIndex, reloads });
-  addRevokedHostsRoute(routes, daemon);
-  addRetireRoute(routes, shared);
-  const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, reloads });
-  addMapRoutes(routes, { rib: memoryIndex, reloads, files }, daemon.events);
-  addQueryRoutes(routes, { rib: memoryIndex, router: routerDriver.router, isOff: () => isSwitchedOff(files, "query") });
-  serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
-  return {
-    context: featureContext({ ...shared, routes, files, reloads, routerDriver }),
-    serveOptions: {
-      sockets: webSocketRoutes(watches, routerDriver),
-      direct: lookupFastPath,
-      checkSigned: publicationCheck({ borders: publisherAuth, metrics }),
-    },
-  };
-}
-
-function isSwitchedOff(files: RibFiles, feature: Feature): boolean {
-  return files.switches.features.includes(feature);
 }
 
 /** Creates the in-memory index, which is empty until it is loaded, and subscribes it to the database's changes. */
@@ -230,15 +171,8 @@ function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Compon
 
 /** The in-memory index, and how far a lookup can rely on it right now. */
 function indexForLookup({ daemon, memoryIndex, reloads, publisherAuth }: Components): RouterMap {
-  const { fib, regions } = memoryIndex;
+  const { fib, regions } = memoryIndex; // Each app's regions, and each region's last heartbeat.
   // The index may lack changes if another router's writes are overdue, or if this router cannot save them.
   const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
   return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: publisherAuth.regions, isStale };
-}
-
-function webSocketRoutes(watches: Watches, { router }: RouterDriver) {
-  return new Map([
-    ["/v1/watch", watchSocket(watches)],
-    [LINK_PATH, linkSocket(router.feed)],
-  ]);
 }

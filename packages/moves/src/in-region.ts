@@ -48,22 +48,25 @@ export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undef
   if (isExpired(stored, nowMs)) return undefined;
   const { row, origin, ...note } = stored.note;
   const ageMs = nowMs - stored.atMs;
-  // `late` tells readers that the index has had time to list the destination.
-  const late = ageMs >= MOVE_INDEXED_AFTER_MS ? ({ late: true } as const) : {};
-  // `life` is when the machine's first move began, and `origin` is the region that it left. `origin` is eventually
-  // omitted, so that this region can reuse the id for a new machine.
+
+  // `origin` is the region that the machine left in its first move, which began at the time `life`. It is omitted a
+  // week later, so that this region can reuse the id for a new machine.
   const showsOrigin = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
-  return {
-    ...note,
-    ...(showsOrigin && { origin }),
-    ...(row !== undefined && ageMs < MOVE_COPY_FOR_MS && { row, ...late }),
-  };
+  const withoutCopy = showsOrigin ? { ...note, origin } : note;
+
+  const showsCopy = row !== undefined && ageMs < MOVE_COPY_FOR_MS;
+  if (!showsCopy) return withoutCopy;
+  // `late` tells readers that if the global index does not list the destination, the reason is no longer its lag.
+  const shouldBeIndexed = ageMs >= MOVE_INDEXED_AFTER_MS;
+  return shouldBeIndexed ? { ...withoutCopy, row, late: true } : { ...withoutCopy, row };
 }
 
 /** When the result of `visibleNote` or `isRecentMove` may next change with time alone. */
 export function noteUnchangedUntilMs({ note, atMs }: StoredNote, nowMs: number): number {
   const ends = [MOVE_INDEXED_AFTER_MS, MOVE_COPY_FOR_MS, MOVE_NOTES_FOR_MS].map((ms) => atMs + ms);
-  return Math.min(...[...ends, (note.life ?? 0) + MOVE_NOTES_FOR_MS].filter((ms) => ms > nowMs));
+  const originOmittedAtMs = (note.life ?? 0) + MOVE_NOTES_FOR_MS;
+  const upcoming = [...ends, originOmittedAtMs].filter((ms) => ms > nowMs);
+  return Math.min(...upcoming);
 }
 
 /**
@@ -97,8 +100,8 @@ export interface MachineAt {
 }
 
 /**
- * The row on which a step was planned, or null if there was none. Without `writtenMs`, the step tolerates updates to
- * the row.
+ * Each step of a move is planned by reading the machine's row, and is applied later. This is the row that was read, or
+ * null if there was none. Without `writtenMs`, the step tolerates updates to the row in between.
  */
 export type RowRead = { readonly app: string; readonly writtenMs?: number | undefined } | null;
 

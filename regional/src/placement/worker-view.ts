@@ -71,12 +71,16 @@ const ALL_APPS = undefined;
 /** Creates and starts the components. They are closed when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const { daemon, routers, rules, keepMs } = options;
+
+  // Read this region's apps from the replica, and offer them to the routers.
   const { address, advertise = address } = daemon.config.gossip;
   const parts = new RegionParts({ ...options, ownAddress: advertise });
   const waiting = new WriteWaiter(daemon);
   const feed = openRouterFeed(options, parts, waiting);
   // While gossip fails, the probe tries the peers' HTTP ports, to tell a blocked gossip port from a broken network.
   const probe = new PeerProbe(daemon);
+
+  // Add the other regions' apps, which come from a router.
   const source = new WorkerSource({
     clock,
     viewConfig,
@@ -89,24 +93,38 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     // These gauges are read only when metrics are scraped, by which time `view` and `watches` below exist.
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
-  source.link.onStatusChange(() => {
-    if (source.link.failure !== undefined) routers.noteFailure();
-  });
-  watchUnreachableRouters(daemon, routers, source);
-  daemon.watchFinding("oversized-apps", () => parts.fault);
-  watchIsolation(daemon, options.workers, source, probe);
+  reportProblems(options, source, parts, probe);
+
+  // Cache the combined results, and stream their changes to clients.
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
-  const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
-  // Saves the other regions' machines, so that a restarted worker can serve them even if no router is reachable.
-  const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
+  const file = openCacheFile(options, source, view);
   const watchFeed = openWatchFeed(parts, source, daemon.database.cluster.generation);
+
   daemon.onStop(async () => {
     await file.settled();
     for (const component of [watchFeed, watches, file, view, source, parts]) component.close();
   });
   const catalog = ownCatalog({ daemon, rules, feed, source, view });
   return { parts, waiting, feed, watchFeed, source, view, watches, catalog };
+}
+
+/** Notes failures of the link to the routers, and registers the warnings for `patina status`. */
+function reportProblems(options: WorkerViewOptions, source: WorkerSource, parts: RegionParts, probe: PeerProbe): void {
+  const { daemon, routers, workers } = options;
+  source.link.onStatusChange(() => {
+    if (source.link.failure !== undefined) routers.noteFailure();
+  });
+  watchUnreachableRouters(daemon, routers, source);
+  daemon.watchFinding("oversized-apps", () => parts.fault);
+  watchIsolation(daemon, workers, source, probe);
+}
+
+/** Saves the other regions' machines in SQLite, so that a restarted worker can serve them even without a router. */
+function openCacheFile({ daemon, keepMs }: WorkerViewOptions, source: WorkerSource, view: View): FollowedFile {
+  // The daemon flushes the file's write-ahead log on another thread.
+  const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
+  return new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
 }
 
 /** Gives `WorkerSource` this region's apps, and the facts from which it decides whether to rely on the replica. */
@@ -140,7 +158,7 @@ function ownRegion(
       probe.onChanged(() => listener(ALL_APPS));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
-          listener(ALL_APPS, "age");
+          listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.
       });
       listeners.add(listener);
       parts.onChanged(listener);

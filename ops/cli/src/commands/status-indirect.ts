@@ -25,7 +25,8 @@ export async function gatherStatusIndirectly(
   const indirect = (await indirectReports).get(cluster);
   const direct = await gatherClusterStatus(fleet, cluster, reached, agentsReportedDown(indirect));
   // A command that uses a local socket does not even try the other agents.
-  const isUnasked = isLocalSocket(entryAgentOf(fleet)?.through);
+  const tunnelOrSocket = entryAgentOf(fleet)?.through;
+  const isUnasked = isLocalSocket(tunnelOrSocket);
   return {
     figures: mergeFigures(direct, indirect, { reached: reached.length, unreached }),
     facts: {
@@ -50,27 +51,31 @@ function agentsReportedDown(report: IndirectReport | undefined): "none" | "some"
   return report.ready === report.agents ? "none" : "some";
 }
 
-/** The report wins for the counts of agents, since it covers them all. Otherwise, direct observation wins. */
 function mergeFigures(
   direct: ClusterStatus,
   indirect: IndirectReport | undefined,
   { reached, unreached }: { readonly reached: number; readonly unreached: number },
 ): ClusterFigures {
-  const backup = direct.facts.backup ?? indirect?.facts.backup;
-  // An age of null means that there is no checkpoint, whereas undefined means that nobody has reported on it.
-  const ageMs = direct.figures.checkpoint_age_ms ?? backup?.ageMs;
-  const isCheckpointUnknown = ageMs === undefined && reached === 0;
   return {
     ...direct.figures,
+    // The indirect report counts all agents, so it wins for these two figures.
     agents: indirect?.agents ?? reached + unreached,
     ready: indirect?.ready ?? direct.figures.ready,
+    // For the rest, the report only fills gaps.
     apps: direct.figures.apps ?? indirect?.apps ?? null,
-    checkpoint_age_ms: ageMs ?? null,
-    checkpoint_waiting_ms: backup?.waitingMs ?? null,
-    ...(isCheckpointUnknown && { checkpoint_unknown: true }),
+    ...checkpointFigures(direct, indirect, reached),
     unreached,
     ...(indirect?.ready === undefined && { ready_unknown: true }),
   };
+}
+
+function checkpointFigures(direct: ClusterStatus, indirect: IndirectReport | undefined, reached: number) {
+  const backup = direct.facts.backup ?? indirect?.facts.backup;
+  const ageMs = direct.figures.checkpoint_age_ms ?? backup?.ageMs;
+  const figures = { checkpoint_age_ms: ageMs ?? null, checkpoint_waiting_ms: backup?.waitingMs ?? null };
+  // Without the flag, an age of null would claim that the cluster has no checkpoint.
+  const hasNobodyReported = ageMs === undefined && reached === 0;
+  return hasNobodyReported ? { ...figures, checkpoint_unknown: true as const } : figures;
 }
 
 function mergeFacts(direct: ClusterFacts, indirect: ClusterFacts | undefined): ClusterFacts {

@@ -1,14 +1,9 @@
 /**
  * Detects that the backup has writes which this agent lacks. That happens if a disk was restored from an old snapshot,
- * or if the only member with those writes has died. The watch only reports the problem, and changes no rows.
+ * or if the only member with those writes has died. The watch changes no rows. It warns in `patina status`, and tells
+ * the other members by leaving a "loss note" in the object store.
  *
- * 1. It scans the newest checkpoints at startup, and then at this member's turn of a five-minute rotation.
- * 2. It groups the checkpoints with missing writes into series, called branches. A branch's last checkpoint is its tip.
- *    A branch is `awaited` if a member may still supply it, `growing` if a host outside the cluster (such as a removed
- *    node that still runs) keeps adding checkpoints, and otherwise `lost`.
- * 3. For each lost branch, it writes a loss note to the object store, with the tip's id and its list of transactions.
- *    It also reads the other members' loss notes.
- * 4. It reports growing branches, lost branches and loss notes to `patina status`, until the writes arrive.
+ * A series of checkpoints with missing writes is a branch, and its last checkpoint is its tip, as in Git.
  */
 import { includes, type LostWrites, type Manifest, noteLostWrites, readLostWrites } from "@patina/checkpoint";
 import { CheckTurns } from "../schedule/check-turns.js";
@@ -34,6 +29,7 @@ const READ_NOTES_EVERY_MS = 3_600_000;
 
 export class LostWritesWatch {
   readonly #options: LostWritesWatchOptions;
+  /** The members take turns to check, in a five-minute rotation. */
   readonly #turns: CheckTurns;
   /** Keeps the runs of `#check` from overlapping. */
   readonly #checks = new SharedRuns(async () => this.#check());
@@ -56,14 +52,13 @@ export class LostWritesWatch {
 
   /** Call it every few seconds. Never throws. */
   async doWhatIsDue(): Promise<void> {
-    const { clock, isEntitled, takesTurns, onFailed } = this.#options;
+    const { clock, isEntitled, takesTurns: checksPeriodically, onFailed } = this.#options;
     try {
-      this.#scan.skipAnnounced();
+      this.#scan.skipAnnounced(); // Saves the requests for checkpoints that members have announced to this agent.
       if (!isEntitled()) return; // This host was excluded from its cluster, or the store is another fleet's.
       if (this.#takeTurnOrRetry(clock.estimateMs())) await this.#checks.run();
       if (this.#isCheckIncomplete) return;
-      const areNotesDue = takesTurns && Math.abs(clock.estimateMs() - this.#notesReadAtMs) >= READ_NOTES_EVERY_MS;
-      if (areNotesDue) await this.#readNotesAndProtectTombstones();
+      if (checksPeriodically && this.#isTimeToReadNotes()) await this.#readNotesAndProtectTombstones();
       await this.#writeLossNotes();
     } catch (thrown) {
       this.#isCheckIncomplete = true;
@@ -93,7 +88,8 @@ export class LostWritesWatch {
     const { database, self, hasSynced, isEntitled } = this.#options;
     if (!this.#areWritesMissing) return undefined;
     if (!hasSynced() || !isEntitled()) return undefined;
-    // A growing branch is reported first, because a restore cannot help until its host stops taking checkpoints.
+    // A branch is growing if a host outside the cluster, such as a removed node, keeps adding checkpoints. That is
+    // reported first, because a restore cannot help until the host stops.
     const [growing] = this.#branches.withStatus("growing");
     if (growing !== undefined) return growingFinding(growing, growing.by.node === self);
     const lost = this.#firstLoss();
@@ -102,8 +98,9 @@ export class LostWritesWatch {
     return lostFinding(database.cluster.name, lost, isTakerRevoked);
   }
 
-  /** Prefers a loss that has a note, unless an awaited branch has the same writes and may still deliver them. */
+  /** Chooses the loss to report, preferably one that already has a note. */
   #firstLoss(): LostWrites | undefined {
+    // A branch is awaited, rather than lost, while a member may still supply its writes.
     const awaitedTips = this.#branches.withStatus("awaited");
     const mayStillArrive = (note: LostWrites): boolean => awaitedTips.some((tip) => includes(tip, note));
     const noted = this.#lossNotes.find((note) => !holdsWrites(this.#options.database, note) && !mayStillArrive(note));
@@ -126,6 +123,11 @@ export class LostWritesWatch {
     return Math.abs(nowMs - this.#checkStartedAtMs) >= pauseMs;
   }
 
+  #isTimeToReadNotes(): boolean {
+    return Math.abs(this.#options.clock.estimateMs() - this.#notesReadAtMs) >= READ_NOTES_EVERY_MS;
+  }
+
+  /** Searches the newest checkpoints for writes that this agent lacks, and reads the other members' loss notes. */
   async #check(): Promise<void> {
     const { clock, onFailed } = this.#options;
     this.#checkStartedAtMs = clock.estimateMs();
@@ -158,7 +160,7 @@ export class LostWritesWatch {
    */
   async #writeLossNotes(): Promise<void> {
     if (!this.#options.hasSynced()) return;
-    await this.#branches.findIdleBranches();
+    await this.#branches.findIdleBranches(); // Rules out the branches whose writes changed no row.
     for (const tip of this.#branches.withStatus("lost")) {
       if (this.#lossNotes.some(({ id }) => id === tip.id)) continue;
       await noteLostWrites(this.#options.objects, tip, "ahead");

@@ -34,6 +34,8 @@ const DELTA_FILE = "checkpoint-delta";
  */
 export type NoDeltaReason = "unchanged" | "behind" | "base";
 
+const NEEDS_BASE = "base";
+
 export class CheckpointWriter {
   readonly #options: CheckpointWriterOptions;
   readonly #baseRuns = new SharedRuns(async () => this.#takeBase());
@@ -81,38 +83,40 @@ export class CheckpointWriter {
   }
 
   async #takeDelta(level: Level, path: string): Promise<Manifest | NoDeltaReason> {
-    const { deltas, objects, heartbeatMs, nodeDir } = this.#options;
+    const { deltas, objects, nodeDir } = this.#options;
     // The delta's size is not known yet, so this checks only that the disk's reserve is free.
     await assertDiskSpace(nodeDir, 0);
     const nowMs = await objects.now();
     const parent = await this.#parents.find(level, nowMs);
-    if (parent === undefined) return "base";
-    const onNewBase = await this.#takeDeltaOnSkippedBase(parent, level, path, nowMs);
+    if (parent === undefined) return NEEDS_BASE;
+
+    const onNewBase = await this.#trySwitchToNewerBase(parent, level, path, nowMs);
     if (onNewBase !== undefined) return onNewBase;
+
     const delta = await deltas.takeDelta(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
     // The delta would be too long, or would miss deletions whose tombstones have been purged.
     const isParentTooOld = delta.kind !== "delta";
-    if (isParentTooOld) {
-      // A `d1` can be replaced by a `d0`, whose parent is more recent. A `d0` already has the most recent parent, and
-      // replacing each `d2` would let chains grow to thousands of short deltas, so both need a new base.
-      return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : "base";
-    }
-    const hasSameRows = delta.facts.digest === parent.digest;
-    // Even while nothing changes, a delta is taken every `heartbeatMs`.
-    const isHeartbeatDue = nowMs - parent.takenAtMs >= heartbeatMs;
-    const maySkip = level === "d0" && !isHeartbeatDue;
-    if (hasSameRows && maySkip) return "unchanged";
-    return (await this.#parents.existsInStore(parent)) ? this.#uploadDelta(path, delta.facts, level, parent) : "base";
+    if (isParentTooOld) return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : NEEDS_BASE;
+    if (this.#maySkipUpload(delta.facts, level, parent, nowMs)) return "unchanged";
+
+    if (!(await this.#parents.existsInStore(parent))) return NEEDS_BASE;
+    return this.#uploadDelta(path, delta.facts, level, parent);
+  }
+
+  /** A ten-second delta without changes is skipped, except once every `heartbeatMs`. */
+  #maySkipUpload(delta: ImageFacts, level: Level, parent: Manifest, nowMs: number): boolean {
+    const hasSameRows = delta.digest === parent.digest;
+    const isHeartbeatDue = nowMs - parent.takenAtMs >= this.#options.heartbeatMs;
+    return level === "d0" && hasSameRows && !isHeartbeatDue;
   }
 
   /**
-   * Moves the chain of deltas over to a new base. Suppose that Tuesday's base uploads from 00:00 to 00:02. A delta at
-   * 00:01 still builds on Monday's base. That delta is newer than Tuesday's base, so later deltas would follow it, and
-   * skip Tuesday's base. If `parent` is such a delta, this takes a delta directly on the new base, as a `d2`, so that
-   * later deltas of every level build on it. Returns undefined if that is unnecessary or impossible.
+   * A delta that was taken while a new base was uploading still builds on the old base, and so would all its
+   * successors. If `parent` is such a delta, this takes a delta directly on the new base instead. It gets the level
+   * `d2`, so that later deltas of every level build on it. Returns undefined if that is unnecessary or impossible.
    */
-  async #takeDeltaOnSkippedBase(
+  async #trySwitchToNewerBase(
     parent: Manifest,
     level: Level,
     path: string,
@@ -132,13 +136,17 @@ export class CheckpointWriter {
     return undefined;
   }
 
+  /**
+   * Replaces a `d1` whose parent is too old with a `d0`, whose parent is the most recent checkpoint. This is not done
+   * for a `d2`, because chains would then grow to thousands of short deltas.
+   */
   async #takeShortDeltaInstead(path: string, nowMs: number): Promise<Manifest | NoDeltaReason> {
     await rm(path, { force: true });
     const parent = await this.#parents.find("d0", nowMs);
-    if (parent === undefined) return "base";
+    if (parent === undefined) return NEEDS_BASE;
     const delta = await this.#options.deltas.takeDelta(parent.holdings, path);
     const canUpload = delta.kind === "delta" && (await this.#parents.existsInStore(parent));
-    return canUpload ? this.#uploadDelta(path, delta.facts, "d0", parent) : "base";
+    return canUpload ? this.#uploadDelta(path, delta.facts, "d0", parent) : NEEDS_BASE;
   }
 
   get #taker(): Taker {

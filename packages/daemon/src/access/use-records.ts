@@ -1,15 +1,12 @@
 /**
- * `ExpiryWatch` warns about an expiring token or certificate only if clients still use it. This file decides which uses
- * to record, and which records lead to a warning. A _use record_ says that a credential was used at the time `at`, and
- * is valid from `fromMs` to `endMs`.
- *
- * Warnings appear during a period around the expiry (`isNearExpiry`), and require a _late_ use. For example, if the
- * warnings begin 10 days before the expiry, a use is late in the last 20 days, so that rare jobs are noticed in time.
+ * `ExpiryWatch` warns about an expiring token or certificate only if clients still use it shortly before it expires.
+ * This file decides which uses to record, and which records lead to a warning.
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
 import { type ACCESS_RECORDS, type DetailsOf } from "@patina/database";
 import type { Tokens } from "./tokens.js";
 
+/** Says that a credential, which is valid from `fromMs` to `endMs`, was used at the time `at`. */
 export type UseRecord = DetailsOf<typeof ACCESS_RECORDS.use>;
 type TokenLookup = Pick<Tokens, "find" | "check">;
 
@@ -18,15 +15,13 @@ export function useKey({ id, endMs }: UseRecord): string {
   return `${id}:${endMs}`;
 }
 
-/**
- * A credential's first late use is recorded. A new certificate is recorded right away if it replaces a recorded one,
- * because that clears the warning about the old certificate.
- */
+/** One use shortly before the expiry is enough for a warning, so only the first such use is recorded. */
 export function isWorthRecording(use: UseRecord, storedByKey: ReadonlyMap<string, UseRecord>): boolean {
   const stored = storedByKey.get(useKey(use));
-  const hasLateRecord = stored !== undefined && isLate(stored);
-  if (hasLateRecord) return false;
-  if (isLate(use)) return true;
+  const isAlreadyRecorded = stored !== undefined && wasShortlyBeforeExpiry(stored);
+  if (isAlreadyRecorded) return false;
+  if (wasShortlyBeforeExpiry(use)) return true;
+  // The first use of a replacement certificate is recorded too, because it clears the warning about the old one.
   const isNewCredential = stored === undefined;
   return isNewCredential && [...storedByKey.values()].some((older) => replacesCertificate(use, older));
 }
@@ -39,7 +34,9 @@ export function expiringInUse(
 ): ExpiringCredential[] {
   const expiring: ExpiringCredential[] = [];
   for (const use of uses) {
-    if (!isLate(use) || !isNearExpiry(use, nowMs)) continue;
+    if (!wasShortlyBeforeExpiry(use)) continue;
+    const isTimeToWarn = isNearExpiry(use, nowMs);
+    if (!isTimeToWarn) continue;
     if (use.kind === "token") {
       const wasExtendedOrRevoked = tokenValidity(tokens, use.id)?.endMs !== use.endMs;
       if (!wasExtendedOrRevoked) expiring.push(use);
@@ -70,7 +67,11 @@ export function tokenValidity(
   return isValidApartFromExpiry ? { name, fromMs, endMs } : undefined;
 }
 
-function isLate(use: UseRecord): boolean {
+/**
+ * "Shortly" is twice the warning period, so that rare jobs are noticed in time. If warnings begin 10 days before the
+ * expiry, any use in the last 20 days counts.
+ */
+function wasShortlyBeforeExpiry(use: UseRecord): boolean {
   return countsAsUse(use, use.at);
 }
 

@@ -12,7 +12,7 @@ import { rowHash } from "./row-codec.js";
 import type { HashedClock } from "./row-clock.js";
 import type { StoredRow, TableRows } from "./rows.js";
 
-export interface PendingRow {
+export interface PendingRow extends PendingOwnership {
   /** Gives access to the row's table. */
   readonly rows: TableRows;
   readonly key: readonly SqlValue[];
@@ -25,18 +25,6 @@ export interface PendingRow {
   /** Values from members with another schema, kept aside because their column is missing here or does not fit them. */
   readonly unknownColumns: readonly UnknownColumn[];
   readonly appBefore: string | undefined;
-  /** The row's owner before the write, if the row existed. */
-  readonly ownerBefore: string | undefined;
-  /** Counts the row's changes of owner. It is the most significant part of the row's timestamp. */
-  readonly epoch: number;
-  /** Records the last state that the owner had seen when it took the row, and the last owner of a deleted row. */
-  readonly mark?: OwnershipMark;
-  /** Set if this write has raised `epoch`. */
-  readonly beginsEpoch?: true;
-  /** The worker takes the row over from its owner. */
-  readonly isClaim?: true;
-  /** Set when Patina itself deletes or rewrites the row on its owner's behalf. */
-  readonly asOwner?: true;
   /**
    * An explicit timestamp from the caller, for example for a row of the global index, which carries its region's
    * timestamp. By default, the row gets the timestamp of its transaction.
@@ -48,6 +36,25 @@ export interface PendingRow {
    * What remains to be done in the table: set only the timestamp, insert or delete the row, or update these columns.
    */
   readonly todo: "stamp" | "insert" | "delete" | { readonly update: readonly number[] };
+}
+
+/** A row can be owned by a worker, and is then written only through that worker's agent, unless the owner changes. */
+interface PendingOwnership {
+  /** The row's owner before the write, if the row existed. */
+  readonly ownerBefore: string | undefined;
+  /** Counts the changes of owner. It is compared before the time, so a new owner's writes beat the old owner's. */
+  readonly epoch: number;
+  /** Set if this write has raised `epoch`. */
+  readonly beginsEpoch?: true;
+  /** Set if this worker is taking the row over from its owner. */
+  readonly isClaim?: true;
+  /** Set if Patina itself deletes or rewrites the row on its owner's behalf, which is not a change of owner. */
+  readonly asOwner?: true;
+  /**
+   * The last write that the owner had seen when it took the row, from which the former owner can tell that its later
+   * writes were lost. For a deleted row, it also names the last owner.
+   */
+  readonly mark?: OwnershipMark;
 }
 
 /**

@@ -18,38 +18,31 @@ const iso = (ms: number): string => new Date(ms).toISOString();
  * Returns the entries for an outage and its end. The end comes first, so it stays on top if both have the same time.
  */
 export function outageEntries(cluster: string, kind: OutageKind, outage: Outage): TimelineEntry[] {
-  // `names` went down together, and `away` are those that have not returned. `firstMs` and `downMs` are the first and
-  // the latest of the `times` that they went down, and `lastMs` is the latest return.
-  const { names, away, isStopped, times, firstMs, downMs, lastMs } = outage;
-  const returned = names.filter((name) => !away.includes(name));
-  const entry = (
-    action: string,
-    atMs: number,
-    subjects: readonly string[],
-    details: readonly string[],
-  ): TimelineEntry => {
-    const rest = subjects.length > NAMED_MAX ? ` and ${subjects.length - NAMED_MAX} more` : "";
-    const subject = `${kind}${subjects.length === 1 ? "" : "s"} ${subjects.slice(0, NAMED_MAX).join(", ")}${rest}`;
-    return {
-      at: iso(atMs),
-      cluster,
-      kind,
-      action,
-      subject,
-      detail: details.filter(Boolean).join("; "),
-      names: subjects,
-    };
+  const { names: wentDown, away: stillDown, downMs: lastDownMs, lastMs: lastReturnMs } = outage;
+  const entry = (action: string, atMs: number, names: readonly string[], detail: string): TimelineEntry => {
+    return { at: iso(atMs), cluster, kind, action, subject: subjectText(kind, names), detail, names };
   };
-  const cause = kind === "region" ? "lost by the routers" : "no answer";
-  const stillAway = returned.length === 0 ? "not back" : `${away.length} not back`;
-  const down = entry("down", downMs, names, [
-    isStopped ? "stopped" : cause,
-    times > 1 ? `${times} times in ${duration(downMs - firstMs)}` : "",
-    away.length === 0 ? "" : stillAway,
-  ]);
+  const returned = wentDown.filter((name) => !stillDown.includes(name));
+  const down = entry("down", lastDownMs, wentDown, outageDetail(kind, outage, returned.length));
   if (returned.length === 0) return [down];
-  const after = `${returned.length === 1 ? "" : "the last "}after ${duration(lastMs - downMs)}`;
-  return [entry("return", lastMs, returned, [after]), down];
+  const after = `${returned.length === 1 ? "" : "the last "}after ${duration(lastReturnMs - lastDownMs)}`;
+  return [entry("return", lastReturnMs, returned, after), down];
+}
+
+/** For example, "workers iad-1, iad-2, iad-3 and 2 more". */
+function subjectText(kind: OutageKind, names: readonly string[]): string {
+  const rest = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return `${kind}${names.length === 1 ? "" : "s"} ${names.slice(0, NAMED_MAX).join(", ")}${rest}`;
+}
+
+/** Says why the workers or regions went down, how often, and how many are still down. */
+function outageDetail(kind: OutageKind, outage: Outage, returnedCount: number): string {
+  const { away: stillDown, isStopped, times, firstMs: firstDownMs, downMs: lastDownMs } = outage;
+  const unreachable = kind === "region" ? "lost by the routers" : "no answer";
+  const details: string[] = [isStopped ? "stopped" : unreachable];
+  if (times > 1) details.push(`${times} times in ${duration(lastDownMs - firstDownMs)}`);
+  if (stillDown.length > 0) details.push(returnedCount === 0 ? "not back" : `${stillDown.length} not back`);
+  return details.join("; ");
 }
 
 interface Burst {

@@ -16,33 +16,48 @@ export interface EnvironmentEntry {
   readonly text: string | undefined;
 }
 
-/** Stands for a comment that ends in a backslash. No other comment becomes an entry. */
+/** Stands for a comment that ends in a backslash. It needs a warning, as it hides the next line before systemd 254. */
 export const CONTINUED_COMMENT = "#";
 
 /** A backslash and the next character, if there is one. `[^]` also matches a line break. */
 const ESCAPE = String.raw`\\[^]?`;
-/** Each of these captures the content, and then the closing quote, which may be missing. */
-const SINGLE_QUOTED = "'([^']*)('?)";
-const DOUBLE_QUOTED = String.raw`"((?:${ESCAPE}|[^"\\])*)("?)`;
+const SINGLE_QUOTED = "'(?<single>[^']*)(?<singleEnd>'?)";
+const DOUBLE_QUOTED = String.raw`"(?<double>(?:${ESCAPE}|[^"\\])*)(?<doubleEnd>"?)`;
+/** One quoted part, whose closing quote may be missing. */
 const QUOTED = String.raw`[ \t]*(?:${SINGLE_QUOTED}|${DOUBLE_QUOTED})`;
 const REST_OF_LINE = String.raw`(?:${ESCAPE}|[^\\\r\n])*`;
 const VALUE = `(?:${QUOTED})*${REST_OF_LINE}`;
-/** Matches a comment, or a name with an optional `=` and value. */
-const ENTRY = new RegExp(String.raw`(?<comment>[#;][^\r\n]*)|(?<name>[^ \t\r\n][^=\r\n]*)(?:=(?<text>${VALUE}))?`, "g");
+const COMMENT = String.raw`[#;][^\r\n]*`;
+const NAME = String.raw`[^ \t\r\n][^=\r\n]*`;
+const ENTRY = new RegExp(`(?<comment>${COMMENT})|(?<name>${NAME})(?:=(?<text>${VALUE}))?`, "g");
 
 export function entriesIn(content: string): EnvironmentEntry[] {
   return [...content.matchAll(ENTRY)].flatMap(({ groups = {}, index }) => {
-    const { comment, name = CONTINUED_COMMENT, text } = groups;
+    const { comment, name, text } = groups;
     if (comment !== undefined && !comment.endsWith("\\")) return [];
     const line = content.slice(0, index).split(/\r\n?|\n/).length;
-    return { line, name: name.replace(/[ \t]+$/, ""), text };
+    return { line, name: name === undefined ? CONTINUED_COMMENT : name.replace(/[ \t]+$/, ""), text };
   });
 }
 
 export function decodeValue(text: string): string {
   const { quoted, rest } = splitValue(text);
-  // A backslash preserves the next character, even a trailing space. At the end of a line, it joins two lines.
-  return quoted + rest.replaceAll(/^[ \t]+|[ \t]+$|\\(?:[\r\n]|$|([^]))/g, "$1");
+  return quoted + decodeUnquoted(rest);
+}
+
+/** Trims blanks, joins continued lines, and turns `\x` into `x`. It takes one pass, so an escaped blank survives. */
+function decodeUnquoted(text: string): string {
+  const outerBlanks = /^[ \t]+|[ \t]+$/.source;
+  const continuation = /\\(?:[\r\n]|$)/.source;
+  const escaped = /\\(?<kept>[^])/.source;
+  return text.replaceAll(new RegExp(`${outerBlanks}|${continuation}|${escaped}`, "g"), "$<kept>");
+}
+
+/** Joins continued lines, and removes the backslash before a quote, a backslash, a backtick or a dollar sign. */
+function decodeDoubleQuoted(text: string): string {
+  const continuation = /\\(?:\n|$)/.source;
+  const escaped = /\\(?<kept>["\\`$])/.source;
+  return text.replaceAll(new RegExp(`${continuation}|${escaped}`, "g"), "$<kept>");
 }
 
 /** Removes what a shell would take as a trailing comment: `"a # b" # c` becomes `"a # b"`. */
@@ -59,10 +74,11 @@ export function splitValue(text: string): { quoted: string; rest: string; isOpen
   let quoted = "";
   let length = 0;
   let isOpen = false;
-  for (const [match, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
-    // Single quotes are literal. In double quotes, a backslash joins two lines, or escapes a special character.
-    quoted += single ?? double.replaceAll(/\\(?:\n|$|(["\\`$]))/g, "$1");
-    length += match.length;
+  // The sticky flag `y` ends the loop at the first text that is not quoted.
+  for (const match of text.matchAll(new RegExp(QUOTED, "gy"))) {
+    const { single, singleEnd, double = "", doubleEnd } = match.groups ?? {};
+    quoted += single ?? decodeDoubleQuoted(double); // Single quotes have no escapes.
+    length += match[0].length;
     isOpen = (singleEnd ?? doubleEnd) === "";
   }
   return { quoted, rest: text.slice(length), isOpen };

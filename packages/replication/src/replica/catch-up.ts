@@ -5,9 +5,6 @@
  *
  * For example, a peer first reports versions 1-100. At its next report it has 1-130, and this member has 1-120. The two
  * still differ, but the goal of 100 is reached. Such a list of versions, for every writer, is called `Holdings`.
- *
- * A peer counts only if it has everything that this member had at startup. The goals of all such peers must be reached,
- * because any one of them may have just started itself.
  */
 import type { Holdings, NodeId } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
@@ -22,10 +19,6 @@ export class CatchUp {
   /** The first report of each peer, until all its versions are held here. */
   readonly #goals = new Map<NodeId, Holdings>();
   #isDone = false;
-  /**
-   * An agent that started with an empty database may have to catch up with several peers before it has joined. While it
-   * `isWaiting` for that, the check therefore continues even after it has succeeded.
-   */
   readonly #joining: JoinState;
 
   constructor(database: DatabasePort, joining = JOINED) {
@@ -41,30 +34,38 @@ export class CatchUp {
   onHoldings(peer: NodeId, fullHoldings: () => Holdings): boolean {
     if (!this.#needsMoreReports()) return false;
     const theirs = fullHoldings();
-    // Only goals from earlier reports are checked, so the very first report never completes the catch-up.
-    const hasHadGoal = this.#countedPeers.size > 0;
-    // Peers send old versions without the rows that were overwritten since. `isComplete` says that those are here too.
-    this.#isDone = hasHadGoal && this.#database.isComplete && this.#checkOffGoals();
-    // A peer sets a goal only once, and only if it has every version that this member had at startup.
-    if (!this.#countedPeers.has(peer) && !hasVersionsBeyond(this.#holdingsAtStart, theirs)) {
-      this.#countedPeers.add(peer);
-      this.#goals.set(peer, theirs);
-    }
+    this.#isDone = this.#hasReachedEarlierGoals();
+    this.#setGoalOnce(peer, theirs);
     // Free the memory, because each goal has an entry for every writer that the cluster has ever had.
     if (!this.#needsMoreReports()) this.#goals.clear();
     return this.#isDone;
   }
 
+  /**
+   * Catching up once is normally enough. An agent that is joining with an empty database may have to catch up with
+   * several peers, so it checks again at every report until it has joined.
+   */
   #needsMoreReports(): boolean {
     return !this.#isDone || this.#joining.isWaiting;
   }
 
-  /** Whether all goals have been reached. Reached goals are removed, so that they are not checked again. */
-  #checkOffGoals(): boolean {
+  /** Every peer's goal must be reached, because any one peer may have just started itself. */
+  #hasReachedEarlierGoals(): boolean {
+    if (this.#countedPeers.size === 0) return false; // No goal has been set yet.
+    // Peers send old versions without the rows that were overwritten since. Those rows must have arrived too.
+    if (!this.#database.isComplete) return false;
     for (const [peer, goal] of this.#goals) {
       if (hasVersionsBeyond(goal, this.#database.held)) return false;
       this.#goals.delete(peer);
     }
     return true;
+  }
+
+  #setGoalOnce(peer: NodeId, theirs: Holdings): void {
+    if (this.#countedPeers.has(peer)) return;
+    const isPeerBehindOurStart = hasVersionsBeyond(this.#holdingsAtStart, theirs);
+    if (isPeerBehindOurStart) return;
+    this.#countedPeers.add(peer);
+    this.#goals.set(peer, theirs);
   }
 }

@@ -4,20 +4,8 @@
  * version 9, the database would issue a second version 8, which no member could tell from the first.
  *
  * After a restart, local writes therefore wait until the other members confirm that they hold no later version of this
- * origin. If a member holds more or does not respond in time, the database takes a new origin id (`renew`), which is
- * always safe. It then fetches the missing versions of its old id like those of any other member.
- *
- *   start ──► checking ──all members have confirmed──► writing
- *                 ├── a peer holds more of our versions ──► new id, caught up ──► writing
- *                 ├── some have confirmed, the others not in time ──► new id ──► writing
- *                 └── no peer at all for `aloneAfterMs` ──► new id ──► writing, unconfirmed
- *
- * There are three further safeguards:
- * - Members would confirm a clone just like its original, so a database that starts at another address or in another
- *   directory takes a new id immediately.
- * - The database is also compared with the checkpoints in the object store. For a member that has never had peers, that
- *   is the only check.
- * - If numbers were reused after all (a fork), the database takes a new id, and the members merge their rows.
+ * origin. In any doubt, the database takes a new origin id (`renew`), which is always safe. It then fetches the missing
+ * versions of its old id like those of any other member.
  */
 import { type HoldingLookup, type NodeId, type Now, originNode, VERSION_MAX } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
@@ -59,6 +47,20 @@ export class StaleDiskCheck {
     this.#evictedAtStart = new Set(database.members.evicted());
   }
 
+  get #lastIssuedVersion(): number {
+    return this.#database.held.get(this.#database.origin)?.head ?? 0;
+  }
+
+  /** Switches the database to a new origin id. Throws `store-failed`. */
+  renew(reason: RenewReason, now: Now): ReplicaEffect[] {
+    this.#database.renew();
+    this.#lastVersionAtStart = 0;
+    this.#renewedMs = now.monotonicMs;
+    return [event({ kind: "renewed", origin: this.#database.origin, reason })];
+  }
+
+  // Step 1: checks at startup, which need no peer.
+
   /**
    * Closes a loophole at startup. If an earlier run took a new id and this disk shows no write under it, nobody is
    * asked to confirm. Yet the disk may have been copied just before the first write. Taking another id is safe, and an
@@ -76,13 +78,42 @@ export class StaleDiskCheck {
    */
   renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
     const { hasMoved, storeDoubt: checkpointVerdict } = this.#database.lineage;
+    // A database at another address or in another directory may be a clone, which members would confirm as well.
     if (hasMoved) return this.renew("moved", now);
+    // For a member that has never had peers, the checkpoints in the object store are the only evidence.
     const isBehindOwnCheckpoints = checkpointVerdict === "old-copy";
     if (isBehindOwnCheckpoints) return this.renew("old-copy", now);
     // An unreachable object store matters only if no member is going to check this database either.
     const isStoreUnreachable = checkpointVerdict === "unconfirmed";
     const waitsForMembers = !this.#mayWrite;
     return isStoreUnreachable && !waitsForMembers ? this.renew("unconfirmed", now) : [];
+  }
+
+  // Step 2: hold back writes until the members have confirmed.
+
+  /** The members, and nodes evicted since the start. Any of them may have received versions that this disk has lost. */
+  nodesThatMustConfirm(): NodeId[] {
+    const { members } = this.#database;
+    return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
+  }
+
+  /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
+  decide(members: readonly NodeId[], now: Now): ReplicaEffect[] {
+    if (this.#mayWrite) return [];
+    this.#startedMs ??= now.monotonicMs;
+    if (this.#renewedMs !== undefined) {
+      // A new id needs no confirmation. Writes wait only for the database to catch up, and not for ever.
+      const hasTimedOut = now.monotonicMs - this.#renewedMs >= this.#config.aloneAfterMs;
+      this.#mayWrite = this.#isCaughtUp || hasTimedOut;
+      return [];
+    }
+    const state = this.#confirmations.state(members, this.#startedMs, now);
+    if (state === "waiting") return [];
+    if (state === "none-confirmed") this.isUnconfirmed = true;
+    // If the wait has timed out, writing is safe only under a new id.
+    const effects = state === "all-confirmed" ? [] : this.renew("unconfirmed", now);
+    this.#mayWrite = true;
+    return effects;
   }
 
   /** Whether this database may issue versions. */
@@ -93,19 +124,6 @@ export class StaleDiskCheck {
   /** Whether the check is unfinished or writes are still waiting. */
   get isPending(): boolean {
     return !this.#mayWrite || this.#deferred.length > 0;
-  }
-
-  /** The members, and nodes evicted since the start. Any of them may have received versions that this disk has lost. */
-  nodesThatMustConfirm(): NodeId[] {
-    const { members } = this.#database;
-    return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
-  }
-
-  /** Returns whether a fork has been found since the last call. */
-  takeFork(): boolean {
-    const hasForked = this.#hasForked;
-    this.#hasForked = false;
-    return hasForked;
   }
 
   defer(writes: readonly TicketedWrite[]): void {
@@ -146,6 +164,8 @@ export class StaleDiskCheck {
     if (!this.#mayWrite) this.#confirmations.revoke(peer);
   }
 
+  // Step 3: keep watching for lost versions, and for a fork, in which one number was used for two transactions.
+
   /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
     // `VERSION_MAX` is not a real version: earlier releases use it to record a lost writer.
@@ -165,37 +185,6 @@ export class StaleDiskCheck {
     return historiesDiffer ? this.#recordForkAndRenew(link.version, now) : [];
   }
 
-  /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
-  decide(members: readonly NodeId[], now: Now): ReplicaEffect[] {
-    if (this.#mayWrite) return [];
-    this.#startedMs ??= now.monotonicMs;
-    if (this.#renewedMs !== undefined) {
-      // A new id needs no confirmation. Writes wait only for the database to catch up, and not for ever.
-      const hasTimedOut = now.monotonicMs - this.#renewedMs >= this.#config.aloneAfterMs;
-      this.#mayWrite = this.#isCaughtUp || hasTimedOut;
-      return [];
-    }
-    const state = this.#confirmations.state(members, this.#startedMs, now);
-    if (state === "waiting") return [];
-    if (state === "none-confirmed") this.isUnconfirmed = true;
-    // If the wait has timed out, writing is safe only under a new id.
-    const effects = state === "all-confirmed" ? [] : this.renew("unconfirmed", now);
-    this.#mayWrite = true;
-    return effects;
-  }
-
-  get #lastIssuedVersion(): number {
-    return this.#database.held.get(this.#database.origin)?.head ?? 0;
-  }
-
-  /** Switches the database to a new origin id. Throws `store-failed`. */
-  renew(reason: RenewReason, now: Now): ReplicaEffect[] {
-    this.#database.renew();
-    this.#lastVersionAtStart = 0;
-    this.#renewedMs = now.monotonicMs;
-    return [event({ kind: "renewed", origin: this.#database.origin, reason })];
-  }
-
   /**
    * Records the last version that both histories share, and takes a new id. Suppose that this process started at 7. A
    * mismatch at 9 is blamed on its own writes, so 7 is shared. A mismatch at 6 may have begun anywhere, so none (0) is.
@@ -206,5 +195,12 @@ export class StaleDiskCheck {
     lineage.setForks(new Map(lineage.forks).set(origin, lastSharedVersion));
     this.#hasForked = true;
     return this.renew("forked", now);
+  }
+
+  /** Returns whether a fork has been found since the last call. If so, the members have to merge their rows. */
+  takeFork(): boolean {
+    const hasForked = this.#hasForked;
+    this.#hasForked = false;
+    return hasForked;
   }
 }

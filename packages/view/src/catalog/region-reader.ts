@@ -9,9 +9,9 @@
 import type { RegionMachines } from "@patina/endpoints";
 import type { Clock } from "../clock.js";
 import { machinesIn, type RegionLink } from "../sources/region-answers.js";
-import type { MirrorEntry } from "../link/mirror.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
+import { linkLagMs } from "./link-lag.js";
 
 /** `leftOut` counts the machines that were omitted because the app has too many. */
 export type AppInRegion = RegionMachines & { readonly leftOut?: number };
@@ -59,34 +59,12 @@ export class RegionReader {
     const entry = app === undefined ? undefined : this.link.mirror.get(app);
     const nowMs = this.#clock.monotonicMs();
     const borrowed = app === undefined ? undefined : this.#borrowed?.replacementFor(app, entry?.part);
-    if (borrowed !== undefined) {
-      // A borrowed state is as old as its oldest source. `staleMs` covers any rows added from the stale replica.
-      const ageWhenSentMs = borrowed.part.age_ms ?? 0;
-      const ageThroughRouterMs = borrowed.ageMs(nowMs);
-      return Math.max(minMs, borrowed.staleMs, ageWhenSentMs, ageThroughRouterMs);
-    }
+    if (borrowed === undefined) return Math.ceil(Math.max(minMs, linkLagMs(this.link, entry, nowMs)));
 
-    // A change travels from its worker to the sending agent, and from there to this cache. Either step can lag.
-    return Math.ceil(Math.max(minMs, this.#senderLagMs(entry, nowMs), this.#cacheLagMs(entry, nowMs)));
-  }
-
-  /** How far the sending agent is behind its region, with its whole replica or for this app alone. */
-  #senderLagMs(entry: MirrorEntry<RegionPart> | undefined, nowMs: number): number {
-    const replicaLagMs = this.link.staleness.msAt(nowMs);
-    if (entry?.part?.age_ms === undefined) return Math.max(0, replicaLagMs);
-    const appLagOnArrivalMs = entry.part.age_ms;
-    const arrivedAtMs = entry.atMs;
-    return Math.max(appLagOnArrivalMs + nowMs - arrivedAtMs, replicaLagMs);
-  }
-
-  /** How far this cache is behind the sending agent. */
-  #cacheLagMs(entry: MirrorEntry<RegionPart> | undefined, nowMs: number): number {
-    const updatesStoppedAtMs = entry?.staleSinceMs;
-    if (updatesStoppedAtMs !== undefined) return nowMs - updatesStoppedAtMs;
-    const updatesDelayedSinceMs = entry?.lateSinceMs;
-    if (updatesDelayedSinceMs !== undefined) return nowMs - updatesDelayedSinceMs;
-    const isLinkWorking = this.link.failure === undefined;
-    return isLinkWorking ? 0 : nowMs - this.link.mirror.currentAtMs;
+    // A borrowed state is as old as its oldest source. `staleMs` covers any rows added from the stale replica.
+    const ageWhenSentMs = borrowed.part.age_ms ?? 0;
+    const ageThroughRouterMs = borrowed.ageMs(nowMs);
+    return Math.max(minMs, borrowed.staleMs, ageWhenSentMs, ageThroughRouterMs);
   }
 
   /** Pings the region until it confirms that the app's changes up to `sinceMs` have arrived, or `withinMs` is over. */

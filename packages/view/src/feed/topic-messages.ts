@@ -1,9 +1,6 @@
 /**
  * Many agents may subscribe to the same app in the same format (a "topic"). This class serialises each message once for
  * all of them. A message has either the app's whole state, in the field `part`, or a `patch` from an earlier version.
- *
- * A long whole state stays cached even after the app has changed. If 100 workers subscribe to a large, busy app within
- * ten seconds, they can share the pieces of one version, and each then gets a patch to the present version.
  */
 import type { Clock } from "../clock.js";
 import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
@@ -38,11 +35,14 @@ export class TopicMessages {
   readonly #app: string;
   readonly #format: AppFormat;
   readonly #clock: Clock;
-  /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
+  /** These two caches last until the app changes. */
   #presentState: Text | undefined;
-  #patches: WeakMap<AppVersion, Text> | undefined;
-  /** A long whole state that new subscribers share for `PIECES_KEEP_MS`. It may belong to an earlier version. */
-  #sharedLongState: OutgoingUpdate | undefined;
+  #patchesToPresent: WeakMap<AppVersion, Text> | undefined;
+  /**
+   * This cache lasts for `PIECES_KEEP_MS`, even if the app changes. If 100 workers subscribe to a large, busy app in
+   * that time, they all get the same whole state, and then a patch to the present version.
+   */
+  #recentLargeState: OutgoingUpdate | undefined;
 
   constructor(app: string, format: AppFormat, clock: Clock) {
     this.#app = app;
@@ -53,31 +53,30 @@ export class TopicMessages {
   /** Call it when the app has a new version. */
   invalidate(): void {
     this.#presentState = undefined;
-    this.#patches = undefined;
+    this.#patchesToPresent = undefined;
   }
 
   /** Stores the patch from the previous version, which the topic has already computed to detect the change. */
   storePatch(from: AppVersion, patch: PartPatch | undefined): void {
-    this.#patches = new WeakMap([[from, this.#serialise({ patch })]]);
+    this.#patchesToPresent = new WeakMap([[from, this.#serialise({ patch })]]);
   }
 
   /** Returns the patch from a subscriber's version to the present one, and caches it if there are other subscribers. */
   patch(from: AppVersion, present: AppVersion, subscriberCount: number): OutgoingUpdate {
-    const text = this.#patches?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
+    const text = this.#patchesToPresent?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
     if (subscriberCount > 1) {
-      this.#patches ??= new WeakMap();
-      this.#patches.set(from, text);
-    } else this.#patches = undefined;
+      this.#patchesToPresent ??= new WeakMap();
+      this.#patchesToPresent.set(from, text);
+    } else {
+      this.#patchesToPresent = undefined; // The only subscriber is now up to date, so nobody needs a cached patch.
+    }
     return { text, version: present, isEarlier: false };
   }
 
-  /**
-   * Returns the message with the whole state, and caches it if there are other subscribers. A long message that patches
-   * can follow is reused for `PIECES_KEEP_MS`, and any other message only until the app changes.
-   */
+  /** Returns the message with the whole state, and caches it if there are other subscribers. */
   wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
     const canBePatched = present.isBase;
-    const shared = this.#sharedLongState;
+    const shared = this.#recentLargeState;
     if (shared !== undefined && canBePatched) return { ...shared, isEarlier: shared.version !== present };
 
     const { part, failure } = present.reply;
@@ -93,8 +92,8 @@ export class TopicMessages {
     // An outdated state is useful only if a patch can bring it up to date.
     const shouldOutliveChanges = isInPieces && update.version.isBase;
     if (shouldOutliveChanges) {
-      this.#sharedLongState = update;
-      this.#clock.after(PIECES_KEEP_MS, () => (this.#sharedLongState = undefined));
+      this.#recentLargeState = update;
+      this.#clock.after(PIECES_KEEP_MS, () => (this.#recentLargeState = undefined));
     } else {
       this.#presentState = update.text;
     }

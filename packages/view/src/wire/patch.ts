@@ -34,39 +34,52 @@ export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): Par
   const areRegionsUnchanged =
     regions.length === earlier.size &&
     regions.every(([name, patch], at) => patch === undefined && name === before.regions[at]?.region);
-  const fields = fieldsPatch(asFields(before), asFields(after), "regions");
+  const fields = patchOfFieldsExcept("regions", before, after);
   return areRegionsUnchanged ? fields : { ...fields, regions };
 }
 
 function regionPatch(before: Region, after: Region, rowsField: RowsField, columns?: Columns): RegionPatch | undefined {
   // The notes about moving machines contain copies of rows, which are reduced to `columns` too.
-  const asSent = (region: Region): Fields => asFields(columns === undefined ? region : withShortNotes(region, columns));
-  const fields = fieldsPatch(asSent(before), asSent(after), rowsField);
+  const asSent = (region: Region): object => (columns === undefined ? region : withShortNotes(region, columns));
+  const fields = patchOfFieldsExcept(rowsField, asSent(before), asSent(after));
+  const rows = patchOfRows(before, after, rowsField, columns);
+  return rows === undefined ? fields : { ...fields, rows };
+}
+
+function patchOfFieldsExcept(ignoredField: string, before: object, after: object) {
+  return fieldsPatch(asFields(before), asFields(after), ignoredField);
+}
+
+/** Returns the changes to a region's rows, or all its rows if the subscriber has none that can be patched. */
+function patchOfRows(before: Region, after: Region, rowsField: RowsField, columns?: Columns) {
   const rowsBefore = asFields(before)[rowsField] as Rows | undefined;
   const rowsAfter = asFields(after)[rowsField] as Rows | undefined;
-  const toRecord = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
-  const workerColumns = ({ hosts = {} }: Region): string => Object.keys(hosts).join();
-  // A shortened row also keeps the columns that name workers. If that set of columns changes, all rows are sent again.
-  const hasSameColumns = columns === undefined || workerColumns(before) === workerColumns(after);
-  const isComparable = rowsBefore !== undefined && hasSameColumns;
-  const rows = isComparable ? rowsPatch(rowsBefore, rowsAfter ?? [], toRecord) : rowsAfter?.map(toRecord);
-  return rows === undefined ? fields : { ...fields, rows };
+  const asSent = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
+  const haveSentColumnsChanged = columns !== undefined && workerColumns(before) !== workerColumns(after);
+  if (rowsBefore === undefined || haveSentColumnsChanged) return rowsAfter?.map(asSent);
+  return rowsPatch(rowsBefore, rowsAfter ?? [], asSent);
+}
+
+/** The columns that name a row's worker. They are always sent, in addition to the subscriber's `columns`. */
+function workerColumns({ hosts = {} }: Region): string {
+  return Object.keys(hosts).join();
 }
 
 /** Throws if the patch does not fit this state. */
 export function applyPatch<Part>(before: Part, patch: PartPatch): Part {
-  const after = applyToRegion(before as Fields, patch, "machines");
+  // The top level comes first. For the state of a single region, that is the whole patch.
+  const after = applyFieldsAndRows(before as Fields, patch, "machines");
   if (patch.regions === undefined) return after as Part;
   const earlier = new Map((after["regions"] as readonly Fields[]).map((it) => [it["region"], it]));
   const regions = patch.regions.map(([name, change]) => {
     const region = earlier.get(name);
     assert(region !== undefined || change !== undefined, "a patch keeps only regions that were there");
-    return change === undefined ? region : applyToRegion(region ?? {}, change, "instances");
+    return change === undefined ? region : applyFieldsAndRows(region ?? {}, change, "instances");
   });
   return { ...after, regions } as Part;
 }
 
-function applyToRegion(before: Fields, patch: RegionPatch, rowsField: RowsField): Fields {
+function applyFieldsAndRows(before: Fields, patch: RegionPatch, rowsField: RowsField): Fields {
   const after = applyToFields(before, patch);
   if (patch.rows === undefined) return after;
   const rowsBefore = (before[rowsField] ?? []) as Rows;

@@ -14,12 +14,12 @@ import { asNumber, asStored } from "./mixed-types.js";
 import { bool, coerce, withDefaultType, type Typed, typeOf } from "./typed.js";
 
 export function compileOperator(operator: string, left: Typed, right: Typed): Typed {
-  const both = (type: SqlType): string[] => [coerce(left, type).sql, coerce(right, type).sql];
-  if (/^[-+*/%]$/.test(operator)) return compileArithmetic(operator, left, right);
-  if (/^([&|]|<<|>>)$/.test(operator)) return compileBitwise(operator, left, right);
-  if (operator === "^") return { sql: `patina_power(${both("float8").join()})`, type: "float8" };
-  if (operator === "~" || operator === "~*") return bool(`patina_matches(${both("text").join()}, '${operator}')`);
-  if (operator === "glob") return bool([left, right].map((side) => coerce(asStored(side), "text").sql).join(" GLOB "));
+  const operandsAs = (type: SqlType): string => `${coerce(left, type).sql},${coerce(right, type).sql}`;
+  if (["+", "-", "*", "/", "%"].includes(operator)) return compileArithmetic(operator, left, right);
+  if (["&", "|", "<<", ">>"].includes(operator)) return compileBitwise(operator, left, right);
+  if (operator === "^") return { sql: `patina_power(${operandsAs("float8")})`, type: "float8" };
+  if (operator === "~" || operator === "~*") return bool(`patina_matches(${operandsAs("text")}, '${operator}')`);
+  if (operator === "glob") return bool(`${globOperand(left)} GLOB ${globOperand(right)}`);
   if (operator === "||") return concatenation(concatOperand(left, right), concatOperand(right, left));
   if (operator === "->" || operator === "->>") return compileJsonAccess(operator, left, right);
   throw unsupported(`the operator ${operator}`, "Use -> and ->> for JSON, and = ANY for arrays.");
@@ -33,23 +33,26 @@ function compileBitwise(operator: string, left: Typed, right: Typed): Typed {
   return { sql: `(${leftSql} ${operator} ${checkedRightSql})`, type: "int8" };
 }
 
-/**
- * Extracts a member of a JSON object or array. The result of `->>` is marked `loose`, which lets it be mixed with
- * numbers, as in `meta ->> 'cpus' > 2`. Such a use takes the SQL in `native`, which keeps the member's JSON type.
- */
+/** GLOB also accepts a number or a time, and matches the text of its stored value. */
+function globOperand(value: Typed): string {
+  return coerce(asStored(value), "text").sql;
+}
+
+/** Extracts a member of a JSON object or array. The type `any` stands for an untyped SQLite value. */
 function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): Typed {
   const json = jsonText(coerce(left, typeOf(left) === "json" ? "json" : "text").sql);
   const key = withDefaultType(right);
   if (!["text", "int8", "any"].includes(key.type)) throw noSuchOperator(operator, left, right);
-  if (operator === "->>") {
-    const native = `patina_member_value(${json}, ${key.sql})`;
-    // A key such as `$.a` is SQLite's syntax, so the member keeps its JSON type. Otherwise it is text, as in
-    // PostgreSQL.
-    if (isPath(right.literal ?? "")) return { sql: native, type: "any", loose: "number" };
-    return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native };
-  }
   // Without json(), SQLite's JSON functions would treat the extracted member as a plain string.
-  return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
+  if (operator === "->") return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
+
+  // With SQLite's path syntax, as in `meta ->> '$.cpus'`, a JSON number stays a number. `loose` allows a value to be
+  // mixed with numbers, although PostgreSQL would reject that.
+  const sqlKeepingType = `patina_member_value(${json}, ${key.sql})`;
+  if (isPath(right.literal ?? "")) return { sql: sqlKeepingType, type: "any", loose: "number" };
+
+  // `meta ->> 'cpus'` is text, as in PostgreSQL. In `meta ->> 'cpus' > 2`, a loose member switches to its `native` SQL.
+  return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native: sqlKeepingType };
 }
 
 /** Gives an untyped operand of `||` a type: `bytea` if the other operand has that type, and otherwise `text`. */

@@ -1,0 +1,39 @@
+/** Lists the components of a running router. `global-tier.ts` creates them, and `router-api.ts` serves them. */
+import type { Daemon } from "@patina/daemon";
+import type { Feature, Rib } from "@patina/placement";
+import type { RouterMetrics } from "@patina/telemetry";
+import type { Watches } from "@patina/view-io";
+import type { PublisherAuth } from "./index/publisher-auth.js";
+import type { Reloads } from "./index/reloads.js";
+import type { RibFiles } from "./index/rib-files.js";
+import type { RouterDriver } from "./placement/router-driver.js";
+import type { RepairRequests } from "./regions/repair-requests.js";
+
+export interface IndexComponents {
+  /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */
+  readonly memoryIndex: Rib;
+  /** The saved quarantine, and the "switches" with which an operator turns off features or parts of the index. */
+  readonly files: RibFiles;
+  /** Fills `memoryIndex` from the database. */
+  readonly reloads: Reloads;
+  /** Asks a region to correct a wrong row. */
+  readonly repairRequests: RepairRequests;
+  readonly metrics: RouterMetrics;
+}
+
+export interface Components extends IndexComponents {
+  readonly daemon: Daemon;
+  /** Checks that published rows really come from their region. The settings call publishers `borders`. */
+  readonly publisherAuth: PublisherAuth;
+}
+
+export interface Lookups {
+  /** Fetches apps' instances from their regions, and caches them. */
+  readonly routerDriver: RouterDriver;
+  /** Streams an app's changes to subscribed clients. */
+  readonly watches: Watches;
+}
+
+export function isSwitchedOff(files: RibFiles, feature: Feature): boolean {
+  return files.switches.features.includes(feature);
+}

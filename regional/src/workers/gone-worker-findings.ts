@@ -1,0 +1,92 @@
+/**
+ * Defines the health warnings about workers that are gone, but whose machines still have rows. A worker is gone once it
+ * is evicted, which only drops its agent from the region's members, or removed, which should also delete its rows.
+ * One agent, the region's coordinator, reports these warnings.
+ */
+import { MEMBERS_TABLE_NAME } from "@patina/database";
+import { absenceOf, WHOLE_REGION } from "@patina/endpoints";
+import { shellWord } from "@patina/health";
+import type { HostAgent } from "../machines/host-agent.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
+import type { Workers } from "../machines/workers.js";
+import { joinNames, NAMED_MAX } from "./finding-names.js";
+import type { LifeCycle } from "./life-cycle.js";
+import { WorkersWithMachines } from "./workers-with-machines.js";
+
+/**
+ * The region evicts a dead member automatically after a day. An eviction sooner than this must have come from an
+ * operator.
+ */
+const AUTO_EVICTION_MIN_MS = 23 * 3_600_000;
+
+/** Registers `abandoned-rows`, for rows that will stay until an operator deletes them. */
+export function watchAbandoned(
+  daemon: HostAgent,
+  workers: Workers,
+  availability: MachineAvailability,
+  lifeCycle: LifeCycle,
+): void {
+  const { database } = daemon;
+  const region = database.cluster.name;
+  const withMachines = new WorkersWithMachines(daemon, availability);
+  // Rows that the automatic removal is still going to delete need no operator.
+  const awaitsAutoDeletion = (worker: string): boolean => {
+    const regionSettings = database.orders.of(WHOLE_REGION);
+    const isAutoRemovalOn = regionSettings["auto-remove"] !== undefined;
+    if (!isAutoRemovalOn || !availability.isAutoRemoved(worker)) return false;
+    // `droppedIn` is set once the automatic removal has deleted the node's rows.
+    return workers.nodesOf(worker).some((node) => absenceOf(database.orders.of(worker), node)?.droppedIn === undefined);
+  };
+  const needsOperator = (worker: string): boolean => {
+    if (awaitsAutoDeletion(worker)) return false;
+    const exclusion = availability.exclusionOf(worker);
+    return exclusion === "evicted" || exclusion === "removed";
+  };
+  daemon.watchFinding("abandoned-rows", () => {
+    if (!lifeCycle.isCoordinator) return undefined;
+    const names = withMachines.among(() => [...workers.down.keys()].filter(needsOperator));
+    return names.length === 0
+      ? undefined
+      : `workers that are gone still have rows, which get no traffic: ${joinNames(names, ", ")}. Preview their deletion with \`${removalPreviewCommand(names, region)}\``;
+  });
+}
+
+/**
+ * Registers `hidden-machines`. `status` reports a dead worker only until the region evicts it, although the host may
+ * merely be behind a network partition. This finding takes over at the moment of the eviction, so that the problem
+ * never disappears from `status`.
+ */
+export function watchHidden(
+  daemon: HostAgent,
+  workers: Workers,
+  availability: MachineAvailability,
+  lifeCycle: LifeCycle,
+): void {
+  const { members } = daemon.database;
+  const withMachines = new WorkersWithMachines(daemon, availability);
+  // The worker was neither removed nor drained, and its nodes were evicted after one had been dead for about a day.
+  const wasAutoEvicted = (worker: string): boolean => {
+    if (availability.exclusionOf(worker) === "removed") return false;
+    const wasTakenOutOnPurpose = availability.requestedExclusionOf(worker) !== undefined;
+    if (wasTakenOutOnPurpose) return false;
+    const nodes = workers.nodesOf(worker);
+    if (!nodes.every((node) => members.isNodeEvicted(node))) return false;
+    return nodes.some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > AUTO_EVICTION_MIN_MS);
+  };
+  daemon.watchFinding("hidden-machines", () => {
+    if (!lifeCycle.isCoordinator) return undefined;
+    const names = withMachines.among(() => [...workers.down.keys()].filter(wasAutoEvicted));
+    return names.length === 0
+      ? undefined
+      : `these workers have not answered for a day, and their machines get no traffic: ${joinNames(names, ", ")}. Check their network. If the hosts are permanently gone, preview their removal with \`${removalPreviewCommand(names, daemon.database.cluster.name)}\``;
+  });
+  daemon.onEvent((event) => {
+    if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
+    withMachines.forget(); // The change may be an eviction, so discard the cached result.
+    daemon.checkFindingNow("hidden-machines");
+  });
+}
+
+function removalPreviewCommand(workers: readonly string[], region: string): string {
+  return `patina workers remove ${workers.slice(0, NAMED_MAX).map(shellWord).join(" ")} --region ${region} --dry-run`;
+}

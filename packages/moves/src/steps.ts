@@ -1,13 +1,14 @@
 /**
- * Builds the steps of a machine's move between regions. Regions share no transaction, so a move from iad to fra takes
- * four: iad announces it (`leave`), fra creates the row (`arrive`), iad deletes its row (`depart`), and fra marks the
- * move as finished (`stay`). Each step also writes a note beside that region's row, which has:
+ * Builds the steps of a machine's move between regions. Regions share no transaction, so a move takes four steps. Each
+ * also writes a note beside that region's row, with a `state` and the other `region`. From iad to fra:
  *
- * - `state`: `leaving` or `gone` in the source, and `here` in the destination.
- * - `region`: the other end of the move.
- * - `number`: higher for each later move. The highest number decides which region's row lookups use.
- * - `life` and `origin`: when and where the machine first moved. They tell it from other machines that reuse its id.
- * - `open`: set in the destination until the move is finished.
+ *   step     effect                   note
+ *   leave    iad announces the move   leaving, fra
+ *   arrive   fra creates its row      here, iad (marked as `open`)
+ *   depart   iad deletes its row      gone, fra
+ *   stay     fra finishes the move    here, iad
+ *
+ * Each later move has a higher `number`. The note with the highest decides which region's row lookups use.
  */
 import type { MachineRow, MoveNote, RegionNote } from "@patina/endpoints";
 import type { MachineAt, RowRead } from "./in-region.js";
@@ -37,42 +38,54 @@ export function step(next: MoveStep): Stepping {
 }
 
 /**
+ * Builds the fields that all steps share. `place` is one region's row and note, as they were read. If that note is
+ * about this very row, the step tolerates updates of the row by default, since workers may update a moving machine.
+ */
+export function stepAt(
+  place: MachineAt,
+  app: string | undefined,
+  options?: { readonly toleratesUpdates: boolean },
+): Pick<MoveStep, "region" | "app" | "read"> {
+  const toleratesUpdates = options?.toleratesUpdates ?? hasNotedRow(place);
+  return { region: place.region, app, read: expectedRow(place, toleratesUpdates) };
+}
+
+/** What must still be true of the row when the step runs. */
+function expectedRow(place: MachineAt, toleratesUpdates: boolean): RowRead {
+  if (place.row === undefined) return null;
+  const app = place.app ?? "";
+  return toleratesUpdates ? { app } : { app, writtenMs: place.writtenMs };
+}
+
+/**
+ * Builds a machine's first note. Ids can be reused, so notes also identify their machine by the time of this note
+ * (`life`) and by the region that it first left (`origin`).
+ */
+export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
+  const life = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
+  const note = { number, state, region: otherRegion, life };
+  if (state === "leaving") return { ...note, origin: place.region };
+  // This machine has not left any region. The note only says that it is a new machine with a reused id.
+  return note;
+}
+
+/** Builds a later note about the same machine, which therefore keeps `life` and `origin`. */
+export function followingNote(
+  previous: RegionNote,
+  number: number,
+  state: MoveNote["state"],
+  otherRegion: string,
+): MoveNote {
+  const { life, origin } = previous.note;
+  const identity = { ...(life !== undefined && { life }), ...(origin !== undefined && { origin }) };
+  return { number, state, region: otherRegion, ...identity };
+}
+
+/**
  * Makes lookups use the row in `place`, by recording a new move to there that supersedes the machine's `latest` note.
  * For example, to cancel a move from iad to fra, iad notes "here, from fra", as if the machine had come back.
  */
 export function keepMachineAt(survey: Survey, latest: NotedAt, place: MachineAt, from: string): Stepping {
   const note = { ...followingNote(latest, survey.nextNumber, "here", from), open: true } as const;
   return step({ ...stepAt(place, appOfNote(latest)), kind: "stay", note });
-}
-
-/**
- * Builds the fields that all steps share, from `place`, which is one region's row and note. `read` is the step's
- * precondition: the row must still have the same app and, unless `toleratesUpdates` is set, the same write time.
- *
- * Workers may update a machine while it moves. By default, updates are therefore tolerated if the region's note is
- * about this very row (`hasNotedRow`).
- */
-export function stepAt(
-  place: MachineAt,
-  app: string | undefined,
-  { toleratesUpdates } = { toleratesUpdates: hasNotedRow(place) },
-): Pick<MoveStep, "region" | "app" | "read"> {
-  const { region, row, writtenMs } = place;
-  if (row === undefined) return { region, app, read: null };
-  const rowApp = place.app ?? "";
-  return { region, app, read: toleratesUpdates ? { app: rowApp } : { app: rowApp, writtenMs } };
-}
-
-/** The note for a machine's first move. `life` is the region's time, but never earlier than the row's last write. */
-export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], region: string): MoveNote {
-  const life = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
-  const note = { number, state, region, life };
-  // A first note can also say `here`, to mark a reused id as a new machine. That machine has not left any region.
-  return state === "leaving" ? { ...note, origin: place.region } : note;
-}
-
-/** A later note about the same machine as `noted`, from which it inherits `life` and `origin`. */
-export function followingNote(noted: RegionNote, number: number, state: MoveNote["state"], region: string): MoveNote {
-  const { life, origin } = noted.note;
-  return { number, state, region, ...(life !== undefined && { life }), ...(origin !== undefined && { origin }) };
 }

@@ -5,9 +5,6 @@
  * Suppose that the index lists `shop` in `iad` and `fra`, so that the lookup's `Plan` has both in `asks`. If `iad` says
  * that it lacks the app, it is left out. If `fra` is unreachable, it is reported as missing, and is shown as last known
  * or as the index has it, with its age. The result is `absent` only if every region that could have the app responded.
- *
- * The app may also have moved to `syd`, whose index entries are unreliable. Such a region is in the plan's `fallback`,
- * or in `unverified` if it cannot be asked. It is needed only if neither `iad` nor `fra` has a healthy machine.
  */
 import type { Now } from "@patina/base";
 import { placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
@@ -38,10 +35,13 @@ function collectRegions(
   const answersByRegion = firstByRegion(answers);
   const answerTo = ({ region }: Ask): RegionAnswer | undefined => answersByRegion.get(region);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
-  const hasUnreliableRegions = plan.fallback.length + plan.unverified.length > 0;
-  const usesFallback = hasUnreliableRegions && needsFallback(plan, answers);
-  // If the fallback is not needed, its regions are included only if they have reported the app anyway.
-  const fallback = usesFallback ? plan.fallback : plan.fallback.filter((ask) => answerTo(ask)?.outcome === "here");
+  // The app may also have moved to a region whose index entries are unreliable.
+  const { fallback: unreliableAskable, unverified: unreliableUnaskable } = plan;
+  const hasUnreliable = unreliableAskable.length + unreliableUnaskable.length > 0;
+  const needsUnreliable = hasUnreliable && needsFallback(plan, answers);
+  const hasReportedApp = (ask: Ask): boolean => answerTo(ask)?.outcome === "here";
+  const fallback = needsUnreliable ? unreliableAskable : unreliableAskable.filter(hasReportedApp);
+
   const contributions = [
     ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask), elapsedMs)),
     ...fallback.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask) ?? notAsked(ask), elapsedMs)),
@@ -52,7 +52,7 @@ function collectRegions(
   const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
   return {
     regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
-    missing: [...unanswered, ...plan.missing, ...(usesFallback ? plan.unverified : [])],
+    missing: [...unanswered, ...plan.missing, ...(needsUnreliable ? unreliableUnaskable : [])],
   };
 }
 
@@ -62,21 +62,29 @@ function collectRegions(
  * empty and complete while the app may have moved to that region.
  */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
-  const reported = answers.flatMap((answer): RegionMachines[] => {
+  return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
+}
+
+/** The machines of the regions in `asks`. An unreachable region counts with its last known machines. */
+function reportedMachines(asks: Plan["asks"], answers: readonly RegionAnswer[]): RegionMachines[] {
+  return answers.flatMap((answer): RegionMachines[] => {
     if (answer.outcome === "not-here") return [];
     const state = answer.outcome === "unreachable" ? answer.last : answer;
     const { region } = answer;
     if (!state || !asks.some((ask) => ask.region === region)) return [];
     return [{ ...state, region, instances: state.machines }];
   });
+}
+
+function hasHealthyMachine(reported: RegionMachines[], endpointRules: Plan["endpointRules"]): boolean {
   const isHealthy = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
     region !== undefined && whyOut(region, row, endpointRules) === undefined;
   // Unless machines are moving between regions, the search can stop at the first healthy row.
   if (reported.every(({ moves }) => moves === undefined))
-    return !reported.some((region) => region.instances.some((row) => isHealthy(region, row)));
+    return reported.some((region) => region.instances.some((row) => isHealthy(region, row)));
   // A moving machine can have a row in two regions. `placesOf` examines all rows, and picks the one that counts.
   const byName = new Map(reported.map((it) => [it.region, it]));
-  return !placesOf(reported).some(({ region, row }) => isHealthy(byName.get(region), row));
+  return placesOf(reported).some(({ region, row }) => isHealthy(byName.get(region), row));
 }
 
 /** Whether the region has sent all its machines, each with all its values. */

@@ -7,9 +7,6 @@
  * For example, when the first machine of `shop` starts, the driver reports `shop` as `touched`. The state machine asks
  * for a timer (`wake`), after which the driver has it examine the app (`look`). It then asks to `send` an index row
  * with the app's class, `serving` or `standby`, and the driver reports whether the router has accepted the row.
- *
- * A region's agents have an order in which they take over as the publisher. Only the first few keep a _summary_, the
- * class of every app, and so have to follow the changes to apps.
  */
 import type { Sign } from "@patina/api";
 import { appNameProblem, unreachable } from "@patina/base";
@@ -31,7 +28,7 @@ import {
   type RouterRequest,
 } from "./router-requests.js";
 import { RevokedHosts } from "./revoked-hosts.js";
-import { ReplacementBackoff } from "./replacement-backoff.js";
+import { RequestSender } from "./request-sender.js";
 import { DatabaseView } from "./database-view.js";
 import { BORDER } from "../tier.js";
 
@@ -52,8 +49,7 @@ export class BorderDriver {
   readonly #regionReader: DatabaseView;
   readonly #routerClient: GlobalClient;
   readonly #routers: Routers;
-  readonly #beforeRequest: () => Promise<void>;
-  readonly #replacementBackoff = new ReplacementBackoff();
+  readonly #sender: RequestSender;
   readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
   #wrongRowCount = 0;
@@ -65,17 +61,17 @@ export class BorderDriver {
     location,
     beforeRequest = async () => Promise.resolve(),
   }: BorderDriverOptions) {
-    this.#beforeRequest = beforeRequest;
+    this.#sender = new RequestSender({ daemon, routers, beforeRequest, isStopped: () => this.#isStopped });
     // The generation increases with each restore from a backup, so that routers can reject agents from before it.
     const { name: region, generation } = daemon.database.cluster;
     this.#daemon = daemon;
     // Each region tries the routers in its own order, which spreads the load. All agents of a region use the same
     // order.
-    const apis = (): string[] => routers.inOrder(region);
+    const routerUrls = (): string[] => routers.inOrder(region);
     const revokedHosts = new RevokedHosts(daemon);
     const onAccepted = (): void => daemon.confirmTime();
     this.#routerClient = new GlobalClient({
-      apis,
+      apis: routerUrls,
       region,
       generation,
       location,
@@ -86,26 +82,14 @@ export class BorderDriver {
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#regionReader = new DatabaseView(daemon);
-    this.#stateMachine = new Border({ view: this.#regionReader, generation, globals: apis().length, config });
+    this.#stateMachine = new Border({ view: this.#regionReader, generation, globals: routerUrls().length, config });
     this.#routers = routers;
-    routers.onChanged(() => this.#dispatch({ kind: "globals", count: apis().length }));
+    routers.onChanged(() => this.#dispatch({ kind: "globals", count: routerUrls().length }));
   }
 
   start(addressColumn = defaultEndpointRules.addressColumn): void {
-    this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#stateMachine.unpublishable));
-    // A region without routers may be used as a plain replicated database, whose schema needs no apps.
-    const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
-    this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#regionReader.schemaFault : undefined));
-    this.#daemon.watchFinding("unpublished-tables", () =>
-      hasRouters() || this.#routers.isStandalone ? this.#regionReader.unpublishedTables(addressColumn) : undefined,
-    );
-    this.#daemon.onEvent((event) => {
-      if (mayChangeRole(event)) this.#dispatch({ kind: "region-changed" });
-      if (event.kind !== "changed" || !this.#stateMachine.keepsSummary) return;
-      // A row that has moved from one app to another affects both.
-      const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
-      if (apps.length > 0) this.#dispatch({ kind: "touched", apps });
-    });
+    this.#registerHealthWarnings(addressColumn);
+    this.#daemon.onEvent((event) => this.#onAgentEvent(event));
     this.#dispatch({ kind: "start" });
     this.#examineChangedApps();
   }
@@ -113,6 +97,25 @@ export class BorderDriver {
   stop(): void {
     this.#isStopped = true;
     for (const timer of this.#timers) clearTimeout(timer);
+  }
+
+  #registerHealthWarnings(addressColumn: string): void {
+    this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#stateMachine.unpublishable));
+    // A region without routers may be used as a plain replicated database, whose schema needs no apps.
+    const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
+    this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#regionReader.schemaFault : undefined));
+    this.#daemon.watchFinding("unpublished-tables", () =>
+      hasRouters() || this.#routers.isStandalone ? this.#regionReader.unpublishedTables(addressColumn) : undefined,
+    );
+  }
+
+  #onAgentEvent(event: AgentEvent): void {
+    if (mayChangePublisher(event)) this.#dispatch({ kind: "region-changed" });
+    // Only the publisher and the next few agents in line keep a summary, which is the class of every app.
+    if (event.kind !== "changed" || !this.#stateMachine.keepsSummary) return;
+    // A row that has moved from one app to another affects both.
+    const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
+    if (apps.length > 0) this.#dispatch({ kind: "touched", apps });
   }
 
   #dispatch(input: BorderInput): void {
@@ -155,36 +158,10 @@ export class BorderDriver {
     }
   }
 
-  /**
-   * Sends a request to a router, and feeds the result back into the state machine. If the region was restored from a
-   * backup without this agent, routers reject it as replaced. For a while, requests then fail without being sent.
-   */
-  #sendRequest<T>({ send, onAnswer, onFailure, failureMessage }: RouterRequest<T>): void {
-    const handleFailure = (thrown: unknown): BorderInput => {
-      if (!this.#isStopped) this.#recordFailure(thrown, failureMessage);
-      this.#routers.noteFailure();
-      return onFailure;
-    };
-    const isPaused = this.#replacementBackoff.isPaused(systemNow().monotonicMs);
-    const result = isPaused
-      ? Promise.resolve(onFailure)
-      : this.#beforeRequest().then(send).then(onAnswer, handleFailure);
-    void result.then((input) => {
-      if (input !== undefined) this.#dispatch(input);
+  #sendRequest<T>(request: RouterRequest<T>): void {
+    void this.#sender.send(request).then((outcome) => {
+      if (outcome !== undefined) this.#dispatch(outcome);
     });
-  }
-
-  /** Logs a failed request, and pauses further requests if the router has rejected this agent as replaced. */
-  #recordFailure(thrown: unknown, failureMessage: string): void {
-    const { log } = this.#daemon;
-    const verdict = this.#replacementBackoff.onFailed(thrown, systemNow().monotonicMs);
-    // Nothing is logged if a concurrent request has already reported the replacement.
-    if (verdict === "other") log.warn({ err: thrown }, failureMessage);
-    if (verdict === "replaced")
-      log.error(
-        { err: thrown },
-        "a newer generation of this region publishes, and this agent no longer does: restart it to join, or stop it",
-      );
   }
 
   #after(delayMs: number, work: () => void): void {
@@ -275,7 +252,7 @@ const ROLE_TABLES = new Set(["_patina_members", SCHEMAS_TABLE_NAME]);
 
 type AgentEvent = Parameters<Parameters<Daemon["onEvent"]>[0]>[0];
 
-function mayChangeRole(event: AgentEvent): boolean {
+function mayChangePublisher(event: AgentEvent): boolean {
   if (event.kind === "changed") return event.rows.some(({ table }) => ROLE_TABLES.has(table));
   // These events can change which members are running, or whether this agent's replica is fit to publish from.
   return ["member", "synced", "doubled", "merge", "freshness"].includes(event.kind);

@@ -3,9 +3,6 @@
  * age of the data. Routers receive this state when they subscribe to the app, and the worker uses it for its own
  * lookups. The class also notifies its listeners whenever an app's state may have changed, for example after a write or
  * when a worker goes down.
- *
- * Most changes are tracked only once the first app has been read. Writes are always announced, because a router that
- * switches to this agent asks which apps have changed recently.
  */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -20,7 +17,7 @@ import { appsOn, workerColumns } from "./machines.js";
 import { OversizedApps } from "./oversized-apps.js";
 import { WorkerAddresses } from "./worker-addresses.js";
 import { RowCache } from "./row-cache.js";
-import { ageMsOf } from "./staleness.js";
+import { ageMsOf as replicaLagMs } from "./staleness.js";
 import type { MachineAvailability } from "./machine-availability.js";
 
 export interface RegionPartsInputs {
@@ -39,35 +36,27 @@ const ALL_APPS = undefined;
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
-  /** A record of a machine's move between regions ages without any write. This tracks when its app changes so. */
+  /** When each app will change without a write, because a record of a machine's move between regions gets too old. */
   readonly #moveDeadlines = new AgingNotes();
   readonly #rowCache: RowCache;
   /** The running workers whose latest writes have not reached this agent. */
   readonly #lateWorkers: LateWorkers;
   readonly #workerAddresses: WorkerAddresses;
   readonly #oversized = new OversizedApps();
+  /** Set by the first read. Most kinds of changes are tracked only from then on. */
   #isTracking = false;
   #hadSynced = false;
   #stopTicking: Stop | undefined;
 
   constructor(inputs: RegionPartsInputs) {
-    const { daemon, availability } = inputs;
+    const { daemon } = inputs;
     this.#inputs = inputs;
     this.#rowCache = new RowCache(daemon.database);
     this.#lateWorkers = new LateWorkers(daemon);
     this.#workerAddresses = new WorkerAddresses(daemon, inputs.ownAddress ?? "", (worker) =>
       this.#notifyAppsOn([worker]),
     );
-    availability.onChanged((workers) => {
-      if (!this.#isTracking) return;
-      const affectsAllWorkers = workers === undefined;
-      if (affectsAllWorkers) this.#notify(ALL_APPS);
-      else this.#notifyAppsOn(workers);
-    });
-    daemon.onEvent((event) => {
-      if (event.kind === "changed") this.#onRows(event.rows);
-      if (this.#isTracking) this.#notifyIfSyncChanged();
-    });
+    this.#listenForChanges();
   }
 
   /** Reads the app's current state. An error is returned as `failure` rather than thrown. */
@@ -83,7 +72,8 @@ export class RegionParts {
     const { daemon, appReader } = this.#inputs;
     const { database } = daemon;
     const { name, generation } = database.cluster;
-    const hasSynced = this.hasSynced();
+    this.#ensureTracking();
+    const { hasSynced } = daemon;
     this.#moveDeadlines.watch(database, app);
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
@@ -115,14 +105,15 @@ export class RegionParts {
     this.#oversized.record(app, leftOut, isShortened);
     const hostAddresses = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
 
-    const optionalFields: { -readonly [Field in "nodes" | "moves" | "left_out" | "shortened"]?: RegionPart[Field] } =
-      {};
-    if (hostAddresses !== undefined) optionalFields.nodes = hostAddresses;
-    if (Object.keys(moves).length > 0) optionalFields.moves = moves;
-    if (leftOut > 0) optionalFields.left_out = leftOut;
-    if (isShortened) optionalFields.shortened = true; // The rows lack their long values, to save memory.
-    const age = this.#ageFields(cachedMachines);
-    return { machines, ...unavailable, ...optionalFields, ...age };
+    return {
+      machines,
+      ...unavailable,
+      ...(hostAddresses !== undefined && { nodes: hostAddresses }),
+      ...(Object.keys(moves).length > 0 && { moves }),
+      ...(leftOut > 0 && { left_out: leftOut }),
+      ...(isShortened && { shortened: true as const }), // The rows lack their long values, to save memory.
+      ...this.#ageFields(cachedMachines),
+    };
   }
 
   /**
@@ -136,7 +127,7 @@ export class RegionParts {
   #ageFields(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
     const { daemon } = this.#inputs;
     this.#ensureTracking();
-    const behindMs = ageMsOf(daemon);
+    const behindMs = replicaLagMs(daemon);
     const late = this.#lateWorkers.of(machines, workerColumns(daemon.database));
     // `late_workers` limits the age to those workers' machines, so it is omitted if the whole replica is behind.
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
@@ -154,6 +145,8 @@ export class RegionParts {
     return this.#oversized.findingText;
   }
 
+  // The rest of the class detects changes, and announces them.
+
   /** The listener is called with an app that may have changed, or with undefined for all. */
   onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void {
     this.#listeners.add(listener);
@@ -161,6 +154,21 @@ export class RegionParts {
 
   close(): void {
     this.#stopTicking?.();
+  }
+
+  #listenForChanges(): void {
+    const { daemon, availability } = this.#inputs;
+    availability.onChanged((workers) => {
+      if (!this.#isTracking) return;
+      const affectsAllWorkers = workers === undefined;
+      if (affectsAllWorkers) this.#notify(ALL_APPS);
+      else this.#notifyAppsOn(workers);
+    });
+    daemon.onEvent((event) => {
+      // Writes are always announced, because a router that switches to this agent asks which apps changed recently.
+      if (event.kind === "changed") this.#onRows(event.rows);
+      if (this.#isTracking) this.#notifyIfSyncChanged();
+    });
   }
 
   #ensureTracking(): void {

@@ -1,18 +1,15 @@
 /**
- * What a worker knows about an app without asking a router, for `/placement`: its own region's rows, and the other
- * regions in its "view", the cache of the apps that it subscribes to.
- *
- * Each region in a response states its age and its origin. Its `source` is `kept` for cached data, or `index` if the
- * region is only known to have the app, and comes without machines. Its `grade` is `live` for data that was just read,
- * `fresh` for a cache that is being updated, and `stale` for last known data.
- *
- * The view returns an app as a "snapshot", whose regions have the ages that they had when it was built. A region that
- * was 5 s old in a snapshot built 2 s ago is therefore returned as 7 s old. A region that was receiving updates has
- * the age 0 there. Its real age is how far those updates may lag by now, which `snapshot.ageMs` computes.
+ * Tells `/placement` what a worker knows about an app without asking a router. The worker has its own region's rows,
+ * and a cache (the "view") of the other regions' rows for the apps that it subscribes to. Each returned region is
+ * labelled with where its data comes from, and how old it is.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
 import { aged, type Need, type AppSnapshot, type View, type WorkerSource } from "@patina/view";
+
+/** The labels of cached data that is still receiving updates, and of cached data that is not. */
+const CACHED_AND_UPDATING = { grade: "fresh", source: "kept" } as const;
+const CACHED_AND_OUTDATED = { grade: "stale", source: "kept" } as const;
 
 export interface KnownRegionsOptions {
   /** This worker's region. */
@@ -46,15 +43,13 @@ export class KnownRegions {
     }
   }
 
-  /**
-   * The app in this worker's region. A worker whose replica is stale may read even its own region through a router.
-   * Only then is there a `routerLagAt`, and the data is flagged as cached, and is at least as old as that lag.
-   */
   inOwnRegion(app: string): PlacedRegion | undefined {
     const { here, liveAge: routerLagAt } = this.#options.source.own(app, "rows");
     if (here === undefined || routerLagAt === undefined) return here;
+    // This worker's replica is stale, so it has read even its own region through a router. That counts as cached data.
     const ageMs = Math.max(here.ageMs, routerLagAt(this.#nowMs()));
-    return { ...here, ageMs, source: "kept", grade: here.grade === "live" ? "fresh" : here.grade };
+    const grade = here.grade === "live" ? CACHED_AND_UPDATING.grade : here.grade;
+    return { ...here, ageMs, source: CACHED_AND_UPDATING.source, grade };
   }
 
   /** The regions of a snapshot of the view, if that is complete and the client accepts cached data of its age. */
@@ -69,9 +64,8 @@ export class KnownRegions {
     return snapshot.placement.regions.map((it): PlacedRegion => {
       const isCurrentLocalRegion = it.region === this.#options.region && this.#options.staleMs() === 0;
       const isUpdatedByRouter = !isCurrentLocalRegion && it.grade !== "stale";
-      if (isUpdatedByRouter) return { ...it, grade: "fresh", source: "kept", ageMs: updateLagMs };
-      const sinceSnapshotMs = this.#nowMs() - snapshot.madeMs;
-      return aged(it, sinceSnapshotMs);
+      if (isUpdatedByRouter) return { ...it, ...CACHED_AND_UPDATING, ageMs: updateLagMs };
+      return withPresentAge(it, snapshot, this.#nowMs());
     });
   }
 
@@ -102,25 +96,33 @@ export class KnownRegions {
     options: ResolveOptions,
     { prefersOwnRows }: { readonly prefersOwnRows: boolean },
   ): readonly PlacedRegion[] {
-    const hasMachines = (region: string): boolean =>
-      regions.some((it) => it.region === region && it.source !== "index");
-    const unreached = missing.map(({ region }) => region).filter((region) => !hasMachines(region));
+    const isListed = (region: string): boolean => regions.some((it) => it.region === region && listsMachines(it));
+    const unreached = missing.map(({ region }) => region).filter((region) => !isListed(region));
     const wanted = prefersOwnRows ? [this.#options.region, ...unreached] : unreached;
     if (wanted.length === 0) return regions;
-    const betterRegions = this.lastKnown(app, options, "the router does not reach it").filter(
-      ({ region, source }) => wanted.includes(region) && source !== "index",
-    );
-    return [...betterRegions, ...regions.filter(({ region }) => !betterRegions.some((it) => it.region === region))];
+    const knownHere = this.lastKnown(app, options, "the router does not reach it");
+    const fromWorker = knownHere.filter((it) => wanted.includes(it.region) && listsMachines(it));
+    const fromRouter = regions.filter(({ region }) => !fromWorker.some((it) => it.region === region));
+    return [...fromWorker, ...fromRouter];
   }
 }
 
 /** A snapshot's region with its present age, for when its updates have stopped. */
 function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number, reason: string): PlacedRegion {
   const wasAlreadyOutdated = region.ageMs > 0;
-  const sinceSnapshotMs = nowMs - snapshot.madeMs;
-  if (wasAlreadyOutdated) return aged(region, sinceSnapshotMs);
-  const updateLagMs = snapshot.ageMs(nowMs);
-  return { ...region, grade: "stale", source: "kept", ageMs: updateLagMs, note: reason };
+  if (wasAlreadyOutdated) return withPresentAge(region, snapshot, nowMs);
+  // The region was receiving updates when the snapshot was built, so its age is how far those may lag by now.
+  return { ...region, ...CACHED_AND_OUTDATED, ageMs: snapshot.ageMs(nowMs), note: reason };
+}
+
+/** A region that was 5 s old in a snapshot built 2 s ago is now 7 s old. A current region keeps the age 0. */
+function withPresentAge(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number): PlacedRegion {
+  return aged(region, nowMs - snapshot.madeMs);
+}
+
+/** A region that is known only from the routers' index of apps comes without its machines. */
+function listsMachines({ source }: PlacedRegion): boolean {
+  return source !== "index";
 }
 
 export function isRecentEnough({ ageMs }: PlacedRegion, { requireLive, maxAgeMs = Infinity }: ResolveOptions): boolean {

@@ -1,19 +1,16 @@
 /**
- * Computes the writes with which this host takes over its worker name from another host, for `OwnName`. For example,
- * the old `iad-2` drains itself and shuts down, and a new `iad-2` starts. The new host clears that drain, evicts the
- * old agent, and records the time of its takeover.
+ * Computes the writes with which this host takes over its worker name from another host. For example:
  *
- * These records are "orders", replicated administrative rows about a worker. The order `tenure/NODE` says when a host
- * got the name (`atMs`), and lists the times of its takeovers (`detail`). The two differ: a host that starts as
- * `iad-2` at 10:00 has the name from then on, but takes it over only at 10:05, when the older `iad-2` stops.
+ *   10:00   A new host starts with the name `iad-2`, while the old `iad-2` is still running.
+ *   10:05   The old host drains itself and shuts down. The new host clears that drain, evicts the old agent, and
+ *           records that it has taken over.
+ *
+ * Drains and takeovers are stored in `database.orders`, the replicated administrative records about each worker.
  */
 import type { RowWrite } from "@patina/base";
 import { holderAt, withTakeover } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
-
-/** The naming time of a host that has no `tenure` record. */
-const SINCE_THE_BEGINNING_MS = 0;
 
 interface TakeoverContext {
   readonly daemon: Pick<HostAgent, "database" | "nodeId" | "now">;
@@ -30,33 +27,43 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
   const { database, nodeId } = context.daemon;
   const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
   if (ownHost === undefined) return [];
-  const kind = `tenure/${nodeId}` as const;
-  const gotNameAtMs = database.orders.of(worker)[kind]?.atMs ?? SINCE_THE_BEGINNING_MS;
+  const { gotNameAtMs } = ownTenure(context);
   // This is the host with the latest takeover, or else the oldest.
   const latestHolder = holderAt(hosts, Infinity);
   const isTakingOver = latestHolder !== ownHost && mayTakeOver(context);
   const otherNodes = hosts.flatMap((host) => (host === ownHost ? [] : host.nodes));
   const writes = writesToEndShutdown(context, otherNodes, gotNameAtMs);
-  // The new `tenure` order keeps its naming time, and adds `nowMs` to its list of takeovers.
-  if (isTakingOver) writes.push(database.orders.ordering(worker, kind, gotNameAtMs, withTakeover(ownHost, nowMs)));
-  return writes;
+  if (!isTakingOver) return writes;
+
+  const takeoverTimes = withTakeover(ownHost, nowMs);
+  const tenureWrite = database.orders.ordering(worker, `tenure/${nodeId}` as const, gotNameAtMs, takeoverTimes);
+  return [...writes, tenureWrite];
+}
+
+/** Reads when this host started to use the name (10:00 above). Without a record, it has always had the name. */
+function ownTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number; hasTakenOverBefore: boolean } {
+  const tenure = daemon.database.orders.of(worker)[`tenure/${daemon.nodeId}`];
+  const takeoverTimes = tenure?.detail ?? [];
+  return { gotNameAtMs: tenure?.atMs ?? 0, hasTakenOverBefore: takeoverTimes.length > 0 };
 }
 
 /**
  * An older host prevents a takeover while its agent may be running. An agent that is known to have stopped does not,
  * even if it is only restarting, because a row that is handed to this name in the meantime is meant for this host.
  */
-function mayTakeOver({ daemon: { database, nodeId }, workers, worker, runningDuplicates }: TakeoverContext): boolean {
+function mayTakeOver(context: TakeoverContext): boolean {
+  const { workers, runningDuplicates } = context;
+  const { database } = context.daemon;
   const { olderNodes } = workers;
   // An `awaited` host has not been heard from yet, and is still within its grace period.
   const mayRun = (node: string): boolean => runningDuplicates.includes(node) || workers.stateOf(node) === "awaited";
   if (olderNodes.some(mayRun)) return false;
+  if (!ownTenure(context).hasTakenOverBefore) return true;
   // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
   // each other, would otherwise pass the name back and forth.
   const isGone = (node: string): boolean =>
     database.members.departure(node) !== undefined || !database.members.roster().includes(node);
-  const earlierTakeovers = database.orders.of(worker)[`tenure/${nodeId}`]?.detail ?? [];
-  return earlierTakeovers.length === 0 || olderNodes.every(isGone);
+  return olderNodes.every(isGone);
 }
 
 /**
@@ -75,5 +82,6 @@ function writesToEndShutdown(context: TakeoverContext, otherNodes: readonly stri
   const shutDownNodes = otherNodes.filter((node) => (recordedNode === "" ? predatesThisHost : node === recordedNode));
   if (shutDownNodes.length === 0) return [];
   const evictions = shutDownNodes.flatMap((node) => members.eviction(node) ?? []);
-  return [orders.lifting(worker, "shutdown", daemon.now().wallMs), ...evictions];
+  const clearDrain = orders.lifting(worker, "shutdown", daemon.now().wallMs);
+  return [clearDrain, ...evictions];
 }

@@ -3,23 +3,15 @@
  * and all members adopt the latest one. If two members apply the same version number at once, they write the same row,
  * so the later write wins everywhere and the other member can see that it lost.
  *
- * The history also tells which tables and columns were dropped and when, which decides what data must be erased.
- * Besides the versions, the table holds records: rows with a negative number, each of which notes one drop or addition.
- * A record survives even if the version that came with it loses to another. For example:
- *
- *   version   sql                       dropped
- *   -81723    dropped 7 machines.note                                 the record of a drop
- *   7         CREATE TABLE machines …   machines.note,machines.note   the version that made the drop
- *
- * A version lists a name twice to say that its drop has a record. Earlier releases write no records, and read the
- * repeated name as one drop.
+ * The history also tells which tables and columns were dropped and when, which decides what data must be erased. A
+ * version lists the dropped names. A drop usually also has a row of its own, its record, in case that version loses.
  */
 import type { Hlc, NodeId, RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { HLC_COLUMN, readMeta, rowsTable } from "./layout.js";
+import { readMeta } from "./layout.js";
 import { parseSystemTable } from "./schema.js";
 import type { TableSchema } from "./table-schema.js";
-import { quoteName } from "../sql/tokens.js";
+import { readHistoryRows } from "./history-rows.js";
 import { type DropEvent, eventInRecord, eventsInVersions } from "./drop-events.js";
 
 /** A system table, which users cannot write to. */
@@ -33,9 +25,6 @@ export const SCHEMAS_TABLE: TableSchema = parseSystemTable(
 
 export const SCHEMAS_TABLE_NAME = SCHEMAS_TABLE.name;
 
-const ROWS = quoteName(rowsTable(SCHEMAS_TABLE.name));
-const VERSIONS = `SELECT version, sql, author, dropped, ${HLC_COLUMN} FROM ${ROWS} ORDER BY version`;
-
 export interface SchemaVersion {
   readonly version: number;
   readonly sql: string;
@@ -47,43 +36,16 @@ export interface SchemaVersion {
 
 /** Every version, the latest first. Empty if no schema was ever applied. */
 export function schemaHistory(db: Database): SchemaVersion[] {
-  return historyRows(db)
-    .filter(({ version }) => version > 0)
+  const { versions } = readHistoryRows(db, SCHEMAS_TABLE_NAME);
+  return versions
     .map(({ version, sql, author, listed }) => ({ version, sql, author, dropped: [...listed.keys()] }))
     .reverse();
 }
 
-/**
- * A row of the table: a schema version or, with a number below zero, the record of a drop or an addition
- * (`drop-records.ts`).
- */
-interface HistoryRow extends Omit<SchemaVersion, "dropped"> {
-  /** Maps each name in the column `dropped` to whether its drop has a record. */
-  readonly listed: ReadonlyMap<string, boolean>;
-  readonly hlc: Hlc;
-}
-
-/** Every row of the table, the oldest version first. */
-function historyRows(db: Database): HistoryRow[] {
-  // A new file has no schema table yet.
-  if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(rowsTable(SCHEMAS_TABLE.name)) === undefined)
-    return [];
-  const rows = db.prepare(VERSIONS).raw().safeIntegers(true).all();
-  return (rows as [bigint, string, string, string, Hlc][]).map(([version, sql, author, dropped, hlc]) => {
-    const names = dropped === "" ? [] : dropped.split(",");
-    const listed = new Map<string, boolean>();
-    for (const name of names) {
-      const isRepeated = listed.has(name);
-      listed.set(name, isRepeated);
-    }
-    return { version: Number(version), sql, author, listed, hlc };
-  });
-}
-
 /** The dropped names in the latest version, and whether the drop of each has a record. */
 export function listedNames(db: Database): ReadonlyMap<string, boolean> {
-  const latest = historyRows(db).at(-1);
-  return latest !== undefined && latest.version > 0 ? latest.listed : new Map();
+  const latest = readHistoryRows(db, SCHEMAS_TABLE_NAME).versions.at(-1);
+  return latest?.listed ?? new Map();
 }
 
 /** The latest drop of a table or column. The name may have been reused since. */
@@ -110,10 +72,8 @@ export interface Drops {
 
 /** Works out the latest drop of each name, from both the separate records and the lists in the schema versions. */
 export function readDrops(db: Database): Drops {
-  const stored = historyRows(db);
-  const versions = stored.filter(({ version }) => version > 0);
+  const { versions, records } = readHistoryRows(db, SCHEMAS_TABLE_NAME);
   const latest = versions.at(-1);
-  const records = stored.filter(({ version }) => version < 0);
   const events = [...records.map(eventInRecord), ...eventsInVersions(versions)];
   const latestDropTimes = new Map<string, Hlc>();
   for (const { kind, name, hlc } of events) {

@@ -10,9 +10,6 @@
  *
  * A statement can copy a value several times for each row, as `SET a = a || a` does. The functions therefore multiply
  * a value's length by the most copies that the statement can make.
- *
- * Each column gets a separate term, because SQLite first evaluates the terms that it can answer from an index alone.
- * With an index on `b`, a term that needed both `a` and `b` would never run for the rows that `b = ?` rejects.
  */
 import { foldName, isWord, nameOf, quoteName, type Token } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
@@ -38,7 +35,7 @@ interface ColumnLengths {
 /** Adds a counting WHERE clause to every UPDATE and DELETE, including the DO UPDATE of an upsert. */
 export function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
   const topLevelTokens = tokens.filter(({ depth }) => depth === 0);
-  const { named, others } = lengthsOf(tokens, table);
+  const lengths = lengthsOf(tokens, table);
   let rewritten = "";
   let copiedUpTo = 0;
   for (const [at, verb] of topLevelTokens.entries()) {
@@ -46,22 +43,34 @@ export function withCounts(sql: string, tokens: readonly Token[], table: Table):
     const clause = clauseFrom(topLevelTokens, at);
     const end = clause.at(-1)?.end ?? verb.end;
     const where = clause.find((token) => isWord(token, "WHERE"));
-
-    const terms: string[] = [];
-    // An upsert's rows are listed in its text, so they need not be counted. Each row copies only its own values, unless
-    // the DO UPDATE clause has parameters or literals, which are then copied for every row.
+    const userCondition = where === undefined ? undefined : sql.slice(where.end, end);
     const isUpsert = at > 0; // Only in `INSERT … DO UPDATE` is the verb not the first word.
-    if (!isUpsert) terms.push(`${VISIT}()`);
-    else if (suppliesValuesAfter(verb, tokens)) terms.push(`${WEIGH_GIVEN}()`);
-    for (const length of named) terms.push(`${WEIGH}(${length})`);
-    if (where !== undefined) terms.push(`(${sql.slice(where.end, end)})`); // The user's own condition.
-    // An UPDATE writes the whole row again, also the columns that it does not name.
-    if (isWord(verb, "UPDATE")) terms.push(`${REWRITE}(${others.join()})`);
-
+    const rowTerms = isUpsert ? upsertRowTerms(verb, tokens) : [`${VISIT}()`];
+    const terms = [...rowTerms, ...withColumnTerms(userCondition, verb, lengths)];
     rewritten += `${sql.slice(copiedUpTo, where?.start ?? end)} WHERE ${terms.join(" AND ")} `;
     copiedUpTo = end;
   }
   return rewritten + sql.slice(copiedUpTo);
+}
+
+/**
+ * An upsert's rows are listed in its text, so they need not be counted. However, a value in its DO UPDATE clause, as in
+ * `DO UPDATE SET a = ?`, is copied for every row.
+ */
+function upsertRowTerms(verb: Token, tokens: readonly Token[]): string[] {
+  const clauseHasValues = tokens.some(({ kind, start }) => start > verb.start && VALUE_TOKEN_KINDS.includes(kind));
+  return clauseHasValues ? [`${WEIGH_GIVEN}()`] : [];
+}
+
+/** Surrounds the user's condition with the terms that count the bytes of stored values. */
+function withColumnTerms(userCondition: string | undefined, verb: Token, { named, others }: ColumnLengths): string[] {
+  // Each column gets a separate term, because SQLite first evaluates the terms that it can answer from an index alone.
+  // With an index on `b`, a term that needed both `a` and `b` would never run for the rows that `b = ?` rejects.
+  const terms = named.map((length) => `${WEIGH}(${length})`);
+  if (userCondition !== undefined) terms.push(`(${userCondition})`);
+  // An UPDATE writes the whole row again, including the columns that it does not name.
+  if (isWord(verb, "UPDATE")) terms.push(`${REWRITE}(${others.join()})`);
+  return terms;
 }
 
 /**
@@ -83,8 +92,4 @@ function lengthsOf(tokens: readonly Token[], table: Table): ColumnLengths {
 function clauseFrom(tokens: readonly Token[], start: number): Token[] {
   const nextClauseAt = tokens.findIndex((token, i) => i > start && isWord(token, "ON", "ORDER", "LIMIT"));
   return nextClauseAt === -1 ? tokens.slice(start) : tokens.slice(start, nextClauseAt);
-}
-
-function suppliesValuesAfter(verb: Token, tokens: readonly Token[]): boolean {
-  return tokens.some(({ kind, start }) => start > verb.start && VALUE_TOKEN_KINDS.includes(kind));
 }

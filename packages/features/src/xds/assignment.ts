@@ -13,6 +13,7 @@ import { type AppError, asAppError } from "@patina/base";
 import type { ConsulName, EndpointRules } from "@patina/endpoints";
 import type { AppSnapshot, Cancel, Clock, View } from "@patina/view";
 import type { HostNames } from "../host-names.js";
+import { HostNameWait } from "./host-name-wait.js";
 import { localitiesOf } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
 import type { Readings } from "./readings.js";
@@ -58,8 +59,7 @@ export class Assignment {
   #encoded: Uint8Array | undefined;
   /** The view keeps returning this same object if only irrelevant columns change. */
   #builtFrom: AppSnapshot | undefined;
-  /** `just-ended` lets the update after a wait proceed, even if further new host names have appeared meanwhile. */
-  #hostNameWait: "none" | "waiting" | "just-ended" = "none";
+  readonly #hostNameWait: HostNameWait;
   #hasWarmUpElapsed = false;
   /** Whether this list may replace one that a client connected with (see `WARMING_MS`). Once true, it stays true. */
   #mayReplaceEarlierList = false;
@@ -71,6 +71,7 @@ export class Assignment {
     this.requested = requested;
     this.#context = context;
     this.#resolver = hosts;
+    this.#hostNameWait = new HostNameWait(hosts, () => this.invalidate());
     this.#requestUpdate = requestUpdate;
     this.#cancelWatches = watchApps(context.view, requested.readings, requestUpdate);
     this.#cancelWarmUp = context.clock.after(WARMING_MS, () => {
@@ -111,7 +112,7 @@ export class Assignment {
   #rebuild(): void {
     const { view, rules, ownRegion, clock } = this.#context;
     const { name, readings, clientRegion } = this.requested;
-    const { reading, snapshot } = chooseReading(view, readings);
+    const { reading, snapshot } = resolveName(view, readings);
     const { placement, isPending } = snapshot;
     if (isPending || snapshot === this.#builtFrom) return;
 
@@ -123,7 +124,7 @@ export class Assignment {
     const client = { near: clientRegion, ownRegion, places: view.regions, rules, addressesOf };
     const localities = localitiesOf(snapshot, client, reading);
     this.hostNames = hostNames;
-    const isWaiting = this.#advanceHostNameWait();
+    const isWaiting = this.#hostNameWait.postponesUpdate(hostNames);
     if (isWaiting || localities === undefined) return;
 
     // A region that has come back gets a new locality name, which makes clients reconnect to it.
@@ -134,27 +135,6 @@ export class Assignment {
     this.#mayReplaceEarlierList ||= this.#hasWarmUpElapsed || isCompleteAndCurrent(placement);
     this.#builtFrom = snapshot;
     for (const listener of this.listeners) listener();
-  }
-
-  /**
-   * Starts a wait if some host names are being looked up for the first time. Sending a list without their machines
-   * could move their region's traffic elsewhere. An update never waits twice in a row. Returns whether a wait is in
-   * progress, in which case its end causes another update.
-   */
-  #advanceHostNameWait(): boolean {
-    if (this.#hostNameWait === "waiting") return true;
-    if (this.#hostNameWait === "just-ended") {
-      this.#hostNameWait = "none";
-      return false;
-    }
-    const pendingLookups = this.#resolver.firstLookups([...this.hostNames]);
-    if (pendingLookups === undefined) return false;
-    this.#hostNameWait = "waiting";
-    void pendingLookups.then(() => {
-      this.#hostNameWait = "just-ended";
-      this.invalidate();
-    });
-    return true;
   }
 }
 
@@ -171,11 +151,11 @@ function watchApps(view: View, readings: Readings, listener: () => void): Cancel
 }
 
 /** Of a name's possible meanings, picks the first whose app exists or is still loading, or else the last. */
-function chooseReading(view: View, [reading, next, ...more]: Readings): { reading: ConsulName; snapshot: AppSnapshot } {
+function resolveName(view: View, [reading, next, ...more]: Readings): { reading: ConsulName; snapshot: AppSnapshot } {
   const snapshot = view.peek(reading.app, "endpoints");
   if (next === undefined) return { reading, snapshot };
   const mayExist = snapshot.isPending || snapshot.placement.regions.length > 0;
-  return mayExist ? { reading, snapshot } : chooseReading(view, [next, ...more]);
+  return mayExist ? { reading, snapshot } : resolveName(view, [next, ...more]);
 }
 
 function isCompleteAndCurrent({ complete, regions }: AppSnapshot["placement"]): boolean {

@@ -1,27 +1,22 @@
 /**
- * Measures replication lag, so that `Agent` can say how out of date its replica may be. Once a second (a round):
+ * Measures replication lag, so that `Agent` can say how out of date its replica may be. Once a second (a round), it
+ * asks some members for their latest version (transaction number).
  *
- * 1. It sends some members a `mark-want` frame, with the time of the request as its `stamp`.
- * 2. Each member echoes the stamp in a `mark` frame. A mark names a member's latest version (transaction number).
- * 3. When that version has arrived here, the mark is a proof. The member's watermark, which is the time up to which
- *    this replica has all its writes, then advances to the stamp.
- * 4. Members with overdue proofs are late. `LagEvaluator` decides from them whether the whole replica is stale.
- *
- * For example, `b` is asked at 10 s and responds "version 42". Once 42 is here, this replica has all that `b` wrote
- * before 10 s. A missing response thus counts as lag just like a missing version, and no clocks need to be compared.
- *
- * Only running members to which this agent keeps a stream are `askable`. In a large (relayed) cluster, they are just a
- * sample, so a response also reports on third members.
+ * For example, `b` is asked at 10 s, and responds with the mark "version 42". Once 42 is here, that is proof that this
+ * replica has all that `b` wrote before 10 s, so the watermark of `b` advances to 10 s. A missing response thus counts
+ * as lag just like a missing version, and no clocks need to be compared. `LagEvaluator` decides from the watermarks
+ * which members are late, and whether the whole replica is stale.
  *
  * The reasons for this design are in ops/decisions/0062-measure-freshness-by-replication.md.
  */
 import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
-import { encodeFrame, type Frame, type FreshnessMark, MARKS_MAX } from "@patina/gossip";
+import type { Frame } from "@patina/gossip";
 import type { Effect } from "../protocol.js";
-import { latestVersion } from "../replica/held.js";
 import { LagEvaluator, LATE_AFTER_ROUNDS, REPORT_LIFETIME_ROUNDS } from "./lag-evaluator.js";
 import { LagReports } from "./lag-reports.js";
 import { Lapses } from "./lapses.js";
+import { recordResponse } from "./mark-receipt.js";
+import { sendRequests } from "./mark-requests.js";
 import { MarkResponder } from "./mark-responder.js";
 import { MeasuredMembers, type MeasuringAgent } from "./measured-members.js";
 import { FRESH, type Freshness } from "./verdict.js";
@@ -94,7 +89,8 @@ export class FreshnessMonitor {
     this.#expireReports(nowMs);
     this.#advanceWatermarks(nowMs);
     if (wasPaused) this.#discountPause(nowMs - dueMs, nowMs);
-    const requests = this.#sendRequests(nowMs, dueMs, wasPaused);
+    const round = { nowMs, dueMs, lastRoundMs: this.#lastRoundMs, wasPaused };
+    const requests = sendRequests(this.#agent, this.#members, round);
     this.#lastRoundMs = nowMs;
     this.#responder.onRound();
     const events = this.#evaluator.evaluate("all", nowMs);
@@ -102,9 +98,10 @@ export class FreshnessMonitor {
     return [...requests, ...events, this.#scheduleRound()];
   }
 
+  /** Forgets what peers have reported about third members, once it can no longer be trusted. */
   #expireReports(nowMs: number): void {
     const { database, peers } = this.#agent;
-    const { askable } = this.#members;
+    const { askable } = this.#members; // The running members to which this agent keeps a stream.
     this.#lagReports.keep((reporter) => askable.has(reporter) && !this.freshness.late.has(reporter));
     const isDownButStillMember = (node: NodeId): boolean =>
       !peers.up().has(node) && database.members.roster().includes(node);
@@ -132,24 +129,6 @@ export class FreshnessMonitor {
     }
   }
 
-  #sendRequests(nowMs: number, dueMs: number, wasPaused: boolean): Effect[] {
-    const { streams } = this.#agent;
-    const members = this.#members;
-    const awaited = members.withOutstandingProof();
-    // A newly missing response may be the first sign of a network partition, so all members are asked at once.
-    const hasNewSilence = awaited.some((node) => members.watermarks.get(node)?.firstAskedMs === this.#lastRoundMs);
-    const recipients = members.takeMembersToAsk(awaited, hasNewSilence || wasPaused ? "all" : "next-in-rotation");
-    // The request names members whose proofs are outstanding, because the responder may be able to supply them.
-    const askedAbout = awaited.filter((node) => members.askable.has(node)).slice(0, MARKS_MAX);
-    const request = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: askedAbout });
-    // A process that was paused has received nothing meanwhile, so its requests count from when they were due.
-    const proofDueMs = wasPaused ? dueMs : nowMs;
-    return [...recipients].flatMap((node) => {
-      members.ensureWatermark(node).noteAsked(nowMs, proofDueMs);
-      return streams.isReachable(node) ? streams.send(node, "control", request) : [];
-    });
-  }
-
   #isDemonstrablyCurrent(): boolean {
     if (this.freshness.staleSinceMs !== undefined) return false;
     const hasProof = [...this.#members.watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
@@ -175,66 +154,26 @@ export class FreshnessMonitor {
   /** The frame's first mark is about its sender. The rest pass on the sender's proofs about third members. */
   #onMarkFrame(from: NodeId, frame: MarkFrame, nowMs: number): Effect[] {
     const { database } = this.#agent;
-    const { stamp, marks, heads: recentWriters } = frame;
+    const { stamp, marks } = frame;
     const sender = this.#members.watermarks.get(from);
     if (sender === undefined) return [];
     sender.isStale = frame.isStale;
-    sender.isStuck = frame.isStuck;
+    sender.isStuck = frame.isStuck; // The sender is unable to catch up.
     const [senderMark] = marks;
     if (senderMark !== undefined)
       this.lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);
     // The stamp was rounded down to whole milliseconds, so restore the exact time of the round.
     const askedMs = stamp === Math.floor(this.#lastRoundMs) ? this.#lastRoundMs : stamp;
-    this.#recordReportedLags(from, marks);
-    this.#applyMarks(from, frame, askedMs, nowMs);
-    this.#expectProofsFrom(recentWriters, askedMs, nowMs);
+    const state = {
+      agent: this.#agent,
+      members: this.#members,
+      evaluator: this.#evaluator,
+      lagReports: this.#lagReports,
+    };
+    recordResponse(state, { from, frame, askedMs, nowMs });
     // Members become late only in a round, but a response can clear that immediately.
     const concernsLateMember = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
     return concernsLateMember ? this.#evaluator.evaluate("already-late", nowMs) : [];
-  }
-
-  /** If a peer has newer versions of a writer than this replica, that writer's proof becomes due before its turn. */
-  #expectProofsFrom(recentWriters: MarkFrame["heads"], askedMs: number, nowMs: number): void {
-    for (const [databaseId, versionAtPeer] of recentWriters) {
-      const node = originNode(databaseId);
-      if (this.#members.askable.has(node) && latestVersion(this.#agent.database, databaseId) < versionAtPeer)
-        this.#members.ensureWatermark(node).noteDue(askedMs, nowMs);
-    }
-  }
-
-  #recordReportedLags(reporter: NodeId, marks: readonly FreshnessMark[]): void {
-    const lagsMs = new Map<NodeId, number>();
-    for (const { origin, ageMs, isLate } of marks) {
-      if (isLate !== true) continue;
-      const node = originNode(origin);
-      lagsMs.set(node, ageMs);
-      // The reporter is asked again in the next round, so that its report ends as soon as the lag does.
-      const reliesOnReport = this.#agent.delivery.isRelayed && !this.#members.askable.has(node);
-      if (reliesOnReport) this.#members.askNextRound(reporter);
-    }
-    this.#lagReports.note(reporter, lagsMs);
-  }
-
-  /** A mark says that `head` was the latest version of a member's database (`origin`), `ageMs` before the request. */
-  #applyMarks(from: NodeId, { marks, isStale: isSenderStale }: MarkFrame, askedMs: number, nowMs: number): void {
-    const { database } = this.#agent;
-    for (const { origin, head, ageMs, isLate } of marks) {
-      const node = originNode(origin);
-      const atMs = askedMs - ageMs;
-      if (isLate === true) this.#evaluator.onReportedLate(node, atMs, nowMs);
-      const watermark = this.#members.watermarks.get(node);
-      // A mark is used only if a proof for its member is outstanding.
-      if (watermark?.outstandingSinceMs === undefined) continue;
-      const isThirdMember = node !== from;
-      // Do not let a stale peer prove that this replica is current with a third member. Suppose that a wrong MTU
-      // between two halves of the cluster blocks rows, but not small frames. The peer's marks would be proofs for every
-      // member of its half that has written nothing, and too few would remain late for this replica to count as stale.
-      if (isSenderStale && isThirdMember && latestVersion(database, origin) >= head) continue;
-      // A mark about a third member is also an offer, since the sender has versions that could be fetched from it.
-      const offeredMs = isThirdMember ? nowMs : undefined;
-      watermark.announce({ origin, head, atMs }, offeredMs);
-      watermark.advance(database.held, nowMs);
-    }
   }
 
   /**

@@ -12,33 +12,17 @@
  * A damaged checkpoint is reported, but does not prevent the rebuild.
  */
 import { PatinaClient } from "@patina/api/client";
-import { revokedSince, tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
+import { revokedSince } from "@patina/backup";
 import { AppError, asAppError } from "@patina/base";
-import {
-  includes,
-  isUnreadable,
-  type Manifest,
-  newestGeneration,
-  type ObjectStore,
-  INITIAL_CHECKPOINT_GENERATION,
-} from "@patina/checkpoint";
-import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select, selectIn } from "@patina/database";
-import { mapLimited } from "@patina/operator";
+import { newestGeneration, type ObjectStore } from "@patina/checkpoint";
+import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select } from "@patina/database";
 import { INDEX_TABLES } from "@patina/placement";
 import { newNodeId } from "@patina/system";
 import { select } from "../rewrite/exact-query.js";
-import { testRestorePrefix } from "./checkpoint-store.js";
-import { revokedHostsOf, recordsAtAgent, type ReplicaRecords, tipsBeyond } from "./replica-records.js";
+import { addLatestCheckpoint, type UsableRouters } from "./checkpoint-rows.js";
+import { revokedHostsOf } from "./replica-records.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
-
-/** The running routers that may be copied from: those that are not revoked, and are in the newest generation. */
-interface UsableRouters {
-  readonly newestRouters: readonly RunningAgent[];
-  /** The numbered period between two restores that these routers are in, or 0 if there are no such routers. */
-  readonly routerGeneration: number;
-  readonly revoked: readonly RevokedHost[];
-}
 
 /** Creates the database `path` with the user's tables and an empty index. Throws if a running router cannot be read. */
 export async function createWithOwnTables(
@@ -50,19 +34,20 @@ export async function createWithOwnTables(
   const { cluster } = restore;
   const usable = await findUsableRouters(running, cluster);
   const storeGeneration = await newestGeneration(objects, cluster);
-  const image = new NewDatabase(path, cluster);
-  const { checkpointTables, damage } = await addLatestCheckpoint(image, restore, objects, storeGeneration, usable);
+  const target = new NewDatabase(path, cluster);
+  const { checkpointTables, damage } = await addLatestCheckpoint(target, restore, objects, storeGeneration, usable);
 
   // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
   // source.
   const haveMissedRestore = usable.routerGeneration < storeGeneration;
-  const wasCheckpointCopied = image.exists;
-  if (!haveMissedRestore || !wasCheckpointCopied) {
+  const wasCheckpointCopied = target.exists;
+  const skipsRouters = haveMissedRestore && wasCheckpointCopied;
+  if (!skipsRouters) {
     // Routers with the same digest have the same rows, so one of them is enough.
     const routerByDigest = new Map(usable.newestRouters.map((it) => [it.userDataDigest, it]));
-    for (const router of routerByDigest.values()) await addRouter(image, router);
+    for (const router of routerByDigest.values()) await addRouter(target, router);
   }
-  if (!image.exists) image.create(await schemaOfFirst(running));
+  if (!target.exists) target.create(await schemaOfFirst(running));
   return summarize(path, checkpointTables, damage[0]);
 }
 
@@ -85,58 +70,6 @@ async function findUsableRouters(running: readonly RunningAgent[], cluster: stri
 }
 
 /**
- * Copies the latest checkpoint's rows into `image`, if it has writes that the routers lack. Returns the names of its
- * tables, and the reasons why checkpoints could not be read.
- */
-async function addLatestCheckpoint(
-  image: NewDatabase,
-  { cluster, say }: RestoreCluster,
-  objects: ObjectStore,
-  storeGeneration: number,
-  { newestRouters, routerGeneration, revoked }: UsableRouters,
-): Promise<{ checkpointTables: Set<string>; damage: string[] }> {
-  const checkpointTables = new Set<string>();
-  const damage: string[] = [];
-  const isStoreEmpty = storeGeneration === 0;
-  try {
-    // Ask which transactions each router holds. They can be compared with a checkpoint's only within one generation.
-    const routerHoldings =
-      storeGeneration === routerGeneration
-        ? (await mapLimited(newestRouters, async ({ api }) => recordsAtAgent(api))).flat()
-        : [];
-    if (isStoreEmpty || storeGeneration < routerGeneration) return { checkpointTables, damage };
-    // A network partition can leave several latest checkpoints ("tips"), one for each branch of the backups.
-    const aheadOfRouters = await tipsBeyond(objects, cluster, routerHoldings);
-    if (aheadOfRouters.length === 0) return { checkpointTables, damage };
-    for (const { schema } of aheadOfRouters) {
-      for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
-    }
-
-    const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
-    await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
-      // Check again, because a damaged checkpoint is replaced by an older one, which may have rows that the routers
-      // have since deleted.
-      const isOnlySource = newestRouters.length === 0;
-      const shouldCopy =
-        isOnlySource || restored.branches.map(tipOf).some((tip) => hasNewWrites(tip, storeGeneration, routerHoldings));
-      if (shouldCopy) await image.add(selectIn(restored.database));
-    });
-  } catch (thrown) {
-    if (!isUnreadable(thrown)) throw thrown;
-    damage.push(thrown.message);
-  }
-  return { checkpointTables, damage };
-}
-
-/** Whether a checkpoint is current, and no router has all of its writes. */
-function hasNewWrites(checkpoint: Manifest, storeGeneration: number, routers: readonly ReplicaRecords[]): boolean {
-  // The checkpoint with which a restore starts a generation has a special value in place of the generation's number.
-  const isWrittenByRestore = checkpoint.generation === INITIAL_CHECKPOINT_GENERATION;
-  const isCurrent = isWrittenByRestore || checkpoint.generation === storeGeneration;
-  return isCurrent && !routers.some((router) => includes(router, checkpoint));
-}
-
-/**
  * Any router's schema, because the index needs its tables even if there is no usable source of rows. It is empty in a
  * dry run while no router is running.
  */
@@ -149,9 +82,9 @@ function selectAt({ api }: RunningAgent): Select {
   return async (...query) => select(client, ...query);
 }
 
-async function addRouter(image: NewDatabase, router: RunningAgent): Promise<void> {
+async function addRouter(target: NewDatabase, router: RunningAgent): Promise<void> {
   try {
-    await image.add(selectAt(router));
+    await target.add(selectAt(router));
   } catch (cause) {
     const { code, message } = asAppError(cause);
     throw new AppError(code, `cannot copy your own tables from ${router.name}: ${message}`, {

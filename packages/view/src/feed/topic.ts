@@ -5,9 +5,6 @@
  * 1. After a change, the feed calls `read`. The source replies with the app's state (`part`) or with a `failure`.
  * 2. If subscribers would see a difference, the reply becomes the topic's present version.
  * 3. Each subscriber's outbox calls `next` with the version that it has delivered. It gets a patch or the whole state.
- *
- * Patches pay off only for larger apps. A version with enough machines is marked as a "base", which subscribers store.
- * A patch always leads from one base to another.
  */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply } from "../wire/messages.js";
@@ -16,17 +13,18 @@ import { patchOf } from "../wire/patch.js";
 import type { FeedOptions, AppFormat } from "./source.js";
 import { type AppVersion, type OutgoingUpdate, TopicMessages } from "./topic-messages.js";
 
+const LARGE_MACHINES_MIN = 33;
 /**
  * An app with fewer machines is always sent whole. The limit is higher if only subscribers to all apps want it, because
  * patches would require the feed to keep every app in memory.
  */
-const BASE_MACHINES_MIN = { subscribedByName: 3, subscribedToAll: 33 };
+const BASE_MACHINES_MIN = { subscribedByName: 3, subscribedToAll: LARGE_MACHINES_MIN };
 
 export class Topic<Reader> {
   readonly app: string;
   readonly format: AppFormat;
   readonly readers = new Set<Reader>();
-  /** The number of subscribers that have named this app. The others subscribe to all apps. */
+  /** How many of the `readers` have asked for this app by name. The others subscribe to all apps. */
   followers = 0;
   /** The time spent reading and serialising since `Topics` last reset it. It determines the app's rate limit. */
   workedMs = 0;
@@ -61,7 +59,7 @@ export class Topic<Reader> {
     try {
       this.#storeReply(this.#options.source.replyOf(this.app, this.format));
     } catch (thrown) {
-      this.#storeFailure(thrown);
+      this.#storeException(thrown);
     }
     this.workedMs += clock.monotonicMs() - this.#lastReadAtMs;
   }
@@ -69,7 +67,7 @@ export class Topic<Reader> {
   /** Whether the app's whole state will probably have to be split into several messages. */
   isLarge(): boolean {
     this.#readIfNeeded();
-    return this.machines >= BASE_MACHINES_MIN.subscribedToAll;
+    return this.machines >= LARGE_MACHINES_MIN;
   }
 
   /** The present version. Undefined if there is none yet, or if it was already delivered and `mustSend` is false. */
@@ -85,11 +83,13 @@ export class Topic<Reader> {
     if (present === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     try {
+      // Patches pay off only for larger apps. Their versions are marked as bases, which subscribers store, and a patch
+      // always leads from one base to another.
       if (delivered?.isBase === true && present.isBase)
         return this.#messages.patch(delivered, present, this.readers.size);
       return this.#messages.wholeState(present, this.readers.size);
     } catch (thrown) {
-      const failed = this.#storeFailure(thrown);
+      const failed = this.#storeException(thrown);
       return { text: JSON.stringify(failed.reply), version: failed, isEarlier: false };
     } finally {
       this.workedMs += clock.monotonicMs() - beganMs;
@@ -108,22 +108,33 @@ export class Topic<Reader> {
   #storeReply(reply: AppReply<AnyPart> | undefined): void {
     this.isWithheld = reply === undefined;
     if (reply === undefined) return;
-    const before = this.#present;
-    const { part } = reply;
-    const partBefore = before?.reply.part;
-    const patch = partBefore && part ? patchOf(partBefore, part, this.format.columns) : undefined;
-    // `patchOf` returns nothing for equal states.
-    const isSameState = part !== undefined && partBefore !== undefined && !patch;
-    const isSameFailure = part === undefined && before?.reply.failure === reply.failure;
-    if (before !== undefined && (isSameState || isSameFailure)) {
-      // The version stays. It adopts the source's latest row objects, so that the next comparison can recognise
-      // unchanged rows by their identity.
-      before.reply = reply;
+    if (reply.part === undefined) this.#storeFailedReply(reply);
+    else this.#storeState(reply, reply.part);
+  }
+
+  #storeFailedReply(reply: AppReply<AnyPart>): void {
+    const previous = this.#present;
+    const isRepeated = previous !== undefined && previous.reply.failure === reply.failure;
+    if (isRepeated) previous.reply = reply;
+    else this.#setPresent({ reply, isBase: false });
+  }
+
+  #storeState(reply: AppReply<AnyPart>, state: AnyPart): void {
+    const previous = this.#present;
+    const previousState = previous?.reply.part;
+    if (previous === undefined || previousState === undefined) {
+      this.#setPresent({ reply, isBase: this.#isWorthPatching(state) });
       return;
     }
-    const isBase = part !== undefined && this.#isWorthPatching(part);
-    this.#setPresent({ reply, isBase });
-    if (before?.isBase === true && isBase) this.#messages.storePatch(before, patch);
+    const patch = patchOf(previousState, state, this.format.columns);
+    if (!patch) {
+      // Nothing has changed, so the version stays. It adopts the source's latest row objects, so that the next
+      // comparison can recognise unchanged rows by their identity.
+      previous.reply = reply;
+      return;
+    }
+    const present = this.#setPresent({ reply, isBase: this.#isWorthPatching(state) });
+    if (previous.isBase && present.isBase) this.#messages.storePatch(previous, patch);
   }
 
   #isWorthPatching(part: AnyPart): boolean {
@@ -132,7 +143,7 @@ export class Topic<Reader> {
     return machineCount(part) >= machinesMin;
   }
 
-  #storeFailure(thrown: unknown): AppVersion {
+  #storeException(thrown: unknown): AppVersion {
     return this.#setPresent({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
   }
 

@@ -1,8 +1,7 @@
 /**
  * The entry point of a regional agent: `node regional/bundle/main.js --config FILE.toml`. It starts the daemon, which
- * provides the database and replication, and adds the regional components: tracking of workers, app lookups, the routes
- * and the optional features. Once the API is being served, it starts the discovery of routers and the publisher
- * (`border`), which sends them the region's apps.
+ * provides the database and replication, and adds the regional components. It then serves the API, and finally starts
+ * publishing the region's apps to the routers.
  */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
@@ -22,6 +21,17 @@ import { recordWorkerOutages } from "./workers/outages.js";
 import { serveHealth } from "./workers/unhealthy-apps-route.js";
 import { WorkerParts } from "./workers/worker-parts.js";
 
+type Config = ReturnType<typeof regionalConfigSchema.parse>;
+
+interface Components {
+  /** Asks the routers about agents of this region that gossip cannot see, for example across a partition. */
+  readonly peerFinder: RegionFinder;
+  /** Tells the routers which apps this region runs. */
+  readonly publisher: BorderDriver;
+  /** Tracks which of the region's workers are up, drained or removed. */
+  readonly workerTracking: WorkerParts;
+}
+
 await runProgram({
   argv: process.argv.slice(2),
   start: async (configPath, onFatal) => {
@@ -30,53 +40,15 @@ await runProgram({
     const tier = tierOf(config, routers);
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
-    const finder = new RegionFinder(daemon, routers);
-    const border = new BorderDriver({
-      daemon,
-      routers,
-      beforeRequest: async () => finder.assertMayPublish(),
-      holdDownMs: config.summary.hold_down_ms,
-      location: config.location,
-    });
-    const workers = new WorkerParts(daemon, {
-      addressColumn: config.endpoints.address_column,
-      routerReports: finder,
-      silent: silentNodesIn(daemon),
-    });
+    const components = createComponents(config, daemon, routers);
+    const { peerFinder, publisher, workerTracking } = components;
     let stopTicking: Stop | undefined;
     try {
-      const { address_column: addressColumn, only, keep, spill: spills } = config.endpoints;
-      const endpointRules = { addressColumn, only, spills };
-      const appReader = new AppReader(daemon.database, (name) => border.lastClass(name));
-      const workerView = openWorkerView({
-        daemon,
-        appReader,
-        workers: workers.workers,
-        availability: workers.availability,
-        routers,
-        rules: endpointRules,
-        keepMs: keep * 1000,
-      });
-      const routeParts = { daemon, workers, appReader, endpointRules };
-      const { routes, handlers } = regionalRoutes({ ...routeParts, border, worker: workerView, routers });
-      const followCatalog = catalogOnDemand(daemon, workerView.catalog);
-      const knownUnhealthyApps = serveHealth(routes, routeParts);
-      const context = {
-        daemon,
-        routes,
-        endpointRules,
-        view: workerView.view,
-        ownRegion: config.cluster.name,
-        routers: () => routers.inOrder(daemon.nodeId),
-        followCatalog,
-        knownUnhealthyApps,
-        standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },
-        isSwitchedOff: () => false,
-      };
-      workers.start();
-      stopTicking = everySeconds(1, () => workers.tick());
-      recordWorkerOutages(daemon, workers);
-      await finder.start();
+      const { context, handlers } = createApi(config, daemon, routers, components);
+      workerTracking.start();
+      stopTicking = everySeconds(1, () => workerTracking.tick());
+      recordWorkerOutages(daemon, workerTracking);
+      await peerFinder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {
       stopTicking?.();
@@ -84,24 +56,74 @@ await runProgram({
       throw thrown;
     }
     routers.start(daemon);
-    border.start(config.endpoints.address_column);
+    publisher.start(config.endpoints.address_column);
     return {
       stop: async () => {
         stopTicking?.();
-        border.stop();
+        publisher.stop();
         await daemon.stop();
       },
     };
   },
 });
 
-function tierOf(config: ReturnType<typeof regionalConfigSchema.parse>, routers: Routers) {
+function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
     schemaSql: builtInSchema(config.machine_owners),
     globalApis: () => routers.inOrder(config.cluster.name),
     isStandalone: () => routers.isStandalone,
   } as const;
+}
+
+function createComponents(config: Config, daemon: Daemon, routers: Routers): Components {
+  const peerFinder = new RegionFinder(daemon, routers);
+  const publisher = new BorderDriver({
+    daemon,
+    routers,
+    // An agent that started empty must join any existing agents of its region before it publishes.
+    beforeRequest: async () => peerFinder.assertMayPublish(),
+    holdDownMs: config.summary.hold_down_ms,
+    location: config.location,
+  });
+  const workerTracking = new WorkerParts(daemon, {
+    addressColumn: config.endpoints.address_column,
+    routerReports: peerFinder,
+    silent: silentNodesIn(daemon), // Remembers across restarts which nodes are down.
+  });
+  return { peerFinder, publisher, workerTracking };
+}
+
+/** Sets up app lookups and the API routes. The returned `context` is passed to the optional features, such as DNS. */
+function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher, workerTracking }: Components) {
+  const { address_column: addressColumn, only, keep: keepSeconds, spill: spills } = config.endpoints;
+  const endpointRules = { addressColumn, only, spills };
+  // If an app's class (`serving` or `standby`) cannot be computed from its rows, the last published one is used.
+  const appReader = new AppReader(daemon.database, (name) => publisher.lastClass(name));
+  const lookups = openWorkerView({
+    daemon,
+    appReader,
+    workers: workerTracking.workers,
+    availability: workerTracking.availability,
+    routers,
+    rules: endpointRules,
+    keepMs: keepSeconds * 1000,
+  });
+  const routeParts = { daemon, workers: workerTracking, appReader, endpointRules };
+  const { routes, handlers } = regionalRoutes({ ...routeParts, border: publisher, worker: lookups, routers });
+  const context = {
+    daemon,
+    routes,
+    endpointRules,
+    view: lookups.view,
+    ownRegion: config.cluster.name,
+    routers: () => routers.inOrder(daemon.nodeId),
+    followCatalog: catalogOnDemand(daemon, lookups.catalog),
+    knownUnhealthyApps: serveHealth(routes, routeParts),
+    standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },
+    isSwitchedOff: () => false, // Only routers have emergency switches.
+  };
+  return { context, handlers };
 }
 
 /** What the features need in order to describe a fleet that consists of this region alone, without routers. */

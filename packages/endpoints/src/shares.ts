@@ -1,17 +1,13 @@
 /**
- * Splits one client's traffic for an app between regions. Normally the nearest region gets all of it, but traffic can
- * spill over to further regions if that region is lost or mostly unhealthy.
+ * Splits one client's traffic for an app between regions. Normally the nearest region gets all of it. If that region
+ * has less than half of its normal capacity, further regions make up the difference to that half.
  *
- * Each region gets a number of capacity slots (`seats`), and its share is its fraction of all slots. Its healthy
- * machines divide that share by weight. The first region gets one slot per healthy machine. Further regions get slots
- * only until the total reaches half the number of machines that the client would normally have.
- *
- * For example, the nearest region has 2 healthy machines out of 10, and the next has 10 out of 10. The nearest gets 2
- * slots, and the next gets 3 to make up half of 10. Their shares are 40% and 60%.
+ * Capacity is counted in seats, of which each healthy machine offers one. For example, the nearest region has 2 healthy
+ * machines out of 10, and gets 2 seats. The next region gets 3, to make up half of 10. Their shares are 40% and 60%.
  */
 import type { ListedMachine } from "./judge.js";
 import type { Out } from "./out.js";
-import { countCapacity, type RegionCapacity } from "./region-capacity.js";
+import { countCapacity } from "./region-capacity.js";
 import type { Contact } from "./region-machines.js";
 
 /** A region as one caller sees it. */
@@ -67,14 +63,17 @@ export interface RegionShare {
   readonly reason: ShareReason;
 }
 
-/**
- * A region with its numbers of machines:
- * - `counted` are meant to serve, and make up the region's normal size.
- * - `passing` are healthy. They include the `demoted` ones, whose workers' latest rows may be missing.
- * - `used` may get traffic. If the app has no healthy machine, they include those on unreachable workers.
- */
-type CountedRegion = SteeredRegion & RegionCapacity;
-type Slots = Pick<RegionShare, "seats" | "reason">;
+interface CountedRegion extends SteeredRegion {
+  /** How many machines are meant to serve, whether or not they are healthy. */
+  readonly size: number;
+  readonly healthy: number;
+  /** How many of the healthy machines are on workers whose latest rows may be missing. */
+  readonly doubtful: number;
+  /** How many machines may get traffic. If the app has no healthy ones, this includes those on unreachable workers. */
+  readonly usable: number;
+}
+
+type Seats = Pick<RegionShare, "seats" | "reason">;
 
 /**
  * `regions` are in the client's order of preference, and so is the result. `spills` is the setting `endpoints.spill`,
@@ -82,13 +81,13 @@ type Slots = Pick<RegionShare, "seats" | "reason">;
  */
 export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): RegionShare[] {
   const countedRegions = regions.map(withCapacity);
-  const slotsByRegion = assignSlots(countedRegions, spills);
-  const totalSeats = [...slotsByRegion.values()].reduce((sum, { seats }) => sum + seats, 0);
+  const seatsByRegion = assignSeats(countedRegions, spills);
+  const totalSeats = [...seatsByRegion.values()].reduce((sum, { seats }) => sum + seats, 0);
   return countedRegions.map((it) => {
-    const { seats, reason } = slotsByRegion.get(it) ?? { seats: 0, reason: whyNoSlots(it) };
+    const { seats, reason } = seatsByRegion.get(it) ?? { seats: 0, reason: whyNoSeats(it) };
     const share = seats === 0 ? 0 : seats / totalSeats;
-    // Demoted machines earn slots, so that doubt about one worker causes no spill, but are not reported as healthy.
-    return { region: it.region, passing: it.passing - it.demoted, counted: it.counted, seats, share, reason };
+    // Doubtful machines earn seats, so that doubt about one worker causes no spill, but are not reported as healthy.
+    return { region: it.region, passing: it.healthy - it.doubtful, counted: it.size, seats, share, reason };
   });
 }
 
@@ -96,31 +95,31 @@ function withCapacity(region: SteeredRegion): CountedRegion {
   // Workers that have been unreachable for over an hour no longer add to the region's normal size.
   const departedWorkers = new Set(region.out?.departed);
   const { used, passing, demoted, counted } = countCapacity(region.machines, departedWorkers);
-  return { used, passing, demoted, counted, ...region };
+  return { usable: used, healthy: passing, doubtful: demoted, size: counted, ...region };
 }
 
-function assignSlots(regions: readonly CountedRegion[], spills: boolean): Map<CountedRegion, Slots> {
-  const slotsByRegion = new Map<CountedRegion, Slots>();
-  const [first, ...further] = regions.filter((region) => region.passing > 0 && !isLost(region));
+function assignSeats(regions: readonly CountedRegion[], spills: boolean): Map<CountedRegion, Seats> {
+  const seatsByRegion = new Map<CountedRegion, Seats>();
+  const [first, ...further] = regions.filter((region) => region.healthy > 0 && !isLost(region));
   if (first === undefined) {
     // No live region has a healthy machine, so the first region with any usable machine gets all traffic.
-    const lastResort = regions.find(({ used }) => used > 0);
-    if (lastResort !== undefined) slotsByRegion.set(lastResort, { seats: lastResort.used, reason: "last-resort" });
-    return slotsByRegion;
+    const lastResort = regions.find(({ usable }) => usable > 0);
+    if (lastResort !== undefined) seatsByRegion.set(lastResort, { seats: lastResort.usable, reason: "last-resort" });
+    return seatsByRegion;
   }
 
-  slotsByRegion.set(first, { seats: first.passing, reason: "nearest" });
-  let totalSeats = first.passing;
+  seatsByRegion.set(first, { seats: first.healthy, reason: "nearest" });
+  let totalSeats = first.healthy;
   const { normalSize, reason } = normalCapacity(regions, first, spills);
   for (const region of further) {
     if (!isFreshEnough(region, first)) continue;
     const missingSeats = targetTotalSeats(normalSize, region) - totalSeats;
-    const seats = Math.min(region.passing, missingSeats);
+    const seats = Math.min(region.healthy, missingSeats);
     if (seats <= 0) continue;
-    slotsByRegion.set(region, { seats, reason });
+    seatsByRegion.set(region, { seats, reason });
     totalSeats += seats;
   }
-  return slotsByRegion;
+  return seatsByRegion;
 }
 
 function isLost({ contact }: SteeredRegion): boolean {
@@ -136,11 +135,11 @@ function isFreshEnough(region: SteeredRegion, first: SteeredRegion): boolean {
 }
 
 /**
- * The total up to which a further region adds slots: half the normal size, scaled by that region's healthy fraction.
+ * The total up to which a further region adds seats: half the normal size, scaled by that region's healthy fraction.
  * Equally degraded regions thus send each other no traffic. With 2 of 10 healthy in both, the target is
- * 10 × 2/10 ÷ 2 = 1 slot, and the first region already has 2.
+ * 10 × 2/10 ÷ 2 = 1 seat, and the first region already has 2.
  */
-function targetTotalSeats(normalSize: number, { passing: healthy, counted: size }: CountedRegion): number {
+function targetTotalSeats(normalSize: number, { healthy, size }: CountedRegion): number {
   return Math.floor((normalSize * healthy) / size / 2);
 }
 
@@ -153,26 +152,32 @@ function normalCapacity(
   first: CountedRegion,
   spills: boolean,
 ): { normalSize: number; reason: ShareReason } {
+  // A lost region can rank after `first` although it is nearer, which its `nearerThan` then says.
   const firstIndex = regions.indexOf(first);
   const nearby = regions.filter(({ nearerThan }, index) => index <= firstIndex || nearerThan.includes(first.region));
-  const lost = nearby.filter(isLost);
-  // A lost region of unknown size is assumed to be as large as the app's largest region. Spreading a small region's
-  // traffic too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that
-  // neighbour down.
-  const isLostSizeUnknown = lost.some(({ isUncounted }) => isUncounted);
-  const lostSize = largestSize(isLostSizeUnknown ? regions : lost);
+  const lostSize = largestLostSize(nearby.filter(isLost), regions);
   // A live region's normal size counts only if the region may spill over.
   const spillingSize = largestSize(nearby.filter(({ isMinority }) => spills || isMinority === true));
   if (spillingSize > lostSize) return { normalSize: spillingSize, reason: "spill" };
   return { normalSize: lostSize, reason: "for-lost" };
 }
 
-function largestSize(regions: readonly CountedRegion[]): number {
-  return Math.max(0, ...regions.map(({ counted }) => counted));
+/**
+ * A lost region of unknown size is assumed to be as large as the app's largest region. Spreading a small region's
+ * traffic too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that neighbour
+ * down.
+ */
+function largestLostSize(lostRegions: readonly CountedRegion[], allRegions: readonly CountedRegion[]): number {
+  const isAnySizeUnknown = lostRegions.some(({ isUncounted }) => isUncounted);
+  return largestSize(isAnySizeUnknown ? allRegions : lostRegions);
 }
 
-function whyNoSlots({ contact, passing, isUnheard }: CountedRegion): ShareReason {
+function largestSize(regions: readonly CountedRegion[]): number {
+  return Math.max(0, ...regions.map(({ size }) => size));
+}
+
+function whyNoSeats({ contact, healthy, isUnheard }: CountedRegion): ShareReason {
   if (contact !== undefined) return contact;
-  if (passing === 0) return "none-passes";
+  if (healthy === 0) return "none-passes";
   return isUnheard ? "unheard" : "not-needed";
 }

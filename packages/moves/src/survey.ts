@@ -20,6 +20,7 @@ import {
 } from "./lives.js";
 
 export class Survey {
+  /** One entry for each region that has answered: its name (`region`), and its `row` and `note` if it has them. */
   readonly places: readonly MachineAt[];
   /** Every region of the fleet has answered. */
   readonly isWhole: boolean;
@@ -70,6 +71,7 @@ export class Survey {
    * has only one note per id, so a move of `app` would overwrite the other app's note.
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
+    // A note expires a week after its move has finished, and then reserves nothing.
     const isOfOtherApp = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
     if (this.#lostArrivalsInvolving(place).some(isOfOtherApp)) return true;
     return isNoted(place) && isOfOtherApp(place) && this.#isNeededByLookups(place);
@@ -83,9 +85,14 @@ export class Survey {
 
   #isNeededByLookups(place: NotedAt): boolean {
     // During a move and for ten minutes afterwards, lookups need the note to decide which region's row counts.
-    if (isUnfinished(place.note) || isRecentMove(storedNoteAt(place), place.nowMs ?? Infinity)) return true;
-    // For a week after a machine's first move, the notes that lookups see also name the region that it first left
-    // (`origin`). That region's note is needed for as long as they do.
-    return this.notes.some((it) => visibleNoteAt(it)?.origin === place.region);
+    if (isUnfinished(place.note)) return true;
+    const noteWithTime = storedNoteAt(place);
+    const regionClockMs = place.nowMs ?? Infinity; // If the region has not reported its time, the note counts as old.
+    if (isRecentMove(noteWithTime, regionClockMs)) return true;
+
+    // If a machine moves from iad to fra and on to syd, the later notes still name iad as its `origin`. Lookups see
+    // that field for a week after the first move, and need iad's note for as long.
+    const originSeenByLookups = (noted: NotedAt): string | undefined => visibleNoteAt(noted)?.origin;
+    return this.notes.some((noted) => originSeenByLookups(noted) === place.region);
   }
 }

@@ -16,15 +16,18 @@ export async function removeHost(
   name: string,
   flags: DestructiveFlags & { dir: string; keepValid?: boolean },
 ): Promise<void> {
-  const fleet = new FleetDir(flags.dir);
-  const host = fleet.read().machines.find((each) => each.cluster === cluster && each.name === name);
+  const dir = new FleetDir(flags.dir);
+  const host = dir.read().machines.find((each) => each.cluster === cluster && each.name === name);
   if (host === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
   const revoking = flags.keepValid === true ? [] : [`revoke its certificate permanently`];
   if (!(await confirmPlan(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking]))) return;
-  await removeFromDirectory(fleet, host, flags.keepValid === true ? "keep-valid" : "revoke");
-  const next = `workers remove ${cluster === GLOBAL_CLUSTER ? "NODE --global" : `${name} --region ${cluster}`}`;
+  await removeFromDirectory(dir, host, flags.keepValid === true ? "keep-valid" : "revoke");
+  const nextStep =
+    cluster === GLOBAL_CLUSTER
+      ? "workers remove NODE --global"
+      : `workers remove ${name} --region ${cluster}\nIf a new host runs with that name, add --former.`;
   note(
-    `${name} is no longer listed. Stop its agent. Unless its machines are to move to another region, then run: patina ${next}${cluster === GLOBAL_CLUSTER ? "" : "\nIf a new host runs with that name, add --former."}`,
+    `${name} is no longer listed. Stop its agent. Unless its machines are to move to another region, then run: patina ${nextStep}`,
   );
 }
 
@@ -33,20 +36,26 @@ export async function removeHost(
  * already revoked it.
  */
 export async function removeFromDirectory(
-  fleet: FleetDir,
+  dir: FleetDir,
   host: FleetHost,
   how: "revoke" | "revoked" | "keep-valid",
 ): Promise<void> {
   const { cluster, name } = host;
-  const node = how === "keep-valid" ? undefined : fleet.nodeOf(host);
+  // A revocation needs the node id from the host's certificate, so it is impossible if the directory lacks that file.
+  const nodeToRevoke = how === "keep-valid" ? undefined : dir.nodeOf(host);
+  const staysValid = nodeToRevoke === undefined;
   // The revocation comes first, so that an interrupted command can be run again.
-  if (node === undefined) note(`The certificate of ${name} stays valid until it expires.`);
-  else if (how === "revoke") await revoke(fleet, host, node);
-  const plan = fleet.read();
-  fleet.write({ ...plan, machines: plan.machines.filter((each) => each.cluster !== cluster || each.name !== name) });
-  if (node !== undefined) fleet.forgetKey(host);
-  const wasLastRouter = cluster === GLOBAL_CLUSTER && plan.machines.filter((it) => it.cluster === cluster).length === 1;
-  if (wasLastRouter && plan.regions.length === 1)
+  if (staysValid) note(`The certificate of ${name} stays valid until it expires.`);
+  else if (how === "revoke") await revoke(dir, host, nodeToRevoke);
+
+  const planBefore = dir.read();
+  const otherHosts = planBefore.machines.filter((each) => each.cluster !== cluster || each.name !== name);
+  dir.write({ ...planBefore, machines: otherHosts });
+  if (!staysValid) dir.forgetKey(host);
+
+  const routersBefore = planBefore.machines.filter((it) => it.cluster === GLOBAL_CLUSTER);
+  const wasLastRouter = cluster === GLOBAL_CLUSTER && routersBefore.length === 1;
+  if (wasLastRouter && planBefore.regions.length === 1)
     note("The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/standalone.md describes.");
   if (host.signer === true)
     note(
@@ -61,12 +70,14 @@ export async function removeFromDirectory(
 async function revoke(dir: FleetDir, host: FleetHost, node: string): Promise<void> {
   const { cluster, name } = host;
   const listed = dir.agents();
-  useCaller(listed, process.env);
-  // A region with signers may have hosts that enrolled themselves. They are not listed, but need the revocation too.
-  const isEnrolling = cluster !== GLOBAL_CLUSTER && (await signersAuthorityIn(dir.authorityDir(cluster))) !== undefined;
+  useCaller(listed, process.env); // From here on, API requests carry the operator's credentials.
+  // Signers are workers that issue certificates to hosts with a join token. Such enrolled hosts are not listed in the
+  // directory, but must learn of the revocation too.
+  const hasSigners = cluster !== GLOBAL_CLUSTER && (await signersAuthorityIn(dir.authorityDir(cluster))) !== undefined;
   try {
-    const fleet = isEnrolling ? await withEnrolled(listed, cluster, apiOf(host)) : listed;
-    note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, apiOf(host))).trimEnd());
+    const fleet = hasSigners ? await withEnrolled(listed, cluster, apiOf(host)) : listed;
+    const outcome = await revokeHost(fleet, cluster, node, apiOf(host));
+    note(revokedText(`${name} (node ${node})`, outcome).trimEnd());
   } catch (thrown) {
     const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster} --keep-rows`;
     note(`${name} is NOT revoked in ${cluster}: ${messageOf(thrown)}`);

@@ -4,17 +4,14 @@
  * inherits its parent's `Access`: its owner, its group, and whether it is "shared" with that group through setgid.
  *
  * Root needs special care, because another user could replace a folder with a symbolic link, and so make root write
- * outside the store. Root therefore opens one folder after the other without following symbolic links. It then
- * addresses entries through the folder's descriptor in /proc, because Node has no openat(2). For root, a `Folder`
- * thus has an open `handle` and a `path` such as `/proc/self/fd/21`, and keeps its real path in `name`.
+ * outside the store. Root therefore opens one folder after the other without following symbolic links.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, lstat, mkdir, open, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import { type Access, accessIn, followsDefaultAcl, isShared, isWritableOnlyByRoot, modesOf } from "./access.js";
+import { mkdirInChild } from "./mkdir-in-child.js";
 
 /** Linux shows each open descriptor here. Unlike a folder's real path, such a path cannot be redirected by a link. */
 export const DESCRIPTORS = "/proc/self/fd";
@@ -31,7 +28,7 @@ const CANNOT_CHANGE = ["EPERM", "EACCES", "EINVAL", "ENOTSUP", "ENOSYS"];
 export const UNCHANGED_ID = -1;
 
 export interface Folder {
-  /** The path for system calls. When running as root, it is the path of `handle` in /proc. */
+  /** The path for system calls. For root, it is that of `handle`, such as `/proc/self/fd/21`: Node lacks openat(2). */
   readonly path: string;
   /** The path for messages. */
   readonly name: string;
@@ -79,9 +76,14 @@ async function isMissingFromSharedFolder(path: string): Promise<boolean> {
   return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
 }
 
-/** Returns the access for a new entry in the folder. Only root has a `handle`, and only root may set owners. */
-export function accessOf({ stats, handle }: Folder): Access | undefined {
-  return accessIn(stats, handle !== undefined);
+/** Returns the access for a new entry in the folder, or undefined if this process's own user and umask will do. */
+export function accessOf(folder: Folder): Access | undefined {
+  const maySetOwners = isOpenedByRoot(folder);
+  return accessIn(folder.stats, maySetOwners);
+}
+
+function isOpenedByRoot({ handle }: Folder): boolean {
+  return handle !== undefined;
 }
 
 async function folderAt(path: string): Promise<Folder> {
@@ -102,8 +104,7 @@ async function openFolder(path: string, name: string, flags: number): Promise<Fo
 async function enter(parent: Folder, name: string): Promise<Folder> {
   const path = join(parent.path, name);
   const displayPath = join(parent.name, name);
-  const isSuperuser = parent.handle !== undefined;
-  if (!isSuperuser) return folderAt(path);
+  if (!isOpenedByRoot(parent)) return folderAt(path);
   if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, displayPath, OPEN_FOLDER);
   try {
     return await openFolder(path, displayPath, OPEN_FOLDER | constants.O_NOFOLLOW);
@@ -116,42 +117,15 @@ async function enter(parent: Folder, name: string): Promise<Folder> {
 }
 
 async function createAndEnter(parent: Folder, name: string): Promise<Folder> {
-  await createFolder(parent, name, accessOf(parent));
+  const access = accessOf(parent);
+  // Only a child process can create a folder with another owner or umask atomically, so that is tried first.
+  const isCreated = access !== undefined && (await mkdirInChild(parent, name, access));
+  if (!isCreated) await mkdirThenGrant(parent, name, access);
+  await syncPath(parent.path);
   return enter(parent, name);
 }
 
-/** Creates the folder, and syncs its parent. Without `access`, this process's own user and umask apply. */
-async function createFolder(parent: Folder, name: string, access: Access | undefined): Promise<void> {
-  const isCreated = access !== undefined && (await createInChildProcess(parent, name, access));
-  if (!isCreated) await createInThisProcess(parent, name, access);
-  await syncPath(parent.path);
-}
-
-/**
- * Creates a folder in a child process that has the right umask and user, and returns false if that fails.
- *
- * The child needs only one system call, so the folder never has the wrong permissions, even after a crash or for a
- * concurrent writer. This process cannot do the same: its umask applies to all its threads, and under the systemd
- * units' `RestrictSUIDSGID=`, a later chmod(2) cannot keep the setgid bit.
- */
-async function createInChildProcess({ path, handle }: Folder, name: string, access: Access): Promise<boolean> {
-  const script = `umask ${modesOf(access).umask} && exec mkdir -- "$0"`;
-  // The child inherits the parent folder's handle as descriptor 3, through the fourth entry of `stdio`.
-  const target = join(handle === undefined ? path : `${DESCRIPTORS}/3`, name);
-  const user = access.owner === undefined ? {} : { uid: access.owner, gid: access.gid, env: {} };
-  try {
-    const child = spawn("/bin/sh", ["-c", script, target], {
-      ...user,
-      stdio: ["ignore", "ignore", "ignore", ...(handle === undefined ? [] : [handle.fd])],
-    });
-    const [exitCode] = await once(child, "exit");
-    return exitCode === 0;
-  } catch {
-    return false; // The caller retries in this process, which also reveals the cause.
-  }
-}
-
-async function createInThisProcess(parent: Folder, name: string, access: Access | undefined): Promise<void> {
+async function mkdirThenGrant(parent: Folder, name: string, access: Access | undefined): Promise<void> {
   const path = join(parent.path, name);
   try {
     await mkdir(path, USUAL_FOLDER_MODE);

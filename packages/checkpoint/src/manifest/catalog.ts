@@ -1,20 +1,13 @@
 /**
  * Resolves an operator's choice of checkpoint, called `which`, and reads its manifest (the object that describes it).
- * The choice is an id, `latest`, or a time such as `10 minutes ago`. The last two are resolved in three steps:
- *
- * 1. Find the newest checkpoint that was taken up to that time.
- * 2. Check for a restore between that checkpoint and that time. Each restore starts a new numbered generation from an
- *    initial checkpoint, which is then the answer.
- * 3. Otherwise compare the checkpoint with earlier ones, and take the one with the most writes. The newest may come
- *    from an agent that was partitioned.
+ * The choice is an id, `latest`, or a time such as `10 minutes ago`.
  */
-import { AppError, hlcToMs, readTime } from "@patina/base";
+import { hlcToMs, readTime } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
 import { type CatalogEntry, findTips } from "./branches.js";
+import { checkpointAtTime } from "./checkpoint-at-time.js";
 import { damageError, missing } from "./damage.js";
-import { newestAt } from "./future-dated.js";
-import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
 import { INITIAL_CHECKPOINT_GENERATION, isManifestId, manifestKey, partsOfId } from "./keys.js";
 import { listCheckpoints, unknownCheckpointError } from "./list-checkpoints.js";
 import { type Manifest, parseManifest } from "./manifest.js";
@@ -38,11 +31,13 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
 /** Resolves `latest` or a time to a checkpoint's id. Any other text is returned unchanged. */
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
   const { newest, listed } = await newestByDate(objects, cluster, which);
-  const upToNewest = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1);
-  // An initial checkpoint, which a restore has prepared, is the only one of its generation so far.
-  if (partsOfId(newest)?.generation === INITIAL_CHECKPOINT_GENERATION) return newest;
-  const [mostComplete] = await findTips(objects, cluster, upToNewest.reverse());
-  return mostComplete ?? newest;
+  // A checkpoint that a restore has prepared supersedes all earlier ones, so there is nothing to compare it with.
+  const isPreparedByRestore = partsOfId(newest)?.generation === INITIAL_CHECKPOINT_GENERATION;
+  if (isPreparedByRestore) return newest;
+  // The newest checkpoint may come from a partitioned agent, so an earlier one is preferred if it has more writes.
+  const candidates = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1).reverse();
+  const [idWithMostWrites] = await findTips(objects, cluster, candidates);
+  return idWithMostWrites ?? newest; // There are no candidates if `which` was already an id.
 }
 
 /**
@@ -58,7 +53,7 @@ export async function newestByDate(
   if (which !== "latest" && atMs === undefined) return { newest: which, listed: [] };
   const allCheckpoints = await listCheckpoints(objects, cluster);
   const listed = atMs === undefined ? allCheckpoints : await withoutLaterWrites(objects, cluster, allCheckpoints, atMs);
-  const newest = await newestCheckpointAt(objects, cluster, listed, atMs);
+  const newest = await checkpointAtTime(objects, cluster, listed, atMs);
   if (newest === undefined) throw await unknownCheckpointError(objects, cluster, which);
   return { newest, listed };
 }
@@ -70,38 +65,6 @@ export async function timeOf(objects: ObjectStore, which: string): Promise<numbe
   // cannot be written.
   const startsWithYear = /^\d{4}-/.test(which);
   return readTime(which, { nowMs: startsWithYear ? 0 : await objects.now() })?.atMs;
-}
-
-/**
- * Returns the checkpoint that was newest at `atMs`, or now. If the generation of that time has no checkpoint yet, the
- * result is its initial checkpoint. The previous generation's last checkpoints would be wrong, because they hold the
- * data that was rolled back.
- */
-async function newestCheckpointAt(
-  objects: ObjectStore,
-  cluster: string,
-  listed: readonly CatalogEntry[],
-  atMs: number | undefined,
-): Promise<string | undefined> {
-  if (listed.length === 0) return undefined;
-  const regularCheckpoints = listed.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
-  const candidate =
-    atMs === undefined
-      ? newestAt(regularCheckpoints, await objects.now())
-      : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
-  // The candidate stands, unless a restore had started a later generation by that time.
-  const after = candidate?.generation ?? NO_GENERATION;
-  const laterGeneration = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after });
-  if (laterGeneration === undefined) return candidate?.id;
-  const { generation, manifestId: initialId } = laterGeneration;
-  // Once another restore has followed, a generation's initial checkpoint may have been pruned, which is not damage.
-  const currentGeneration = await recordedOrSpareGeneration(objects, cluster);
-  if (generation < currentGeneration) return listed.find(({ id }) => id === initialId)?.id;
-  if (initialId !== null) return initialId;
-  const message = `generation ${generation} of ${cluster} began empty and has no checkpoint yet`;
-  throw new AppError("checkpoint-unknown", message, {
-    hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
-  });
 }
 
 /**

@@ -27,7 +27,8 @@ export interface CurrentGeneration {
  * than their content, so that a damaged object cannot prevent a restore from starting the next generation.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  return highestCheckpointGeneration(objects, cluster, await recordedOrSpareGeneration(objects, cluster));
+  const highestRecorded = await recordedOrSpareGeneration(objects, cluster); // A spare copy of a record counts too.
+  return highestCheckpointGeneration(objects, cluster, highestRecorded);
 }
 
 /**
@@ -40,7 +41,8 @@ async function highestCheckpointGeneration(
   cluster: string,
   knownGeneration: number,
 ): Promise<number> {
-  const next = (await listCheckpoints(objects, cluster, { generation: knownGeneration + 1 }, KEYS_PER_LISTING)).at(-1);
+  const startingAt = { generation: knownGeneration + 1 };
+  const next = (await listCheckpoints(objects, cluster, startingAt, KEYS_PER_LISTING)).at(-1);
   return next === undefined ? knownGeneration : highestCheckpointGeneration(objects, cluster, next.generation);
 }
 
@@ -54,17 +56,24 @@ export async function generationAfter(
   cluster: string,
   knownGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  const recorded = await recordedGeneration(objects, cluster);
-  const generation = await highestCheckpointGeneration(objects, cluster, Math.max(knownGeneration, recorded));
+  const highestRecorded = await recordedGeneration(objects, cluster);
+  const generation = await highestCheckpointGeneration(objects, cluster, Math.max(knownGeneration, highestRecorded));
   if (generation <= knownGeneration) return undefined;
-  const opened = generation === recorded ? await latestRecordUnlessDamaged(objects, cluster) : undefined;
-  if (opened !== undefined) return { generation, opened };
-  // The record is missing or damaged, so a checkpoint has to confirm that the generation exists.
-  const newest = (await listCheckpoints(objects, cluster, { generation })).at(-1);
-  // Without a checkpoint either, read the record again, and this time let any damage be thrown.
-  if (newest === undefined) return { generation: recorded, opened: await latestGeneration(objects, cluster) };
-  // A stray or forged object could have such a key, so read the manifest, which also verifies it.
-  return { generation: (await readManifest(objects, cluster, newest.id)).generation, opened };
+
+  // So far only keys have been listed, and a stray or forged object could have such a key. Reading an object verifies
+  // it, so confirm the generation by reading its record, or else the manifest of one of its checkpoints.
+  if (generation === highestRecorded) {
+    const record = await latestRecordUnlessDamaged(objects, cluster);
+    if (record !== undefined) return { generation, opened: record };
+  }
+  const newestCheckpoint = (await listCheckpoints(objects, cluster, { generation })).at(-1);
+  if (newestCheckpoint !== undefined) {
+    const manifest = await readManifest(objects, cluster, newestCheckpoint.id);
+    return { generation: manifest.generation, opened: undefined };
+  }
+  // No checkpoint can stand in for the record, so this last attempt throws if the record is damaged.
+  const latestRecord = await latestGeneration(objects, cluster);
+  return { generation: highestRecorded, opened: latestRecord };
 }
 
 async function latestRecordUnlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {

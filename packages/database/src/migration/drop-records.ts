@@ -1,17 +1,9 @@
 /**
  * Makes sure that every member learns of a dropped table or column, even if two schema changes race.
  *
- * Each schema version is a row in a replicated table, and lists the names that have been dropped. Suppose that two
- * members write version 5 at the same time, and only the losing write drops `machines.zone`. Members that saw the loser
- * have erased that data, while the others would keep it. Each drop therefore also gets a _record_, a row of its own in
- * the same table, which no version can replace. So does each added column, because its name may have been dropped
- * earlier, perhaps at a member whose changes have not arrived yet. A record uses the columns like this:
- *
- *   version     the row's key, a negative hash
- *   sql         "dropped VERSION NAME" or "added VERSION NAME"
- *   timestamp   when the drop or the addition happened
- *
- * A release that does not know records takes them for very old versions, and relies on each version's list instead.
+ * Each schema version is a row in a replicated table. Suppose that two members write version 5 at the same time, and
+ * only the losing write drops `machines.zone`. Members that saw the loser have erased that data, while the others would
+ * keep it. Each drop therefore also gets a _record_: an extra row in the same table, which no version can replace.
  */
 import { AppError, type RowWrite, type Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -19,7 +11,7 @@ import { hashOf } from "../rows/row-codec.js";
 import { splitName } from "../rows/dropped-names.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
 import { listedNames, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
-import { type DropEventKind, recordText } from "../tables/drop-events.js";
+import { recordText } from "../tables/drop-events.js";
 import { namesIn } from "../tables/next-schema-version.js";
 import { prepareDroppedList } from "./dropped-list.js";
 
@@ -37,22 +29,34 @@ function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWr
   const text = (column: string): string => String(row.values[column] ?? "");
   const version = Number(row.values["version"]);
   const author = text("author");
-  const record = (kind: DropEventKind, name: string, key: string): RowWrite => {
-    const values = { version: recordKey(key), sql: recordText(kind, version, name), author };
-    return { table: SCHEMAS_TABLE_NAME, values };
-  };
+
+  // The version's own row lists all drops so far, for releases that do not know records.
   const earlierDrops = listedNames(db);
-  const { newDrops, storedList } = prepareDroppedList(text("dropped"), earlierDrops);
-  // Before the first version nothing can have been dropped.
-  const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));
-  return [
-    { ...row, values: { ...row.values, dropped: storedList } },
-    // All drops of a name share one key, so the latest drop wins.
-    ...newDrops.map((name) => record("dropped", name, name)),
-    // A reused column shows the values written since its first addition after the drop. Each addition therefore has
-    // its own key, so that a later one cannot replace the first.
-    ...additions.map((name) => record("added", name, `${name} ${version} ${author}`)),
-  ];
+  const { newDrops, storedList: allDrops } = prepareDroppedList(text("dropped"), earlierDrops);
+  const versionRow = { ...row, values: { ...row.values, dropped: allDrops } };
+
+  // All drops of a name share one key, so the latest drop wins.
+  const dropRecords = newDrops.map((name) =>
+    recordRow({ key: name, sql: recordText("dropped", version, name), author }),
+  );
+
+  // If `machines.zone` is dropped and added again, it shows the values written since its first addition after the drop.
+  // Additions therefore get records too, each with its own key, so that a later one cannot replace the first. Every
+  // new column gets one, because another member's drop of that name may not have arrived yet.
+  const isFirstVersion = schemaHistory(db).length === 0; // Nothing can have been dropped before it.
+  const additions = isFirstVersion ? [] : addedColumns(current, text("sql"));
+  const additionRecords = additions.map((name) =>
+    recordRow({ key: `${name} ${version} ${author}`, sql: recordText("added", version, name), author }),
+  );
+  return [versionRow, ...dropRecords, ...additionRecords];
+}
+
+/**
+ * In a record, `sql` is a text such as "dropped 5 machines.zone", and the row's timestamp says when that happened. The
+ * primary key `version` is negative, so a release that does not know records takes them for very old versions.
+ */
+function recordRow({ key, sql, author }: { key: string; sql: string; author: string }): RowWrite {
+  return { table: SCHEMAS_TABLE_NAME, values: { version: recordKey(key), sql, author } };
 }
 
 /** Each `table.column` that a schema adds to the existing tables. */

@@ -9,27 +9,14 @@
 import { AppError, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
-import { rowsOf } from "../rows/rows.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { foldName, quoteName } from "../sql/tokens.js";
+import { quoteName } from "../sql/tokens.js";
 import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
 import { defaultDatabaseLimits as limits } from "../sqlite/limits.js";
 import { sqlError, transactionError } from "../sqlite/sqlite-error.js";
-import { tablesOf } from "../tables/hidden.js";
 import { readMeta, type Table } from "../tables/layout.js";
-import { parseSchema } from "../tables/schema.js";
-import { Capture } from "./capture.js";
 import { SHARED_NAMES } from "../tables/workers.js";
-import { CapturedWrites } from "./captured-writes.js";
 import { checkLimits } from "./size-limits.js";
-import { StatementCache } from "./statement-cache.js";
-
-/**
- * The statement cache is kept small. Only the garbage collector frees a compiled statement, and it is slow to collect
- * statements that have lived in a large cache for a while.
- */
-const CACHED_MAX = 16;
+import { createTrialRecorder, type TrialRecorder } from "./trial-recorder.js";
 
 export interface TrialResult {
   /** Simple writes by key that have the same effect as the user's SQL. */
@@ -38,18 +25,11 @@ export interface TrialResult {
   readonly rowsAffected: readonly number[];
 }
 
-/** The objects that are reused between trials until the schema changes. */
-interface SchemaObjects {
-  readonly version: string;
-  readonly capture: Capture;
-  readonly writes: CapturedWrites;
-}
-
 export class TrialRunner {
   readonly #db: Database;
   /** The worker names that several hosts have used. They are loaded on demand, once per trial. */
   #sharedNames: ReadonlySet<unknown> | undefined;
-  #schemaObjects: SchemaObjects | undefined;
+  #cached: { readonly schemaVersion: string; readonly recorder: TrialRecorder } | undefined;
 
   constructor(path: string) {
     this.#db = new Database(path, { fileMustExist: true, timeout: 1000 });
@@ -60,7 +40,7 @@ export class TrialRunner {
 
   /** Runs one trial. Throws the same errors as running the statements on the main thread would. */
   run(statements: readonly Statement[]): TrialResult {
-    const { capture, writes } = this.#prepare();
+    const { triggers, executor } = this.#recorderForCurrentSchema();
     this.#sharedNames = undefined;
     if (statements.length === 0) return { statements, rowsAffected: [] };
     try {
@@ -69,47 +49,34 @@ export class TrialRunner {
       throw transactionError(thrown);
     }
     try {
-      const { pending, rowsAffected } = writes.run(statements);
-      checkLimits(pending, limits);
-      return { statements: pending.map(writeByKey), rowsAffected };
+      const { pending: changedRows, rowsAffected } = executor.run(statements);
+      checkLimits(changedRows, limits);
+      return { statements: changedRows.map(writeByKey), rowsAffected };
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
     } finally {
       if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
-      // The rollback has also removed any triggers that this trial created.
-      capture.restore();
+      // Triggers record the changed rows. The rollback has removed any new ones, so recreate them for the next trial.
+      triggers.restore();
     }
   }
 
-  /** Returns the objects for the current schema, and rebuilds them if the agent has changed it since the last trial. */
-  #prepare(): SchemaObjects {
+  #recorderForCurrentSchema(): TrialRecorder {
     const db = this.#db;
-    const version = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
-    if (this.#schemaObjects?.version === version) return this.#schemaObjects;
+    const schemaVersion = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
+    if (this.#cached?.schemaVersion === schemaVersion) return this.#cached.recorder;
     dropTemporaryObjects(db);
-    const schema = parseSchema(readMeta(db, "schema") ?? "");
-    const names = new Set(schema.tables.map(({ name }) => name));
-    const tables = tablesOf(db, schema).filter(({ name }) => names.has(name));
-    const byName = new Map(tables.map((table) => [foldName(table.name), table]));
-    const capture = new Capture(db, tables, limits.touchesMax);
-    const cache = new StatementCache(db, (name) => byName.get(foldName(name)), {
-      ...limits,
-      statementsCachedMax: CACHED_MAX,
-    });
-    const originAt = db.prepare<[number], string>("SELECT origin FROM _patina_origins WHERE idx = ?").pluck();
-    const origins = { originOf: (index: number) => originAt.get(index) ?? "" };
-    // Between two trials, the agent may receive data that does not fit the schema, for any table.
-    const rows = rowsOf(db, tables, { columns: new UnknownColumns(db, names), rows: new UnknownRows(db, names) });
-    const writes = new CapturedWrites(capture, cache, origins, rows, this.#mayNeedStamp);
-    this.#schemaObjects = { version, capture, writes };
-    return this.#schemaObjects;
+    const recorder = createTrialRecorder(db, this.#includesUnchangedRow);
+    this.#cached = { schemaVersion, recorder };
+    return recorder;
   }
 
   /**
-   * An unchanged row still needs a new timestamp if it came from another host with the same worker name. Only the main
-   * thread can decide that, so all touched rows with a shared worker name are passed on.
+   * If the SQL rewrites a row with the same values, the result normally omits that row. However, if the row came from
+   * another host with the same worker name, such as this host's predecessor, it still needs a new timestamp. Only the
+   * main thread can decide that, so the result includes every touched row whose worker name several hosts have used.
    */
-  readonly #mayNeedStamp: NeedsStamp = (rows, key, { values }) => {
+  readonly #includesUnchangedRow: NeedsStamp = (rows, key, { values }) => {
     const worker = rows.workerOf(key, values);
     if (worker === undefined) return false;
     this.#sharedNames ??= new Set(this.#db.prepare(SHARED_NAMES).pluck().all());

@@ -6,35 +6,24 @@
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { keyFileNameIn } from "@patina/backup";
-import { type AppError, asAppError, type ErrorCode, Rng } from "@patina/base";
+import { type AppError, asAppError } from "@patina/base";
 import { enrolledPaths } from "@patina/daemon";
 import { createMemberKey, readJoinToken, readSecret, readSecurity, validityProblem } from "@patina/security";
-import { newSeed, systemNow, undoGroupWrite } from "@patina/system";
+import { systemNow, undoGroupWrite } from "@patina/system";
 import {
   type Enrolment,
   nodeIdFromKey,
   assertNoOtherNode,
   chooseWorkerName,
   chooseAddress,
-  type Applicant,
   isLocalAddress,
 } from "./applicant.js";
 import { installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
 import { type Installed, installJoinBundle } from "./install.js";
 import { enrolledBundleFor, type JoinBundle } from "./join-bundle.js";
-import {
-  type Accepted,
-  isNameOrAddressTaken,
-  isTransient,
-  askSigners,
-  SIGNER_SPECIFIC_CODES,
-  TRANSIENT_CODES,
-} from "./signer-requests.js";
-
-const RETRY_FIRST_MS = 1000;
-const RETRY_MAX_MS = 30_000;
+import { requestCertificate } from "./request-certificate.js";
+import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
 
 /** A host that has enrolled before keeps its key, and therefore its node id. If it is rejected, no file is replaced. */
 export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<JoinBundle, "cluster" | "register">> {
@@ -58,10 +47,8 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 
   let accepted: Accepted;
   try {
-    // A host with a valid certificate can start without a signer, so it does not wait out an outage of the signers.
-    const shouldRetry = hasValidCertificate ? isNameOrAddressTaken : isTransient;
     // Send even an expired token, because only a signer knows whether it has been extended.
-    accepted = await requestCertificate(enrolment, applicant, shouldRetry);
+    accepted = await requestCertificate(enrolment, applicant, { hasValidCertificate });
   } catch (thrown) {
     if (!hasEnrolledBefore) throw thrown;
     const explanation = await whyFailureIsHarmless(asAppError(thrown), hasValidCertificate);
@@ -84,34 +71,6 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 }
 
 /**
- * Tries the signers in rounds. The pauses grow and are randomised, so that waiting hosts do not all hit a restarted
- * signer at once.
- */
-async function requestCertificate(
-  { urls, token, waitMs, tell }: Enrolment,
-  applicant: Applicant,
-  shouldRetry: (error: AppError) => boolean,
-): Promise<Accepted> {
-  const rng = new Rng(newSeed());
-  const endMs = systemNow().monotonicMs + waitMs;
-  let reportedCode: ErrorCode | undefined;
-  for (let pauseMs = RETRY_FIRST_MS; ; pauseMs = Math.min(RETRY_MAX_MS, pauseMs * 2)) {
-    const round = await askSigners(urls, token, applicant);
-    if ("accepted" in round) return round.accepted;
-    const { errors } = round;
-    const transient = errors.find(isNameOrAddressTaken) ?? errors.find(isTransient);
-    const leftMs = endMs - systemNow().monotonicMs;
-    if (transient === undefined) throw asAppError(errors[0]);
-    if (!shouldRetry(transient) || leftMs <= 0) throw transient;
-    if (transient.code !== reportedCode)
-      tell(`${transient.message}. Trying again for ${Math.ceil(leftMs / 1000)} s. ${transient.hint ?? ""}`.trimEnd());
-    reportedCode = transient.code;
-    const jitteredMs = pauseMs * (0.5 + rng.float() / 2); // From 50% to 100% of the pause.
-    await delay(Math.min(leftMs, jitteredMs));
-  }
-}
-
-/**
  * Returns a message if a host that has enrolled before can go on with its files, or undefined if `join` must fail. The
  * same command may run at every boot, long after its token has expired. The agent then renews its certificate itself,
  * even an expired one.
@@ -125,8 +84,7 @@ async function whyFailureIsHarmless(
     return "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.";
   const isTokenRejected = code === "join-token-refused";
   const isSignerDown = TRANSIENT_CODES.has(code);
-  const isSignerDownOrMisconfigured = SIGNER_SPECIFIC_CODES.has(code);
-  const canDoWithoutSigner = hasValidCertificate ? isSignerDownOrMisconfigured : isSignerDown;
-  if (!isTokenRejected && !canDoWithoutSigner) return undefined;
-  return `This host has enrolled before, and keeps its files: ${message}`;
+  const isSignerMisconfigured = !isSignerDown && SIGNER_SPECIFIC_CODES.has(code);
+  const isHarmless = isTokenRejected || isSignerDown || (isSignerMisconfigured && hasValidCertificate);
+  return isHarmless ? `This host has enrolled before, and keeps its files: ${message}` : undefined;
 }

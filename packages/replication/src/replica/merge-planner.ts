@@ -6,9 +6,6 @@
  *   behind        at once, if a peer's report shows that very many versions are missing here
  *   lost-writer   in a later round, if this replica depends on versions whose writer is permanently gone
  *   differing     in a later round, if a peer has the same versions but different rows
- *
- * One cause of different rows is a fork: this database was restored from an old copy, and reused version numbers. A
- * merge only pulls rows, so this member then also sends its peers a `differs` frame, which asks them to merge it.
  */
 import { type Holdings, type NodeId, type Now, versionsBeyond } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -28,11 +25,14 @@ export class MergePlanner {
   /** A merge has ended, and the versions written meanwhile are still being fetched. */
   #isCatchingUp = false;
   /**
-   * This replica has rows that peers cannot get by requesting versions, so it must ask them to merge it. A busy cluster
-   * compares digests too rarely to notice the difference by itself.
+   * A merge only pulls rows. If this replica has rows that peers cannot get by requesting versions, it must therefore
+   * ask them to merge it. A busy cluster compares rows too rarely to notice the difference by itself.
    */
   #shouldAskPeersToMerge = false;
-  /** A fork was found before the last restart, and the members may not have finished merging. */
+  /**
+   * In a fork, this database was restored from an old copy, and has reused version numbers for different rows. If one
+   * was found before the last restart, the members may not have finished merging.
+   */
   #hasForkFromLastRun: boolean;
   /** The peer of the last comparison had the same rows. */
   #lastComparisonAgreed = false;
@@ -128,38 +128,40 @@ export class MergePlanner {
    * Called once per round of anti-entropy. Continues the running merge, or starts the next one. Throws `store-failed`.
    */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    this.#resumeOrClearForks(peers);
+    const [anyPeer] = peers;
+    if (this.#hasForkFromLastRun && anyPeer !== undefined) this.noteFork(anyPeer);
+    this.#clearForksIfConverged();
     const isMerging = this.#merge.reason !== undefined;
     const effects = isMerging ? this.#merge.onRoundDue(now) : this.#beginNext(peers, now);
     if (!this.#shouldAskPeersToMerge) return effects;
     this.#shouldAskPeersToMerge = false;
-    return [...effects, ...peers.map((to) => ({ kind: "frame", to, frame: { kind: "differs" } }) as const)];
+    const mergeRequests = peers.map((to) => ({ kind: "frame", to, frame: { kind: "differs" } }) as const);
+    return [...effects, ...mergeRequests];
   }
 
   /** Throws `store-failed`. */
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#isCatchingUp = true;
-    // A replica that was behind may have missed deletions that its peers have since purged. The peers ignored its
-    // forked rows during that time. Now that it has caught up, they must be asked to merge it again.
-    if (merged.reason !== "differing" && this.#database.lineage.forks.size > 0) this.noteFork(merged.peer);
-    if (merged.reason === "lost-writer") {
-      this.#lostWriterRepair.onMerged(merged, now);
-      return this.#endRepairIfDone();
+    const { reason, peer, hasRecovered: hasGainedRows } = merged;
+    if (reason === "differing") {
+      if (hasGainedRows) this.#shouldAskPeersToMerge = true; // Other peers may lack those rows too.
+      this.#differingPeers.pauseAfterMerge(hasGainedRows, now);
+      return [];
     }
-    if (merged.reason !== "differing") return [];
-    // If the merge has brought missing rows, other peers may lack them too.
-    if (merged.hasRecovered) this.#shouldAskPeersToMerge = true;
-    this.#differingPeers.pauseAfterMerge(merged.hasRecovered, now);
-    return [];
+    // This replica was behind until now. Peers ignore the forked rows of such a replica, because it may have missed
+    // deletions that they have since purged. Any fork must therefore be merged again.
+    if (this.#database.lineage.forks.size > 0) this.noteFork(peer);
+    if (reason !== "lost-writer") return [];
+    this.#lostWriterRepair.onMerged(merged, now);
+    return this.#endRepairIfDone();
   }
 
   /**
-   * Resumes an unfinished fork, or clears the record of forks once a peer has the rows of both histories. Until then,
-   * the record keeps a merge from treating the forked rows as deleted just because the peer lacks them.
+   * The database remembers its forks, so that a merge does not treat forked rows as deleted just because the peer lacks
+   * them. That is no longer needed once the peers have the same rows.
    */
-  #resumeOrClearForks([peer]: readonly NodeId[]): void {
+  #clearForksIfConverged(): void {
     const { lineage } = this.#database;
-    if (this.#hasForkFromLastRun && peer !== undefined) this.noteFork(peer);
     const haveRowsConverged = this.#lastComparisonAgreed && this.#differingPeers.isEmpty;
     if (lineage.forks.size > 0 && haveRowsConverged) lineage.setForks(new Map());
   }
@@ -187,8 +189,9 @@ export class MergePlanner {
   #endRepairIfDone(): ReplicaEffect[] {
     const result = this.#lostWriterRepair.takeResult();
     if (result === undefined) return [];
-    // `giveUp` returns true if rows remain whose versions are not held. Peers can get those rows only by a merge.
-    if (this.#database.merges.giveUp(result.origins)) this.#shouldAskPeersToMerge = true;
-    return [event({ kind: "restituted", ...result })];
+    const hasRowsWithoutVersions = this.#database.merges.giveUp(result.origins);
+    if (hasRowsWithoutVersions) this.#shouldAskPeersToMerge = true; // Peers can get those rows only by a merge.
+    const repairFinished = event({ kind: "restituted", ...result });
+    return [repairFinished];
   }
 }

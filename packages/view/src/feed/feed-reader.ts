@@ -1,14 +1,12 @@
 /**
- * Serves one subscriber's connection to a feed, which is the sending end of a link between agents. It passes
- * subscription requests to the connection's `Outbox`. It answers each `ask` request with the requested apps and this
- * agent's lag, from which the subscriber computes the age of its data. `wire/messages.ts` defines the messages.
+ * Dispatches the requests of one subscriber: another agent that has connected to receive updates of this agent's apps.
+ * The connection's `Outbox` holds the subscriptions and sends the updates, and its `Responder` answers one-off queries.
  */
 import { asAppError } from "@patina/base";
-import type { Answer, KnownPlace, LinkRequest, Question } from "../wire/messages.js";
-import { gatherReplies } from "./embedded-replies.js";
-import { addQueueLag } from "./lag-report.js";
+import type { LinkRequest, Question } from "../wire/messages.js";
 import { Outbox, type OutboxContext } from "./outbox.js";
 import type { RecentChanges } from "./recent-changes.js";
+import { Responder, type WaitOutcome } from "./responder.js";
 import { SubscriberFormats } from "./subscriber-formats.js";
 import { SendWindow } from "./window.js";
 
@@ -17,18 +15,14 @@ export interface ReaderContext extends Omit<OutboxContext, "formatOf" | "end"> {
   readonly onClosed: (reader: FeedReader) => void;
 }
 
-/** The most apps that report their own lag in one response. The lag of any further app is applied to all apps. */
-const LATE_MAX = 32;
-
 export class FeedReader {
   readonly #context: ReaderContext;
   readonly #outbox: Outbox;
+  readonly #responder: Responder;
   /** Numbers the requests for all apps, so that a list that arrives after its request was cancelled can be ignored. */
   #loadNumber = 0;
+  /** An app's machines are sent either as whole rows, or as short records with only the subscriber's columns. */
   readonly #formats = new SubscriberFormats();
-  // The known regions, and the drained or removed workers. Each list is sent again only when it changes.
-  #lastSentRegions: readonly KnownPlace[] | undefined;
-  #lastSentExcluded: readonly string[] | undefined;
   #isClosed = false;
 
   constructor(context: ReaderContext) {
@@ -38,6 +32,7 @@ export class FeedReader {
       formatOf: (wantsRows) => (wantsRows ? this.#formats.wholeRows : this.#formats.shortRecords),
       end: () => this.#disconnect(),
     });
+    this.#responder = new Responder(context, this.#outbox, this.#formats);
   }
 
   handle(request: LinkRequest): void {
@@ -49,7 +44,7 @@ export class FeedReader {
     else if ("all" in request) this.#followAll(request.all);
     else if ("got" in request) this.#acknowledge(request.got);
     else if ("columns" in request) this.#enablePatches(request.columns);
-    else this.#formats.apply(request);
+    else this.#formats.apply(request); // The remaining requests filter by region, such as `{ without: "iad" }`.
   }
 
   /**
@@ -86,6 +81,7 @@ export class FeedReader {
     this.#outbox.wake();
   }
 
+  /** Starts or cancels a subscription to all apps. */
   #followAll(isAll: boolean): void {
     const load = ++this.#loadNumber;
     this.#outbox.followAll(isAll);
@@ -108,33 +104,10 @@ export class FeedReader {
     );
   }
 
-  #answer({ ask, apps = [], recent }: Question, more: Pick<Answer<never>, "waited" | "failure">): void {
+  #answer(question: Question, waitOutcome: WaitOutcome): void {
     // A subscriber that sends requests but does not read would fill this agent's memory. It gets no response, and
     // switches to another agent.
     if (this.#isClosed || this.#context.output.isFull()) return;
-    const { source, clock } = this.#context.options;
-    const { wholeRows, isLegacy } = this.#formats;
-    // `owed` lists the requested apps that are too large for this response, or are not ready.
-    const { replies, owed } = gatherReplies(apps, wholeRows, source, this.#outbox);
-    const { lag_ms: lagMs, late, excluded, ...status } = source.status(wholeRows);
-    // A subscriber of 0.2.0 understands only `lag_ms`, so the other delays are added to it.
-    const otherDelaysMs = isLegacy ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
-    const sourceLag = { lag_ms: lagMs + Math.max(0, ...otherDelaysMs), late };
-    const lateMax = isLegacy ? 0 : LATE_MAX;
-    const regions = source.regions?.();
-    const head = JSON.stringify({
-      answered: ask,
-      ...status,
-      ...addQueueLag(sourceLag, this.#context.topics, this.#outbox, lateMax, clock.monotonicMs()),
-      ...(regions !== this.#lastSentRegions && { regions }),
-      ...(excluded !== this.#lastSentExcluded && { excluded }),
-      ...(recent === true && { recent: this.#context.recent.apps() }),
-      ...(owed.length > 0 && { owed }),
-      ...more,
-    });
-    this.#lastSentRegions = regions;
-    this.#lastSentExcluded = excluded;
-    // The replies are already serialised, so they are spliced in before the closing brace.
-    this.#outbox.pacedOutput.send(replies.length === 0 ? head : `${head.slice(0, -1)},"apps":[${replies.join()}]}`);
+    this.#responder.respond(question, waitOutcome);
   }
 }

@@ -7,23 +7,18 @@
  * until its context needs one. The `scope` holds the names that are visible, and `compile` recurses with a depth limit.
  */
 import { refusal, unsupported } from "../refusals.js";
-import type { Case, Expression } from "../syntax/tree.js";
+import type { Case, Expression, Query } from "../syntax/tree.js";
 import { inNumericRange } from "../values/numbers.js";
-import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
+import { isNumber, itemOf } from "../values/sql-types.js";
 import { fromText } from "../values/text-forms.js";
-import { intervalOf } from "../values/times.js";
-import { shiftedBy } from "./arithmetic-operators.js";
 import { compileCall } from "./calls.js";
 import { compileCast } from "./casts.js";
 import { compileColumn } from "./column-references.js";
 import { oneOf } from "./common-type.js";
-import { comparable, compileBetween, compileInArray, compileInList, compileInQuery, compileIs } from "./comparisons.js";
-import { asNumber } from "./mixed-types.js";
-import { compileOperator } from "./operators.js";
+import { comparable, compileBetween, compileInArray, compileInList, compileInQuery } from "./comparisons.js";
+import { compileBinary, compilePrefix } from "./operator-expressions.js";
 import { assertWidth, compile, type Scope, tableFrom } from "./scope.js";
 import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf } from "./typed.js";
-
-type Node<Kind> = Extract<Expression, { kind: Kind }>;
 
 export function compileExpression(node: Expression, scope: Scope): Typed {
   switch (node.kind) {
@@ -65,13 +60,8 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
       return compileCall(node, scope);
     case "exists":
       return bool(`EXISTS (${tableFrom(scope.context.query(node.query, scope)).sql})`);
-    case "subquery": {
-      const { sql, columns } = tableFrom(scope.context.query(node.query, scope));
-      assertWidth(columns.length, 1);
-      // The result has the type of the subquery's only column, which is named `c0`.
-      // `patina_single` fails if there are several rows, as PostgreSQL does. SQLite would silently take the first.
-      return { type: "text", ...columns[0], sql: `(SELECT patina_single(count(*), c0) FROM (${sql}))` };
-    }
+    case "subquery":
+      return compileScalarSubquery(node.query, scope);
     default:
       throw unsupported(
         `${node.kind === "row" ? "a row" : "ARRAY"} in this place`,
@@ -86,8 +76,9 @@ function compileNumber(text: string): Typed {
   const isZero = !/^[^e]*[1-9]/.test(text);
   inNumericRange(Number(text), isZero); // Throws if the literal overflows or underflows a double.
   // The scale is the number of decimal places. It is left unknown for a literal with an exponent.
-  const scale = /^\d*\.?(\d*)$/.exec(text)?.[1]?.length ?? Infinity;
-  return { sql: text, type: "numeric", scale: scale > SCALE_MAX ? undefined : scale };
+  const decimalPlaces = /^\d*\.?(\d*)$/.exec(text)?.[1]?.length;
+  const hasScale = decimalPlaces !== undefined && decimalPlaces <= SCALE_MAX;
+  return { sql: text, type: "numeric", scale: hasScale ? decimalPlaces : undefined };
 }
 
 function compileParameter(place: number, { context }: Scope): Typed {
@@ -97,41 +88,14 @@ function compileParameter(place: number, { context }: Scope): Typed {
   throw refusal("42P02", `there is no parameter $${place}`, "Send the values with the statement, numbered from $1.");
 }
 
-function compilePrefix(operator: string, value: Typed): Typed {
-  if (operator === "not") return bool(`NOT ${condition(value)}`);
-  // This leaves a sign, or `~` (bitwise NOT). Text is accepted as a number, which `loose` records in the result.
-  const given = typeOf(value);
-  const typeAfterSign: SqlType = isNumber(given) || given === "interval" ? given : "float8";
-  const { sql, type, scale } = coerce(asNumber(value), operator === "~" ? "int8" : typeAfterSign);
-  return { sql: `(${operator}${sql})`, type, scale, loose: asNumber(value).loose };
-}
-
-function compileBinary({ operator, left, right }: Node<"binary">, scope: Scope): Typed {
-  if (operator === "is") return compileIs(left, right, scope);
-  const isEquality = operator === "=" || operator === "<>";
-  const isComparison = isEquality || /^[<>]=?$/.test(operator);
-  if (isComparison) return bool(comparable([left, right], scope, isEquality).join(` ${operator} `));
-  const first = compile(left, scope);
-  if (operator === "and" || operator === "or")
-    return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);
-  // Months have no fixed length, so they are supported only in an interval literal that is added to or subtracted from
-  // a time.
-  const intervalText = intervalLiteralText(right);
-  if (/^[-+]$/.test(operator) && intervalText !== undefined) {
-    const { months, micros } = intervalOf(intervalText);
-    if (months !== 0) return shiftedBy(first, operator === "-" ? -months : months, `${operator}(${micros})`);
-  }
-  const second = compile(right, scope);
-  // `meta ->> '$.a'` normally keeps the member's JSON type, because the literal key is a SQLite path. In a view, `->>`
-  // always counts as text, so the key is converted to plain text, which is not checked for a path.
-  const isJsonKeyInView = scope.context.isView && operator === "->>";
-  return compileOperator(operator, first, isJsonKeyInView ? withDefaultType(second) : second);
-}
-
-/** Returns `1 month` for `interval '1 month'`, which is parsed as a cast, and undefined for anything else. */
-function intervalLiteralText(node: Expression): string | undefined {
-  if (node.kind !== "cast" || node.type.name !== "interval") return undefined;
-  return node.operand.kind === "string" ? node.operand.text : undefined;
+function compileScalarSubquery(query: Query, scope: Scope): Typed {
+  const { sql: querySql, columns } = tableFrom(scope.context.query(query, scope));
+  assertWidth(columns.length, 1);
+  const [typeOfOnlyColumn] = columns;
+  // `patina_single` fails if there are several rows, as PostgreSQL does. SQLite would silently take the first.
+  // `tableFrom` has named the column `c0`.
+  const sql = `(SELECT patina_single(count(*), c0) FROM (${querySql}))`;
+  return { ...(typeOfOnlyColumn ?? { type: "text" }), sql };
 }
 
 function collated(value: Typed, name: string): Typed {

@@ -1,0 +1,42 @@
+/**
+ * Finds the checkpoint that held a cluster's state at a given time. That is usually the last one taken by then, unless
+ * the cluster was restored in between. Each restore starts a numbered generation from an initial checkpoint.
+ *
+ * Suppose that a checkpoint was taken at 10:00, and the cluster was restored at 10:05. The result for 10:06 is the
+ * restore's initial checkpoint, because the checkpoint of 10:00 holds the data that was rolled back.
+ */
+import { AppError } from "@patina/base";
+import type { ObjectStore } from "../object-store.js";
+import type { CatalogEntry } from "./branches.js";
+import { newestAt } from "./future-dated.js";
+import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
+import { INITIAL_CHECKPOINT_GENERATION } from "./keys.js";
+
+/** Returns the checkpoint's id, or undefined if there is none. An undefined `atMs` means now. */
+export async function checkpointAtTime(
+  objects: ObjectStore,
+  cluster: string,
+  oldestFirst: readonly CatalogEntry[],
+  atMs: number | undefined,
+): Promise<string | undefined> {
+  if (oldestFirst.length === 0) return undefined;
+  // Initial checkpoints are listed under a reserved generation number, and count only once a restore names them.
+  const regularCheckpoints = oldestFirst.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
+  const lastTaken =
+    atMs === undefined
+      ? newestAt(regularCheckpoints, await objects.now())
+      : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+  const after = lastTaken?.generation ?? NO_GENERATION;
+  const restoreInBetween = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after });
+  if (restoreInBetween === undefined) return lastTaken?.id;
+
+  const { generation, manifestId: initialId } = restoreInBetween;
+  // Once another restore has followed, a generation's initial checkpoint may have been pruned, which is not damage.
+  const currentGeneration = await recordedOrSpareGeneration(objects, cluster);
+  if (generation < currentGeneration) return oldestFirst.find(({ id }) => id === initialId)?.id;
+  if (initialId !== null) return initialId;
+  const message = `generation ${generation} of ${cluster} began empty and has no checkpoint yet`;
+  throw new AppError("checkpoint-unknown", message, {
+    hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
+  });
+}

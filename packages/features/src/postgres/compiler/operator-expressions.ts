@@ -1,0 +1,63 @@
+/**
+ * Translates PostgreSQL's prefix expressions (`-a`) and binary expressions (`a + b`) into SQLite's SQL. Each result is
+ * a `Typed`: the SQL together with its PostgreSQL type. This file handles logic and the cases that depend on how an
+ * operand is written. `compileOperator` handles the remaining binary operators.
+ */
+import type { Expression } from "../syntax/tree.js";
+import { isNumber, type SqlType } from "../values/sql-types.js";
+import { intervalOf } from "../values/times.js";
+import { shiftedBy } from "./arithmetic-operators.js";
+import { comparable, compileIs } from "./comparisons.js";
+import { asNumber } from "./mixed-types.js";
+import { compileOperator } from "./operators.js";
+import { compile, type Scope } from "./scope.js";
+import { bool, coerce, condition, type Typed, typeOf, withDefaultType } from "./typed.js";
+
+/** The operator is `not`, a sign, or `~` (bitwise NOT). */
+export function compilePrefix(operator: string, operand: Typed): Typed {
+  if (operator === "not") return bool(`NOT ${condition(operand)}`);
+  const resultType = operator === "~" ? "int8" : typeAfterSign(typeOf(operand));
+  // Text is accepted as a number. `loose` marks a number that came from text, and the result keeps that mark.
+  const number = asNumber(operand);
+  const { sql, type, scale } = coerce(number, resultType);
+  return { sql: `(${operator}${sql})`, type, scale, loose: number.loose };
+}
+
+function typeAfterSign(type: SqlType): SqlType {
+  return isNumber(type) || type === "interval" ? type : "float8";
+}
+
+export function compileBinary({ operator, left, right }: Extract<Expression, { kind: "binary" }>, scope: Scope): Typed {
+  if (operator === "is") return compileIs(left, right, scope);
+  const isEquality = operator === "=" || operator === "<>";
+  if (isEquality || /^[<>]=?$/.test(operator)) {
+    const operandsInCommonType = comparable([left, right], scope, isEquality);
+    return bool(operandsInCommonType.join(` ${operator} `));
+  }
+  const first = compile(left, scope);
+  if (operator === "and" || operator === "or")
+    return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);
+  const shiftedTime = tryShiftByMonths(first, operator, right);
+  if (shiftedTime !== undefined) return shiftedTime;
+
+  const second = compile(right, scope);
+  // In a view, the result of `->>` always counts as text. Elsewhere, a literal path, as in `meta ->> '$.cpus'`, makes
+  // it keep the JSON value's own type. To prevent that, the key is passed as ordinary text instead of as a literal.
+  if (scope.context.isView && operator === "->>") return compileOperator(operator, first, withDefaultType(second));
+  return compileOperator(operator, first, second);
+}
+
+/**
+ * Compiles `time ± interval '1 month 2 days'`, and returns undefined for any other form. Months have no fixed length,
+ * so they are supported only in such a literal.
+ */
+function tryShiftByMonths(time: Typed, operator: string, right: Expression): Typed | undefined {
+  if (operator !== "+" && operator !== "-") return undefined;
+  // An interval literal is parsed as a cast of a string.
+  if (right.kind !== "cast" || right.type.name !== "interval" || right.operand.kind !== "string") return undefined;
+  const { months, micros } = intervalOf(right.operand.text);
+  if (months === 0) return undefined;
+  const signedMonths = operator === "-" ? -months : months;
+  const signedMicrosSql = `${operator}(${micros})`;
+  return shiftedBy(time, signedMonths, signedMicrosSql);
+}

@@ -1,6 +1,7 @@
 /**
- * The client's types for the responses that say where an app runs, as `/v1/openapi.json` describes them. A placement
- * lists the app's regions with their machine rows, and an endpoint is an address to connect to.
+ * The client's types for the responses that say where an app runs, as `/v1/openapi.json` describes them. An endpoint is
+ * an address to connect to. A placement also lists the app's regions and its instances ("machines"), each of which is a
+ * database row and runs on a host ("worker"). A global index records which regions have each app.
  */
 export interface Endpoint {
   readonly id: string;
@@ -20,79 +21,6 @@ export interface Endpoint {
 }
 
 type Row = Readonly<Record<string, unknown>>;
-
-/** Why machines of a region get no traffic. */
-interface Out {
-  /** The whole region is drained. */
-  readonly drained?: true;
-  readonly workers?: Readonly<Record<string, "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed">>;
-  /** Registrars whose leases have expired, given as the prefixes of their rows' ids. */
-  readonly registrars?: readonly string[];
-  /** By worker, the ids of machines that came from a former host of that name. */
-  readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
-  /** Workers that have been unreachable for over an hour. */
-  readonly departed?: readonly string[];
-  /**
-   * Running workers whose machines are avoided in favour of others in the region, each with the cause: `late`,
-   * `returning` or `flapping`.
-   */
-  readonly unconfirmed?: Readonly<Record<string, string>>;
-  /** By id, the failed check of a stopped machine. */
-  readonly checks?: Readonly<Record<string, string>>;
-}
-
-/** A machine's move between regions. */
-interface MoveNote {
-  /** Higher than that of every earlier move of this id. */
-  readonly number: number;
-  readonly state: "leaving" | "gone" | "here";
-  /** The destination, or for `here` the source. */
-  readonly region: string;
-  /** A copy of the machine's row at the destination. */
-  readonly row?: Row;
-  /** When the machine's first move began. It tells apart machines that have had the same id. */
-  readonly life?: number;
-  /** The region in which that first move began. */
-  readonly origin?: string;
-  /** Set while the move is unfinished. */
-  readonly open?: true;
-  /** When the row was restored from the copy, after its region had lost it. */
-  readonly copied?: number;
-  /** Set once the index has had time to list the destination. */
-  readonly late?: true;
-}
-
-export interface PlacedRegion {
-  readonly region: string;
-  /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
-  readonly class?: "serving" | "standby";
-  readonly grade: "live" | "fresh" | "stale" | "expired";
-  readonly ageMs: number;
-  /** Where the data is from: the region now, an earlier response of the region, or the index, which has no rows. */
-  readonly source: "region" | "kept" | "index";
-  readonly instances: readonly Row[];
-  /** The number of machines that were omitted because the app is too large. */
-  readonly leftOut?: number;
-  /** The rows lack long values or some columns, since the app is too large. */
-  readonly shortened?: true;
-  /**
-   * The workers that are down or drained, by the column that names them. `endpoints` already accounts for `hosts`,
-   * `out` and `moves`.
-   */
-  readonly hosts?: Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
-  readonly out?: Out;
-  /** Moves between regions, by machine id. */
-  readonly moves?: Readonly<Record<string, MoveNote>>;
-  /** Workers whose writes arrive late. `maxAge` leaves their machines out of `endpoints()`. */
-  readonly lateWorkers?: readonly string[];
-  /** Set if the region is unreachable, or has only just returned. It then ranks behind the other regions. */
-  readonly contact?: "lost" | "returning";
-  /** Fewer than half of the region's agents are left. It keeps its rank although `contact` says `returning`. */
-  readonly minority?: true;
-  /** The regions that rank before this one although they are farther away. */
-  readonly nearerThan?: readonly string[];
-  readonly note?: string;
-}
 
 export interface Placement {
   readonly app: string;
@@ -122,4 +50,87 @@ export interface EndpointList {
   readonly ageMs: number;
   /** The regions that did not answer. */
   readonly missing?: readonly { readonly region: string; readonly reason: string }[];
+}
+
+/** One region of a placement. Its details explain the endpoint list, and are not needed to connect. */
+export interface PlacedRegion {
+  readonly region: string;
+  /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
+  readonly class?: "serving" | "standby";
+  /** `live` if the region is responding. The other grades stand for an increasingly old last heartbeat. */
+  readonly grade: "live" | "fresh" | "stale" | "expired";
+  /** The age of the data. It is 0 if the region has just confirmed it. */
+  readonly ageMs: number;
+  /** Where the data is from: the region now, an earlier response of the region, or the index, which has no rows. */
+  readonly source: "region" | "kept" | "index";
+  readonly instances: readonly Row[];
+  /** The number of machines that were omitted because the app is too large. */
+  readonly leftOut?: number;
+  /** The rows lack long values or some columns, since the app is too large. */
+  readonly shortened?: true;
+  /**
+   * The workers that are down or drained. `{ worker: { "iad-2": "dead" } }` applies to the rows whose column `worker`
+   * is `iad-2`. `endpoints` already accounts for `hosts`, `out` and `moves`.
+   */
+  readonly hosts?: Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
+  readonly out?: Out;
+  /** Moves between regions, by machine id. */
+  readonly moves?: Readonly<Record<string, MoveNote>>;
+  /** Workers whose writes arrive late. `maxAge` leaves their machines out of `endpoints()`. */
+  readonly lateWorkers?: readonly string[];
+  /** Set if the region is unreachable, or has only just returned. It then ranks behind the other regions. */
+  readonly contact?: "lost" | "returning";
+  /**
+   * Fewer than half of the region's agents are left. `contact` then says `returning`, but the region keeps its rank,
+   * and only its excess traffic goes to other regions.
+   */
+  readonly minority?: true;
+  /** If this region is ranked low because it is lost or on standby: the more distant regions that rank before it. */
+  readonly nearerThan?: readonly string[];
+  /** Describes a limitation of this region's data. */
+  readonly note?: string;
+}
+
+/** Why machines of a region get no traffic. */
+interface Out {
+  /** The whole region is drained. */
+  readonly drained?: true;
+  readonly workers?: Readonly<Record<string, "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed">>;
+  /** The id prefixes of machines whose registrar, the process that registers them, has let its lease expire. */
+  readonly registrars?: readonly string[];
+  /** By worker, the ids of machines that came from a former host of that name. */
+  readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
+  /** Workers that have been unreachable for over an hour. */
+  readonly departed?: readonly string[];
+  /**
+   * Running workers whose machines are avoided in favour of others in the region, each with the cause: `late`,
+   * `returning` or `flapping`.
+   */
+  readonly unconfirmed?: Readonly<Record<string, string>>;
+  /** By id, the failed check of a stopped machine. */
+  readonly checks?: Readonly<Record<string, string>>;
+}
+
+/**
+ * One region's record of a machine's move. In a move from iad to fra, iad records `leaving` and later `gone`, and fra
+ * records `here`.
+ */
+interface MoveNote {
+  /** Higher than that of every earlier move of this id. */
+  readonly number: number;
+  readonly state: "leaving" | "gone" | "here";
+  /** The destination, or for `here` the source. */
+  readonly region: string;
+  /** A copy of the machine's new row, which lookups use until the destination has responded. */
+  readonly row?: Row;
+  /** When the machine's first move began. It tells apart machines that have had the same id. */
+  readonly life?: number;
+  /** The region in which that first move began. */
+  readonly origin?: string;
+  /** Set while the move is unfinished. */
+  readonly open?: true;
+  /** If the destination had lost the machine: the time at which it was restored from the copy in `row`. */
+  readonly copied?: number;
+  /** Set once the index has had time to list the destination. Lookups then ignore the copy in `row`. */
+  readonly late?: true;
 }

@@ -1,12 +1,8 @@
 /**
- * Searches in the background for a better agent while a client's watch stays open at its present one. Suppose that the
- * user listed the agents A, B and C, and that the watch is at B:
- *
- * - If B's endpoint list has gaps, such as a missing region, the lists of all agents are compared. The watch moves to A
- *   if its list is at least as good, and to C only if its list is better.
- * - Otherwise only A is probed, and the watch returns to A once its list is as good as B's.
- *
- * Each watch decides for itself, because an agent may be good for only some apps.
+ * Searches in the background for a better agent while a client's watch stays open at its present one. The watch moves
+ * if its endpoint list has gaps, such as a missing region, and another agent's list is better. It also returns to an
+ * agent that the user listed earlier, once that agent's list is as good. Each watch decides for itself, because an
+ * agent may be good for only some apps.
  */
 import type { Caller } from "./calls.js";
 import { compare, gapsOf, isCurrent, isNoWorse, type Listing } from "./gaps.js";
@@ -28,7 +24,7 @@ export interface AgentProbes {
 export class Scout {
   readonly #probes: AgentProbes;
   /** The watch's latest state. Until the first one arrives, any list is good enough, and normal failover finds one. */
-  #present: Listing = {};
+  #watchedList: Listing = {};
   readonly #timer = new SearchTimer();
 
   constructor(probes: AgentProbes) {
@@ -37,7 +33,7 @@ export class Scout {
 
   /** Takes the watch's latest state. A new gap brings the next search forward. */
   note(present: Listing): void {
-    this.#present = present;
+    this.#watchedList = present;
     this.#timer.noteGaps(gapsOf(present));
   }
 
@@ -59,12 +55,12 @@ export class Scout {
     // If the list is complete and all agents listed earlier have failed, it is enough to test whether they are back.
     if (!hasGaps && !preference.hasWorkingAgentBefore(url)) return this.#findRecoveredAgent(caller, url);
     if (preference.userOrder.length < 2 || !this.#timer.isDue) return undefined;
-    const found = hasGaps ? await this.#compareAll(caller, url) : await this.#findEarlierAgent(caller, url);
+    const found = hasGaps ? await this.#findAmongAllAgents(caller, url) : await this.#findEarlierAgent(caller, url);
     this.#timer.noteSearched();
     return found;
   }
 
-  /** All watches and calls of a client share these trials, so an agent that is down gets few requests. */
+  /** Retries the failed agents on a schedule that the whole client shares, so that they get few requests. */
   async #findRecoveredAgent(caller: Caller, url: string): Promise<string | undefined> {
     const recoveredUrls: string[] = [];
     await caller.agents.preference.retryFailedAgentsBefore(url, async (earlier) => {
@@ -83,24 +79,21 @@ export class Scout {
   }
 
   async #isAsGood(caller: Caller, url: string): Promise<boolean> {
-    const tried = await this.#probes.openWatch(caller, url).catch(() => undefined);
-    return tried !== undefined && isNoWorse(tried, this.#present);
+    const candidateList = await this.#probes.openWatch(caller, url).catch(() => undefined);
+    return candidateList !== undefined && isNoWorse(candidateList, this.#watchedList);
   }
 
   /** Asks all agents at once, and returns the first one in the user's order that qualifies. */
-  async #compareAll(caller: Caller, url: string): Promise<string | undefined> {
+  async #findAmongAllAgents(caller: Caller, url: string): Promise<string | undefined> {
     const { getEndpoints, openWatch, hasNear } = this.#probes;
     const { preference } = caller.agents;
     const answers = new Map(preference.userOrder.map((it) => [it, getEndpoints(caller, it).catch(() => undefined)]));
-    const presentAnswer = await answers.get(url);
-    // Compare `/endpoints` responses on both sides, or two agents could each look better than the other. The watch only
-    // adds which regions are current.
-    const regions = this.#present.regions?.filter(isCurrent) ?? [];
-    const present = presentAnswer === undefined ? this.#present : { ...presentAnswer, regions };
+    const listInUse = this.#comparableListInUse(await answers.get(url));
     for (const [other, answer] of answers) {
-      const tried = other === url ? undefined : await answer;
-      if (tried === undefined) continue;
-      const verdict = compare(tried, present, hasNear);
+      if (other === url) continue;
+      const candidateList = await answer;
+      if (candidateList === undefined) continue;
+      const verdict = compare(candidateList, listInUse, hasNear);
       // An equally good agent is worth the move only if the user listed it earlier.
       const isWanted = verdict === "better" || (verdict === "same" && preference.before(url).includes(other));
       if (!isWanted) continue;
@@ -109,5 +102,14 @@ export class Scout {
       if (firstList !== undefined) return other;
     }
     return undefined;
+  }
+
+  /**
+   * The agent in use is judged by its `/endpoints` response like the others, or two agents could each look better than
+   * the other. Such a response does not say which regions are up to date, so those are taken from the watch.
+   */
+  #comparableListInUse(response: Listing | undefined): Listing {
+    if (response === undefined) return this.#watchedList;
+    return { ...response, regions: this.#watchedList.regions?.filter(isCurrent) ?? [] };
   }
 }

@@ -1,10 +1,9 @@
 /**
  * Leaves a forwarding note in a region from which a machine has moved away. After a move from iad to fra, the old
- * worker or a delayed move could create the machine's row in iad again. The note "gone to fra" prevents that. It also
- * has a copy of the new row, from which fra can recover the machine if a restore loses it.
+ * worker or a delayed move could create the machine's row in iad again. The note "gone to fra" prevents that.
  *
- * `place` is the row and the note that the old region (iad) has for the machine's id, and `arrival` is the same for the
- * new region (fra). Both notes of one move have the same number, and a later move has a higher one.
+ * A region has at most one row and one note for a machine id. `oldRegion` is that pair in iad, and `newRegion` is the
+ * pair in fra, whose note says "here, from iad". A note is `open` during its move, and expires a week afterwards.
  */
 import { originOf } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -22,47 +21,52 @@ import { followingNote, step, stepAt, type Stepping } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /** Whether a region that no longer has the machine's row has yet to note that the machine is gone. */
-export function lacksGoneNote(survey: Survey, place: MachineAt, arrival: NotedAt): boolean {
-  if (hasUnfinishedNoteAbout(place, arrival)) return true;
+export function lacksGoneNote(survey: Survey, oldRegion: MachineAt, newRegion: NotedAt): boolean {
+  // A note that shows this machine's move as still under way must always be replaced.
+  if (hasUnfinishedNoteAbout(oldRegion, newRegion)) return true;
 
-  const app = appOfNote(arrival);
-  const hasAppReusedId = place.row !== undefined && isSameApp(place.app, app);
-  if (hasAppReusedId || hasExpired(arrival)) return false;
-  // A region has only one note per id, which another machine may be using.
-  const isExistingNoteNeeded = hasRowOfItsNote(place) || survey.isReserved(place, app);
+  const app = appOfNote(newRegion);
+  const hasAppReusedId = oldRegion.row !== undefined && isSameApp(oldRegion.app, app);
+  if (hasAppReusedId || hasExpired(newRegion)) return false;
+  // Do not overwrite the note of another machine with this id: one that runs here, or that another app has moved.
+  const isExistingNoteNeeded = hasRowOfItsNote(oldRegion) || survey.isReserved(oldRegion, app);
   if (isExistingNoteNeeded) return false;
 
   // Only two regions need the note: the source of the last move, and the machine's first region.
-  const { region: sourceRegion, number: moveNumber } = arrival.note;
-  if (place.region === sourceRegion) return (place.note?.number ?? 0) < moveNumber;
-  const hasValidNote = hasNote(place) && !hasExpired(place);
-  return place.region === firstRegionOf(arrival) && !hasValidNote;
+  const { region: sourceRegion, number: moveNumber } = newRegion.note;
+  // Moves are numbered in order, so a lower number means that the source has not recorded this move.
+  if (oldRegion.region === sourceRegion) return (oldRegion.note?.number ?? 0) < moveNumber;
+  const hasValidNote = hasNote(oldRegion) && !hasExpired(oldRegion);
+  return oldRegion.region === firstRegionOf(newRegion) && !hasValidNote;
 }
 
 /** The region in which the machine was created. Undefined from a week after its first move, to free the id there. */
-export function firstRegionOf(arrival: NotedAt): string | undefined {
-  const note = visibleNoteAt(arrival);
-  return note && originOf({ region: arrival.region, note });
+export function firstRegionOf(newRegion: NotedAt): string | undefined {
+  const note = visibleNoteAt(newRegion);
+  return note && originOf({ region: newRegion.region, note });
 }
 
-/** Plans the next step towards the note in `place`. With `deletesRow`, the old row is deleted along with writing it. */
-export function planGoneNote(arrival: NotedAt, place: MachineAt, { deletesRow }: { deletesRow: boolean }): Stepping {
-  const newRow = hasRowOfItsNote(arrival) ? arrival.row : undefined;
-  const isMoveClosed = arrival.note.open !== true;
-  if (newRow !== undefined && isMoveClosed) return planReopening(arrival);
+/** Plans the next transaction towards the note. A `stay` only writes a note, and a `depart` also deletes the row. */
+export function planGoneNote(
+  newRegion: NotedAt,
+  oldRegion: MachineAt,
+  { deletesRow }: { deletesRow: boolean },
+): Stepping {
+  // iad's note gets a copy of the new row, from which fra can recover the machine if a restore loses it.
+  const newRow = hasRowOfItsNote(newRegion) ? newRegion.row : undefined;
+  // If fra's note expired before that copy, fra would seem to have lost the machine. Its expiry is postponed first.
+  const isMoveClosed = newRegion.note.open !== true;
+  if (newRow !== undefined && isMoveClosed) return planPostponedExpiry(newRegion);
 
-  const app = deletesRow ? place.app : appOfNote(arrival);
-  const goneNote = followingNote(arrival, arrival.note.number, "gone", arrival.region);
-  const includesCopy = newRow !== undefined && isSameApp(app, arrival.app);
+  const app = deletesRow ? oldRegion.app : appOfNote(newRegion);
+  const goneNote = followingNote(newRegion, newRegion.note.number, "gone", newRegion.region);
+  const includesCopy = newRow !== undefined && isSameApp(app, newRegion.app);
   const note = includesCopy ? { ...goneNote, row: newRow } : goneNote;
   const kind = deletesRow ? "depart" : "stay";
-  return step({ ...stepAt(place, app), kind, note });
+  return step({ ...stepAt(oldRegion, app), kind, note });
 }
 
-/**
- * Makes fra's note outlast the copy that iad is about to get. If iad had a copy while fra had no note, fra would seem
- * to have lost the machine. A note expires a week after it is closed, so reopening it starts that week again.
- */
-function planReopening(arrival: NotedAt): Stepping {
-  return step({ ...stepAt(arrival, arrival.app), kind: "stay", note: { ...arrival.note, open: true } });
+/** Reopens the new region's note, so that its week until expiry starts again. */
+function planPostponedExpiry(newRegion: NotedAt): Stepping {
+  return step({ ...stepAt(newRegion, newRegion.app), kind: "stay", note: { ...newRegion.note, open: true } });
 }

@@ -26,6 +26,7 @@ import type { SettleRun } from "./settle-run.js";
 
 /**
  * Settles one machine's move, and appends the performed steps to `taken`. Returns the problem if the move stays open.
+ * Each `Region` is a connection to one agent of that region.
  */
 export async function settleOne(
   key: MachineKey,
@@ -41,29 +42,34 @@ export async function settleOne(
     const isSettled = plan === undefined;
     if (isSettled) return undefined;
     if (plan.kind !== "step") return problemOfPlan(plan, key);
-    const owner = await agentForStep(plan.step, key, regions, states, connections);
-    // The step would restore a lost row to a worker that is down. Only `--abandon` may give up such a row.
-    const isWorkerDown = owner === undefined;
-    if (isWorkerDown && abandons !== true) return lostRowProblem(plan.step, key);
-    if (!mayWrite) return { problem: describeMissingStep(plan.step), remedy: SETTLE };
-    const at = regions.findIndex(({ name }) => name === plan.step.region);
-    if (!isWorkerDown && owner.client.url !== regions[at]?.client.url) {
+
+    let step: MoveStep = plan.step;
+    const ownerConnection = await connectionForStep(step, key, regions, states, connections);
+    // If a lost row cannot be restored because its worker is down, only `--abandon` may give it up.
+    const cannotRestoreRow = ownerConnection === undefined;
+    if (cannotRestoreRow && abandons !== true) return lostRowProblem(step, key);
+    if (!mayWrite) return { problem: describeMissingStep(step), remedy: SETTLE };
+
+    const regionIndex = regions.findIndex(({ name }) => name === plan.step.region);
+    const urlThatWasRead = regions[regionIndex]?.client.url;
+    if (cannotRestoreRow) {
+      // Abandon the row: a `stay` step writes only the note.
+      step = { ...plan.step, kind: "stay" };
+    } else if (ownerConnection.client.url !== urlThatWasRead) {
       // Read again at the owner, because a step must be based on the state at the agent that performs it.
-      regions = regions.with(at, owner);
+      regions = regions.with(regionIndex, ownerConnection);
       continue;
     }
-    // Without an owner, the lost row is abandoned: `stay` writes the step's note, but does not restore the row.
-    const step: MoveStep = isWorkerDown ? { ...plan.step, kind: "stay" } : plan.step;
     if (await performStep(step, key, regions, states)) taken.push(step);
   }
   return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
 }
 
 /**
- * Returns the region with a client for the agent that must perform the step. Returns undefined if the step would
+ * Returns a connection to the agent that must perform the step. Returns undefined if the step would
  * restore a row to a worker that is down.
  */
-async function agentForStep(
+async function connectionForStep(
   step: MoveStep,
   key: MachineKey,
   regions: readonly Region[],

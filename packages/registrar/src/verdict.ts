@@ -35,7 +35,8 @@ export interface Verdict {
   readonly warning?: string;
 }
 
-export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing }: Evidence): Verdict {
+export function verdictOn(evidence: Evidence): Verdict {
+  const { service, maintenance } = evidence;
   const { state = "started", failure } = service;
   // `failure` is the output of a check that the source runs itself. Without one, a service that its source has not
   // started needs no reason.
@@ -43,8 +44,14 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
   if (maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
   if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
+  return verdictOnChecks(evidence);
+}
+
+/** Judges a service that its source has started. */
+function verdictOnChecks({ checks, earlier: stateBeforeRestart, isOnlyPassing }: Evidence): Verdict {
   // After a restart, an existing row keeps its state until its checks have results, so that no traffic is dropped.
-  const countedChecks = earlier === undefined ? checks : checks.filter(({ isAwaited }) => !isAwaited);
+  const isNewService = stateBeforeRestart === undefined;
+  const countedChecks = isNewService ? checks : checks.filter(({ isAwaited }) => !isAwaited);
   const failing = countedChecks.filter(
     ({ status }) => status === "critical" || (isOnlyPassing && status === "warning"),
   );
@@ -54,18 +61,15 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
     const cause = `check ${failed.name} ${failed.output === "" ? "has not passed" : "fails"}`;
     return { state: "stopped", reason: { cause, output: failed.output } };
   }
-  // While some results are still awaited, a row that was not started before stays stopped.
-  if (countedChecks.length < checks.length && earlier !== "started") return { state: "stopped" };
+  const isAwaitingResults = countedChecks.length < checks.length;
+  if (isAwaitingResults && stateBeforeRestart !== "started") return { state: "stopped" };
   const warned = countedChecks.find(({ status }) => status === "warning");
-  if (warned === undefined) return { state };
+  if (warned === undefined) return { state: "started" };
   const warning = `check ${warned.name} warns, and the machine keeps its traffic. Consul's ?passing would leave it out, as --only-passing does`;
-  return { state, warning };
+  return { state: "started", warning };
 }
 
-/**
- * Whether the service should be serving but is stopped, which gives its row the failing tag. That includes a stopped
- * service that awaits its first check, so that restarting the registrar changes no row.
- */
+/** Whether the service should be serving but is stopped, which gives its row the failing tag. */
 export function countsAsFailing(
   { state, reason }: Verdict,
   service: Pick<DiscoveredService, "state" | "isFailing">,
@@ -73,8 +77,11 @@ export function countsAsFailing(
   // Every reason except maintenance mode counts as a failure.
   if (reason !== undefined) return isFailing(reason.cause);
   if (state !== "stopped") return false;
-  const isStartedAtSource = (service.state ?? "started") === "started";
-  return service.isFailing ?? isStartedAtSource;
+  // A source may know of a failure without giving a reason, as for a pod that is not ready.
+  if (service.isFailing !== undefined) return service.isFailing;
+  // If the source has started the service, it is stopped only because it awaits its first check. That counts as
+  // failing, so that restarting the registrar changes no row.
+  return (service.state ?? "started") === "started";
 }
 
 /** Keeps the first output of each cause, so that the agent need not replicate a new text after each probe. */

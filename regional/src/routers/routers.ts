@@ -11,9 +11,9 @@ import { isDeepStrictEqual } from "node:util";
 import { isUpFor, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
-import { BackgroundFile, everySecondsWithoutOverlap, newSeed, readJsonFile, systemNow } from "@patina/system";
-import { z } from "zod";
+import { BackgroundFile, everySecondsWithoutOverlap, newSeed, systemNow } from "@patina/system";
 import { askPeerForRouters, askRoutersForMembers } from "./router-queries.js";
+import { listAtStart, readSavedList } from "./saved-routers.js";
 import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
 
 /** The shortest pause between two rounds of requests. */
@@ -25,12 +25,6 @@ const PAUSE_MIN_SECONDS = 5;
 const PAUSE_PER_MEMBER_MS = 5000;
 const PAUSE_MAX_MS = 3_600_000;
 const AS_SOON_AS_POSSIBLE = -Infinity;
-
-const savedListSchema = z.object({
-  configured: z.array(z.string()),
-  learned: z.array(z.string()),
-  silent: z.array(z.string()),
-});
 
 type Agent = StandaloneCheckOptions["agent"] &
   Pick<Daemon, "apiUrl" | "log"> & { readonly config: { readonly node_dir: string } };
@@ -59,12 +53,29 @@ export class Routers {
     this.#listeners.push(listener);
   }
 
+  /** The configuration says that the fleet has no routers, and this worker knows of none. */
+  get isStandalone(): boolean {
+    return this.#isConfiguredStandalone && this.#list.configured.length + this.#list.learned.length === 0;
+  }
+
+  /**
+   * True if the worker is standalone, its replica is current, and its peers know no router either. Only then may it
+   * report an app as absent by itself.
+   */
+  get isWholeFleet(): boolean {
+    return this.#isWholeFleet;
+  }
+
+  onWholeFleetChanged(listener: () => void): void {
+    this.#wholeFleetListeners.push(listener);
+  }
+
   /** Loads the saved list, and keeps it up to date until the agent stops. */
   start(agent: Agent): void {
     if (!this.#learnsRouters) return;
     const path = join(agent.config.node_dir, "routers.json");
     const saved = readSavedList(path);
-    this.#restoreList(saved, agent);
+    this.#setList(listAtStart(this.#list, saved, agent.apiUrl));
     const file = new BackgroundFile(path, (err) => {
       if (err !== undefined)
         agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
@@ -85,20 +96,6 @@ export class Routers {
   /** Without `global.apis` or `global.standalone`, a region may be a plain replicated database, and joins no fleet. */
   get #learnsRouters(): boolean {
     return this.#isConfiguredStandalone || this.#list.configured.length > 0;
-  }
-
-  #restoreList(saved: RouterList | undefined, agent: Agent): void {
-    if (this.#list.configured.length === 0) {
-      // The worker is configured as standalone, but that may be an old configuration which was installed again. It
-      // therefore keeps every router that it knew. It accepts plain HTTP only if its own API uses that too.
-      const savedApis = saved === undefined ? [] : [...saved.configured, ...saved.learned];
-      this.#setList(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, savedApis));
-    } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
-      // The saved list is used only if `global.apis` is unchanged, because a new value may point to unrelated routers.
-      // `withRouters` validates the URLs that it adds, so the learned URLs are taken out and added again.
-      const withoutLearned = { ...saved, learned: [] };
-      this.#setList(withRouters(withoutLearned, saved.learned));
-    }
   }
 
   #startRounds(agent: Agent): void {
@@ -155,25 +152,6 @@ export class Routers {
     for (const listener of this.#listeners) listener();
   }
 
-  // The rest concerns fleets without routers.
-
-  /** The configuration says that the fleet has no routers, and this worker knows of none. */
-  get isStandalone(): boolean {
-    return this.#isConfiguredStandalone && this.#list.configured.length + this.#list.learned.length === 0;
-  }
-
-  /**
-   * True if the worker is standalone, its replica is current, and its peers know no router either. Only then may it
-   * report an app as absent by itself.
-   */
-  get isWholeFleet(): boolean {
-    return this.#isWholeFleet;
-  }
-
-  onWholeFleetChanged(listener: () => void): void {
-    this.#wholeFleetListeners.push(listener);
-  }
-
   /** Keeps asking the peers whether the fleet really has no routers, and warns once if it has some. */
   #startStandaloneChecks(agent: Agent): void {
     let hasWarned = false;
@@ -199,13 +177,5 @@ export class Routers {
     if (this.#stopped.signal.aborted || isWholeFleet === this.#isWholeFleet) return;
     this.#isWholeFleet = isWholeFleet;
     for (const listener of this.#wholeFleetListeners) listener();
-  }
-}
-
-function readSavedList(path: string): RouterList | undefined {
-  try {
-    return savedListSchema.parse(readJsonFile(path, { code: "config-invalid" }));
-  } catch {
-    return undefined; // Without the file, routers can still be found through the configuration and the peers.
   }
 }

@@ -1,14 +1,8 @@
 /**
  * Decides which rows of the global index a region's publishing agent may correct. Suppose the index says that `shop`
- * runs in this region, but this agent's database has no such app. Either the row is stale, or `shop` is so new that it
- * has not replicated here yet. To tell which, the row's timestamp (`highWater`) is compared with the local data's:
- *
- * - An older row is corrected at once.
- * - A newer row is left alone for `settledMs`, so that the change behind it can arrive. Then a missing app is always
- *   published again, but a superfluous row (a "ghost") is removed only if this agent can reach most members.
- *
- * The rules favour keeping rows. A ghost only costs routers one request, whereas a missing row hides an app. The
- * smaller side of a network partition must not remove apps that only the larger side has.
+ * runs in this region, but this agent's database has no such app. Either the row is a stale "ghost", or `shop` is so
+ * new that it has not replicated here yet. A row whose timestamp (`highWater`) is older than the local data is
+ * therefore corrected at once, and a newer row only after the change behind it has had time to arrive.
  */
 import { amongParts, type Hlc, hlcToMs, type IndexParts, isUpFor, type Now, partOf } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -34,7 +28,7 @@ interface NewerRow {
 
 export interface IndexAuditParts {
   readonly view: RegionView;
-  /** This agent's list of the region's apps, which publishes the corrections. */
+  /** This agent's list of the region's apps: what runs here (`classOf`), and what it publishes (`advertised`). */
   readonly summary: Summary;
   /** Increases each time the region is restored from a backup. */
   readonly generation: number;
@@ -82,32 +76,31 @@ export class IndexAudit {
     this.#justPublished.add(app);
   }
 
-  /** Call it with the parts whose checksums differ. The rows of all other parts are correct. */
-  onDiffering(parts: IndexParts): void {
-    const differs = amongParts(parts);
+  /** Call it with the buckets whose checksums differ. All other rows are correct, so any wait for them ends. */
+  onDiffering(buckets: IndexParts): void {
+    const differs = amongParts(buckets);
     this.#newer = new Map([...this.#newer].filter(([app]) => differs(partOf(app))));
   }
 
   /**
-   * Prepares index rows for `Summary`, which makes the repairs. It knows each app's class (`serving` or `standby`) both
-   * as observed in the region (`classOf`) and as the index should have it (`advertised`). An undefined class means that
-   * the app is absent. The `unreadable` apps have never been read successfully, so they are left alone.
+   * Prepares one round's index rows for `Summary`, which makes the repairs. A row's `class` is `serving`, `standby`, or
+   * undefined for an absent app. The `unreadable` apps have never been read successfully, so they are left alone.
    */
   compare(
     rows: readonly IndexedRow[],
     unreadable: readonly string[],
     now: Now,
-    { parts, isLast } = SINGLE_ROUND,
+    { parts: buckets, isLast } = SINGLE_ROUND,
   ): IndexRow[] {
     const { summary } = this.#parts;
-    const isWanted = amongParts(parts);
+    const isWanted = amongParts(buckets);
     const isInRound = (app: string): boolean => isWanted(partOf(app));
     const skippedApps = new Set([...this.#justPublished, ...unreadable]);
-    // Keep the newer rows of other parts. `#compareRow` adds those of this round.
-    const newer = new Map([...this.#newer].filter(([app]) => !isInRound(app)));
+    // Keep waiting for the newer rows of other buckets. `#compareRow` adds those of this round.
+    const stillNewer = new Map([...this.#newer].filter(([app]) => !isInRound(app)));
     const rowsToCompare = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
-    const compared = rowsToCompare.map((row) => this.#compareRow(row, newer, now));
-    this.#newer = newer;
+    const compared = rowsToCompare.map((row) => this.#compareRow(row, stillNewer, now));
+    this.#newer = stillNewer;
     // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
     const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
     return [...this.#deferGhostsToLastRound(compared, isLast), ...assumedCorrect];
@@ -124,11 +117,7 @@ export class IndexAudit {
     return isLastRound ? [...otherRows, ...ghosts] : otherRows;
   }
 
-  /**
-   * Gives a differing row two timestamps: `highWater` from the index, and `detailHighWater` from this agent's data. The
-   * summary repairs the row unless the index's timestamp is later. A row that is well ahead is recorded in `newer`.
-   */
-  #compareRow(row: IndexedRow, newer: Map<string, NewerRow>, now: Now): IndexRow {
+  #compareRow(row: IndexedRow, stillNewer: Map<string, NewerRow>, now: Now): IndexRow {
     const { view, summary, generation } = this.#parts;
     const { app, class: indexClass } = row;
     const predatesRestore = row.generation < generation;
@@ -140,21 +129,17 @@ export class IndexAudit {
     const localTime = view.highWater(app);
     // A row from before a restore contains nothing that this agent could have missed.
     const indexTime = predatesRestore ? 0n : row.highWater;
-    const withRealTimestamps = { app, class: indexClass, highWater: indexTime, detailHighWater: localTime };
-    if (indexTime < localTime) return withRealTimestamps; // The data is newer, so the row gets repaired.
-
-    // To repair a row that is not older than the data, the data must claim to be one tick later than the row.
-    const forcedRepair = { ...withRealTimestamps, detailHighWater: indexTime + 1n };
+    if (indexTime < localTime) return repairIfOlder(row, indexTime, localTime);
     const isEarlierCorrection = indexTime - localTime <= CORRECTIONS_MAX;
-    if (isEarlierCorrection) return forcedRepair;
+    if (isEarlierCorrection) return repairAnyway(row, indexTime);
 
     // The row is really newer. The wait for its change starts now, unless an earlier audit saw the same row.
     const before = this.#newer.get(app);
     const newerRow = before?.highWater === indexTime ? before : { highWater: indexTime, sinceMs: now.monotonicMs };
-    newer.set(app, newerRow);
+    stillNewer.set(app, newerRow);
     const understatesApp = presenceLevel(localClass) > presenceLevel(indexClass);
     const isWrong = this.#isWrong(newerRow, understatesApp, now);
-    return isWrong ? forcedRepair : withRealTimestamps;
+    return isWrong ? repairAnyway(row, indexTime) : repairIfOlder(row, indexTime, localTime);
   }
 
   /**
@@ -164,6 +149,8 @@ export class IndexAudit {
   #isWrong({ highWater, sinceMs }: NewerRow, understatesApp: boolean, now: Now): boolean {
     const { view, config } = this.#parts;
     const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
+    // The smaller side of a network partition may add apps, but must not remove those that only the larger side has.
+    // A ghost only costs routers one request, whereas a missing row hides an app.
     if (!this.#hasCompleteData()) return understatesApp && hasWaited;
     // There is no need to wait if this agent already has changes that are more than `settledMs` later than the row.
     return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
@@ -176,6 +163,16 @@ export class IndexAudit {
     const accountedFor = view.members().filter(({ state }) => isUpFor("completeness", state));
     return seesMost(view.voters(), new Set([view.nodeId, ...accountedFor.map(({ nodeId }) => nodeId)]));
   }
+}
+
+/** Reports a differing row with both timestamps. `Summary` repairs it unless the index's timestamp is later. */
+function repairIfOlder(row: IndexedRow, indexTime: Hlc, localTime: Hlc): IndexRow {
+  return { app: row.app, class: row.class, highWater: indexTime, detailHighWater: localTime };
+}
+
+/** Forces the repair, by claiming that the local data is one tick later than the row. */
+function repairAnyway(row: IndexedRow, indexTime: Hlc): IndexRow {
+  return repairIfOlder(row, indexTime, indexTime + 1n);
 }
 
 /** Ranks how much of an app is running: absent < standby < serving. */

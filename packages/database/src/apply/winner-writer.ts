@@ -2,12 +2,8 @@
  * Stores a replicated row that has won against the local state, for `RowMerger`. There are three cases: the local
  * schema lacks the row's table, the row is a deletion and leaves a tombstone, or it is inserted or updated.
  *
- * The digest (the sum of all row hashes) and the local clock are in memory, and are not updated here. The caller
- * updates them from the returned `MergedRow` once all rows of the change are written, because the change can still be
- * rolled back until then.
- *
- * A row's `stamp` describes its last write: the time (`hlc`), the writer (`origin`), the writer's transaction number
- * (`version`), and how often the row has changed owners (`epoch`). Its `clock` is the stored form of that stamp.
+ * The transaction can still be rolled back, so the digest (the sum of all row hashes) and the local clock, which are in
+ * memory, are not updated here. The caller does that later, from the returned `MergedRow`.
  */
 import type { ChangedRow, Hlc } from "@patina/base";
 import { keepIfOwn } from "../rows/kept-rows.js";
@@ -47,6 +43,7 @@ export class WinnerWriter {
    */
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: origin, state } = incoming;
+    // A row is stored with a "clock": its number of owner changes, and the time, transaction and origin of its write.
     const { epoch, hlc, version } = stamp;
     // Update the ownership records. A higher epoch ends any dispute between two hosts that both claimed the row.
     this.#parts.owners.noteMerged(this.#parts.db, row, localClock(local)?.epoch);
@@ -62,23 +59,25 @@ export class WinnerWriter {
 
   /** Stores the row or its tombstone. Returns the change as readers see it, or undefined if the table is unknown. */
   #writeState(incoming: IncomingRow, local: LocalRow, clock: HashedClock): ChangedRow | undefined {
-    const { row, key, rows: localTable, decoded, state } = incoming;
+    // `row.key` and `encodedValues` are bytes. `keyValues` and `newValues` are the same data as SQL values.
+    const { row, key: keyValues, rows: localTable, decoded: newValues, state: encodedValues } = incoming;
     const { stored, tombstone } = local;
     if (localTable === undefined) {
-      this.#writeUnknown(row, state, clock, tombstone);
+      this.#keepRowOfUnknownTable(row, encodedValues, clock, tombstone);
       return undefined;
     }
-    if (decoded === undefined) return this.#deleteRow(localTable, incoming, local, clock);
+    const isDeletion = newValues === undefined;
+    if (isDeletion) return this.#deleteRow(localTable, incoming, local, clock);
 
-    const appBefore = localTable.appOf(key, stored?.values);
+    const appBefore = localTable.appOf(keyValues, stored?.values);
     if (this.#overwritesOwnRow(localTable, stored?.clock, clock)) this.#saveCopyIfOwn(localTable, incoming, local);
-    const values = localTable.putState(key, row.key, decoded, clock, stored);
+    const writtenValues = localTable.putState(keyValues, row.key, newValues, clock, stored);
     if (tombstone !== undefined) localTable.dropTombstone(row.key);
-    const app = localTable.appOf(key, values);
+    const app = localTable.appOf(keyValues, writtenValues);
     // An app's (service's) latest timestamp must never decrease. If the row has moved from the app `blog` to `shop`,
-    // it no longer counts for `blog`, so this records the timestamp for `blog` separately.
+    // it no longer counts for `blog`, so this records the timestamp for `blog` separately. Otherwise it does nothing.
     localTable.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);
-    return { table: localTable.table.name, key, kind: "upsert", appBefore, app };
+    return { table: localTable.table.name, key: keyValues, kind: "upsert", appBefore, app };
   }
 
   #deleteRow(localTable: TableRows, incoming: IncomingRow, local: LocalRow, clock: HashedClock): ChangedRow {
@@ -87,7 +86,7 @@ export class WinnerWriter {
     this.#saveCopyIfOwn(localTable, incoming, local);
     localTable.noteAppLeft(appBefore ?? local.tombstone?.app, row.app, clock.hlc);
     if (local.stored !== undefined) localTable.delete(key);
-    localTable.clearUnknown(row.key);
+    localTable.clearUnknown(row.key); // Also delete any values that were kept aside for lack of a matching column.
     localTable.putTombstone(row.key, clock, row.app);
     return { table: localTable.table.name, key, kind: "delete", appBefore, app: undefined };
   }
@@ -104,7 +103,7 @@ export class WinnerWriter {
   /**
    * Keeps the row until a later schema adds its table. `state` has no dropped columns, so it matches the row's hash.
    */
-  #writeUnknown(
+  #keepRowOfUnknownTable(
     { table, key, app }: RowChange,
     state: Uint8Array | undefined,
     clock: HashedClock,

@@ -29,6 +29,11 @@ interface RebuiltVersion {
   readonly lookups: number;
 }
 
+/** Each requested range costs one lookup of its own, so that many empty ranges also use up the budget. */
+function chargeForRange(lastVersion: number): RebuiltVersion {
+  return { version: lastVersion, change: undefined, lookups: 1 };
+}
+
 /** Returns a version's original change, if it is still cached. */
 type ReadCached = (version: number) => Change | undefined;
 
@@ -42,7 +47,7 @@ export class Extractor {
   readonly #origins: Origins;
   readonly #log: LogReader;
   readonly #quarantine: Quarantine;
-  readonly #fence: GenerationFence;
+  readonly #restoreFence: GenerationFence;
   readonly #supersededRows: SupersededRows;
 
   constructor(
@@ -52,7 +57,7 @@ export class Extractor {
     fence: GenerationFence,
     supersededRows: SupersededRows,
   ) {
-    this.#fence = fence;
+    this.#restoreFence = fence;
     this.#supersededRows = supersededRows;
     this.#origins = origins;
     this.#log = log;
@@ -110,8 +115,7 @@ export class Extractor {
         next = to + 1;
       }
       yield* this.#fromLog(origin, originIndex, [next, last], readCached);
-      // This entry only charges one lookup for the range, so that many empty ranges also use up the budget.
-      yield { version: last, change: undefined, lookups: 1 };
+      yield chargeForRange(last);
     }
   }
 
@@ -132,9 +136,9 @@ export class Extractor {
     const change = readCached(version);
     // If the original has as many rows as are still current, none of its rows has been overwritten.
     if (change !== undefined && bodyRowCount(change.body) === rows.length) return change;
-    // A change is dated by its latest row. After a restore, peers reject changes dated before it, but a new write can
-    // give its rows such old timestamps explicitly. The fence then returns the earliest timestamp that peers accept.
-    const hlc = this.#fence.stampOf(originIndex, rows);
+    // The change gets the timestamp of its latest row. If a writer has backdated the rows to before the last restore,
+    // peers would reject that timestamp, so the fence raises it just enough.
+    const hlc = this.#restoreFence.stampOf(originIndex, rows);
     return { origin, version, hlc, body: encodeBody(rows, hlc) };
   }
 
@@ -142,6 +146,7 @@ export class Extractor {
   #fromQuarantine(origin: OriginId, originIndex: number, version: number): RebuiltVersion {
     const change = this.#quarantine.read(origin, originIndex, version);
     const lookups = 1 + (change?.body.length ?? 0) / ROW_BYTES_USUAL;
-    return { version, change: change && this.#supersededRows.removeFrom(change), lookups };
+    const withoutOverwrittenRows = change && this.#supersededRows.removeFrom(change);
+    return { version, change: withoutOverwrittenRows, lookups };
   }
 }

@@ -25,6 +25,7 @@ const CHANGES_READ = { max: 100_000, perStep: 2000 };
 /** The timeout for all attempts at one region, so that a frozen region does not hold up the other regions' entries. */
 const REGION_TIMEOUT_MS = 4000;
 
+/** `ask` runs a function with access to this worker's journal. */
 export async function regionTimeline(daemon: Daemon, ask: AskJournal, range: TimelineRange): Promise<Timeline> {
   const { name: cluster } = daemon.database.cluster;
   // If the journal fails, still return the operations and outages, which matter most at such a time.
@@ -64,6 +65,7 @@ function operationsAndOutages(
   { sinceMs, limit }: TimelineRange,
 ): Partial<Timeline> {
   const { name: cluster } = database.cluster;
+  // One extra entry shows whether the limit has cut the list short.
   const operations = events
     .list({ sinceMs, action: undefined, limit: limit + 1 })
     .map(({ at, action, subject, detail, outcome, by, user, reason }): TimelineEntry => {
@@ -90,26 +92,35 @@ export async function changedApps(
   const bursts = new AppBursts();
   const { first, last } = journal.sequence;
   const lowestSeq = Math.max(first, last - max + 1);
-  let oldestMs: number | undefined;
+  let oldestInLastStepMs: number | undefined;
   // Do not stop at the first old change. Changes carry the time of their write, so a delayed one lies between newer
   // ones.
   for (let end = last; end >= lowestSeq; end -= perStep) {
     const changes = journal.changesOfAll(sinceMs, Math.max(lowestSeq, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
-    oldestMs = changes.at(-1)?.at;
-    await slices.next();
+    oldestInLastStepMs = changes.at(-1)?.at;
+    await slices.next(); // Let other work run on the event loop.
   }
-  // This is set only if the limit ended the scan while its last step was still finding changes in the time range.
-  const unreadMs = lowestSeq > first ? oldestMs : undefined;
+  // Unread changes matter only if the last step was still finding changes in the requested time range.
+  const hasUnreadChanges = lowestSeq > first;
+  const cutOffMs = hasUnreadChanges ? oldestInLastStepMs : undefined;
+  const reasons = whyIncomplete(journal, { sinceMs, nowMs }, cutOffMs, max);
+  const entries = bursts.entries(cluster, limit, cutOffMs);
+  const entriesBeyondLimit = Math.max(0, bursts.size - limit);
+  return { entries, more: { app: entriesBeyondLimit }, gaps: reasons.map((reason) => ({ cluster, reason })) };
+}
+
+function whyIncomplete(
+  journal: HistoryJournal,
+  { sinceMs, nowMs }: Pick<TimelineRange, "sinceMs" | "nowMs">,
+  cutOffMs: number | undefined,
+  max: number,
+): string[] {
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;
   const gap = journal.gaps().findLast(({ to }) => to >= sinceMs);
   const reasons: string[] = [];
-  if (unreadMs !== undefined) reasons.push(`only its latest ${max} changes were read, back to ${ago(unreadMs)}`);
+  if (cutOffMs !== undefined) reasons.push(`only its latest ${max} changes were read, back to ${ago(cutOffMs)}`);
   if (journal.completeSinceMs > sinceMs) reasons.push(`its history began ${ago(journal.completeSinceMs)}`);
   if (gap !== undefined) reasons.push(`its history has a gap of ${duration(gap.to - gap.from)}, until ${ago(gap.to)}`);
-  return {
-    entries: bursts.entries(cluster, limit, unreadMs),
-    more: { app: Math.max(0, bursts.size - limit) },
-    gaps: reasons.map((reason) => ({ cluster, reason })),
-  };
+  return reasons;
 }

@@ -14,6 +14,7 @@ import { lazy } from "../on-demand.js";
 import { watchConditions } from "./conditions-metrics.js";
 import { countAfterScrapes, watchDownApps } from "./down-apps-metrics.js";
 import { addFleetRoutes } from "./fleet-routes.js";
+import type { FleetSource } from "./fleet-source.js";
 import { type Overview, overviewOf } from "./overview.js";
 import { routerSource } from "./router-source.js";
 
@@ -22,37 +23,53 @@ export type { FleetOverview, RegionOverview, WorkerState } from "../overview-doc
 export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
-    const { daemon, routes, regions, agents, view } = context;
-    const ownOverview = overviewOf(daemon);
-    const source = routerSource(context, ownOverview);
-    const data = lazy(
-      async () => new (await import("./overview-data.js")).OverviewData({ ...source, own: ownOverview, view }),
-    );
-    const factsOf = (region: string) => {
-      const failure = agents.isLost(region) ? "this router counts it as lost" : null;
-      return factsOfRegion({ region, ...source.knownStateOf(region), failure, report: null });
-    };
-    watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
-    watchDownApps(daemon, countAfterScrapes(source));
-    addFleetRoutes(routes, { data, isPageOn: config.ui.enabled });
-    serve(routes, API.getFleetOverview, async () => await (await data()).fleet());
+    const { daemon, routes, view } = context;
+    // The overview has two inputs: this agent's reports on its own cluster, and what it learns from the regions.
+    const ownClusterReports = overviewOf(daemon);
+    const regionSource = routerSource(context, ownClusterReports);
+    const loadFleetData = lazy(async () => {
+      const { OverviewData } = await import("./overview-data.js");
+      return new OverviewData({ ...regionSource, own: ownClusterReports, view });
+    });
+    addRouterMetrics(context, regionSource);
+    addFleetRoutes(routes, { data: loadFleetData, isPageOn: config.ui.enabled });
+    serve(routes, API.getFleetOverview, async () => await (await loadFleetData()).fleet());
   },
 };
+
+/** Registers two gauges: the health warnings ("conditions") that this router sees, and the number of down apps. */
+function addRouterMetrics({ daemon, regions, agents }: GlobalContext, regionSource: FleetSource): void {
+  // The warnings use only what the router already knows, without fetching a report from the region.
+  const factsOf = (region: string) => {
+    const failure = agents.isLost(region) ? "this router counts it as lost" : null;
+    return factsOfRegion({ region, ...regionSource.knownStateOf(region), failure, report: null });
+  };
+  watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
+  // A scrape must not wait for the regions, so it gets the previous count and triggers the next one.
+  watchDownApps(daemon, countAfterScrapes(regionSource));
+}
 
 export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
     const { daemon, routes, knownUnhealthyApps, standalone, routers = () => [] } = context;
     const { name: region } = daemon.database.cluster;
-    const ownOverview = overviewOf(daemon, routers);
-    const { reporter, restorePoints } = ownOverview;
+    const ownClusterReports = overviewOf(daemon, routers);
+    // A worker's gauge of health warnings includes the region's unhealthy apps, if this worker has counted them.
     watchConditions(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
-    serve(routes, API.getClusterReport, async (c) =>
-      (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
-    );
-    serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
-    serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
-    if (standalone !== undefined) serveStandaloneFleet(context, standalone, ownOverview, config.ui.enabled);
+    serve(routes, API.getClusterReport, async (c) => {
+      const reporter = await ownClusterReports.reporter();
+      return reporter.report(c.req.query("workers") === "true", c.req.query("named"));
+    });
+    serve(routes, API.listRestorePoints, async () => {
+      const backups = await ownClusterReports.restorePoints();
+      return await backups.list(region);
+    });
+    serve(routes, API.previewRestore, async (c) => {
+      const backups = await ownClusterReports.restorePoints();
+      return await backups.preview(region, c.req.param("id"));
+    });
+    if (standalone !== undefined) serveStandaloneFleet(context, standalone, ownClusterReports, config.ui.enabled);
   },
 };
 
@@ -63,7 +80,7 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
 function serveStandaloneFleet(
   context: RegionalContext,
   standalone: StandaloneRegion,
-  ownOverview: Overview,
+  ownClusterReports: Overview,
   isPageOn: boolean,
 ): void {
   const { daemon, routes, view, knownUnhealthyApps } = context;
@@ -76,7 +93,7 @@ function serveStandaloneFleet(
     const { standaloneSource } = await import("./standalone-source.js");
     const source = standaloneSource(daemon, standalone);
     const { OverviewData } = await import("./overview-data.js");
-    return { appMap: source.map, data: new OverviewData({ ...source, own: ownOverview, view }) };
+    return { appMap: source.map, data: new OverviewData({ ...source, own: ownClusterReports, view }) };
   });
   addFleetRoutes(routes, {
     isPageOn,

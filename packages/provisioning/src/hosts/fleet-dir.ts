@@ -14,8 +14,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { type KeyRing, openObjectStore } from "@patina/checkpoint";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
+import type { KeyRing } from "@patina/checkpoint";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
 import { memberNameOf } from "@patina/security";
 import { readJsonFile, removeDurably, writePublic, writeSecret } from "@patina/system";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
@@ -28,6 +28,7 @@ import { withSharedHostFlag } from "./fleet-growth.js";
 import { type FleetPlan, planSchema, apiOf, type FleetHost } from "./fleet-plan.js";
 import { variablesSchema } from "./host-settings.js";
 import { type PlanSettings, withRegionsAndSettings, emptyPlan, withRegionRetired } from "./plan-changes.js";
+import { repairAndReadStoreKey } from "./store-key-check.js";
 import { StoreKeys } from "./store-keys.js";
 
 export class FleetDir {
@@ -104,49 +105,15 @@ export class FleetDir {
    */
   adoptKey(store: string): void {
     this.keys.adopt(store);
-    this.#recordKeyInPlan();
-  }
-
-  /** Saving the unchanged plan is enough, because `write` sets `sealed_store` if there is a key. */
-  #recordKeyInPlan(): void {
-    this.write(this.read());
+    this.write(this.read()); // This updates `sealed_store`.
   }
 
   /**
-   * Repairs what an interrupted or older command has left undone, which may write to the directory, and then returns
-   * the key that protects the store's checkpoints (backups). Returns undefined if the store has no key. Throws
-   * `sealing-mismatch` if the key is lost or never reached the hosts, which would then write unprotected checkpoints.
+   * Returns the key that protects the store's checkpoints (backups), if there is one. It first completes the setup of a
+   * key that an earlier command left unfinished. Throws `sealing-mismatch` if the key is lost or the hosts lack it.
    */
   storeKey(): KeyRing | undefined {
-    const plan = this.read();
-    const { checkpoints: configuredUrl } = plan;
-    if (configuredUrl === undefined) return undefined;
-    const { url: store } = openObjectStore(configuredUrl);
-    const currentKey = this.keys.present();
-    const preparedKey = this.keys.prepared(store);
-    if (preparedKey !== undefined && !isAdopted(preparedKey, currentKey)) {
-      this.#finishInterruptedAdoption(plan, configuredUrl, store);
-      return preparedKey;
-    }
-    const planRecordsKey = isSameStore(plan.sealed_store, configuredUrl);
-    const hasKey = currentKey !== undefined;
-    if (planRecordsKey && !hasKey) throw this.#lostKeyError(store);
-    if (hasKey && !planRecordsKey) this.#recordKeyInPlan(); // Version 0.4.0 does not record the key.
-    return currentKey;
-  }
-
-  /** Adopts the key that an interrupted `fleet init` has prepared. Throws if any host may have used the store. */
-  #finishInterruptedAdoption(plan: FleetPlan, configuredUrl: string, normalisedUrl: string): void {
-    const { machines: hosts, retired_machines: retiredHosts = [] } = plan;
-    const hasHadHosts = hosts.length + retiredHosts.length > 0;
-    if (hasHadHosts) throw unadoptedKey(this, configuredUrl, this.keys.pathFor(normalisedUrl));
-    this.adoptKey(normalisedUrl);
-  }
-
-  #lostKeyError(store: string): AppError {
-    return new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
-      hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
-    });
+    return repairAndReadStoreKey(this);
   }
 
   /**
@@ -238,31 +205,12 @@ export class FleetDir {
    */
   async #ensureAuthority(cluster: string, isListed: boolean): Promise<void> {
     const dir = this.authorityDir(cluster);
-    if (!isAuthorityDir(dir)) await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
-    else if (isListed || existsSync(join(this.operator, `${cluster}.crt`))) return;
+    if (isAuthorityDir(dir)) {
+      const isSetUp = isListed || existsSync(join(this.operator, `${cluster}.crt`));
+      if (isSetUp) return;
+    } else {
+      await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
+    }
     await this.renewOperator(cluster);
   }
-}
-
-/**
- * Whether the prepared key has become the current one, which may have been rotated since. Only `names` is compared. It
- * is not a list, but the one secret string in a key ring that no rotation changes.
- */
-function isAdopted(preparedKey: KeyRing, currentKey: KeyRing | undefined): boolean {
-  return preparedKey.names === currentKey?.names;
-}
-
-/**
- * The error for a key that was prepared but never made current. The directory does not show whether hosts have written
- * unprotected checkpoints since, so the operator has to decide how to continue.
- */
-function unadoptedKey({ dir }: FleetDir, url: string, path: string): AppError {
-  const moveTo = (store: string): string => `patina fleet move-store --dir ${dir} ${store}`;
-  return new AppError(
-    "sealing-mismatch",
-    `an interrupted command made the key ${path} for ${url}, but no host has received it`,
-    {
-      hint: `If that was a move, finish it: \`${moveTo(`'${url}'`)}\`. If it was \`fleet init\`, the hosts write plain checkpoints: encrypt them with \`${moveTo("NEW-URL")} --encrypt\`, or delete that key file to leave them plain.`,
-    },
-  );
 }

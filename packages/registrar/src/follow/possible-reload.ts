@@ -1,18 +1,9 @@
 /**
- * Decides when `consul reload` can no longer explain why some services or checks ("items") are missing from a Consul
- * agent's lists. `SteadyView` creates one `PossibleReload` for the items that go missing together, called a wave, and
- * shows it each later poll. After three polls in a row without a sign of a reload, the loss is accepted.
+ * Decides how long to wait for services or checks ("items") that have vanished from a Consul agent's lists. The cause
+ * may be `consul reload`, which first removes all items and then restores them. For example, polls that list 300, 120,
+ * 0, 90 and 300 items show a reload, whereas 300, 299, 299, 299 and 299 show a real loss.
  *
- * A reload has two phases, each with its own sign:
- *
- * 1. Removing: a poll loses many items, and gains none. The lost items join the wave.
- * 2. Restoring: an item of the wave returns in a poll that has lost nothing.
- *
- * For example, polls that list 300, 120, 0, 90 and 300 items show a reload, whereas 300, 299, 299, 299 and 299 show a
- * real loss.
- *
- * Services in crash loops also come and go, but cannot imitate the restoring phase for long. If many are crashing,
- * every poll loses something. If few are, each counts just once, because an item leaves the wave when it returns.
+ * The caller creates one `PossibleReload` for the items that go missing together, and shows it each later poll.
  */
 
 /** A loss is accepted after this many consecutive polls without a sign of a reload. */
@@ -45,47 +36,56 @@ export interface PollDifference {
 
 export class PossibleReload {
   /** The items whose return is awaited. */
-  #wave: Items;
+  #awaitedItems: Items;
   /** The phase that the reload would be in, if it is one. */
   #phase: "removing" | "restoring" = "removing";
   #calmPolls = 0;
   #furtherReloads = 0;
 
   constructor(missing: Items) {
-    this.#wave = missing;
+    this.#awaitedItems = missing;
   }
 
   get isOver(): boolean {
     return this.#calmPolls >= CALM_POLLS;
   }
 
-  /** Whether the reload may still be running, and some item of its wave has not returned. */
+  /** Whether the reload may still be running, and some awaited item has not returned. */
   waitsFor(isMissing: (item: string) => boolean): boolean {
-    return !this.isOver && [...this.#wave].some(isMissing);
+    return !this.isOver && [...this.#awaitedItems].some(isMissing);
   }
 
   observe({ missing, lostCount, hasGained, isCertainReload }: PollDifference, present: Items): void {
-    const stillMissing = new Set([...this.#wave].filter((item) => !present.has(item)));
-    const showsRestoring = stillMissing.size < this.#wave.size && lostCount === 0;
-    const isMassLoss = lostCount >= LOST_AT_ONCE;
-    const showsRemoving = isMassLoss && !hasGained;
+    const stillMissing = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
+    const hasAnyReturned = stillMissing.size < this.#awaitedItems.size;
+    // Crash loops cannot imitate this sign for long. If many services are crashing, every poll loses something. If few
+    // are, each counts just once, because an item that has returned is no longer awaited.
+    const showsRestoring = hasAnyReturned && lostCount === 0;
+    const showsRemoving = lostCount >= LOST_AT_ONCE && !hasGained;
+    const showsReload = showsRemoving || showsRestoring || isCertainReload;
 
-    // A mass loss after the removal phase may be the start of another reload.
-    const mayBeAnotherReload = isMassLoss && this.#phase === "restoring";
-    if (mayBeAnotherReload) this.#furtherReloads++;
-    const restartsRemovalPhase = mayBeAnotherReload && this.#furtherReloads <= FURTHER_RELOADS_MAX;
-
-    const canExplainNewLosses = this.#phase === "removing" || restartsRemovalPhase || isCertainReload;
-    if (canExplainNewLosses) {
-      this.#wave = missing;
-      this.#countPoll(showsRemoving || showsRestoring || isCertainReload);
-      // The removal phase ends as soon as any item appears, unless it has only begun with this poll.
-      this.#phase = hasGained && !restartsRemovalPhase ? "restoring" : "removing";
+    if (this.#tryCountFurtherReload(lostCount)) {
+      // Another reload has begun, so start over.
+      this.#phase = "removing";
+      this.#awaitedItems = missing;
+      this.#countPoll(showsReload);
+    } else if (this.#phase === "removing" || isCertainReload) {
+      // The reload also explains this poll's losses. It has finished removing as soon as any item appears.
+      this.#phase = hasGained ? "restoring" : "removing";
+      this.#awaitedItems = missing;
+      this.#countPoll(showsReload);
     } else {
-      // New losses get their own `PossibleReload`. Only a returning item extends this wait.
-      this.#wave = stillMissing;
+      // The reload is restoring, so only a returning item extends the wait. New losses get their own `PossibleReload`.
+      this.#awaitedItems = stillMissing;
       this.#countPoll(showsRestoring);
     }
+  }
+
+  /** Returns true if this is a mass loss in the restoring phase, and may still count as the start of another reload. */
+  #tryCountFurtherReload(lostCount: number): boolean {
+    if (this.#phase === "removing" || lostCount < LOST_AT_ONCE) return false;
+    this.#furtherReloads++;
+    return this.#furtherReloads <= FURTHER_RELOADS_MAX;
   }
 
   #countPoll(hasSignOfReload: boolean): void {

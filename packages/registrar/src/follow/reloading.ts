@@ -1,18 +1,11 @@
 /**
- * Hides the effects of `consul reload` from a registrar that mirrors a Consul agent. A reload removes all services and
- * checks, and adds them back one by one, ending with the checks that clients registered. With hundreds of services this
- * takes seconds, and nothing in Consul's responses announces it. Meanwhile a failing service can look healthy, because
- * its check is missing.
- *
- * A missing service or check therefore keeps its last state until several polls have shown no sign of a reload. Each
- * loss is judged separately, and does not delay changes to the services that are present. In this file, an "item" is a
- * service or a check.
- *
- * A service that first appears while other items are missing is held back, because its checks may not be loaded yet.
+ * Hides the effects of `consul reload` from a registrar that polls a Consul agent. A reload removes all services and
+ * checks ("items") unannounced, and takes seconds to add them back, with clients' checks last. Meanwhile a failing
+ * service can look healthy, because its check is missing. A missing item therefore keeps its last state during a wait
+ * of several polls. Changes to the other items are not delayed.
  *
  * For each poll, the caller calls `observe`, asks Consul about each service in `lost`, passes the answer to `forget` or
- * `keep`, and then reads `snapshot`. For example, if the check of `web` vanishes and returns two polls later, every
- * snapshot still has that check.
+ * `keep`, and then reads `snapshot`.
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
 import { LOST_AT_ONCE, type Items, type PollDifference, PossibleReload } from "./possible-reload.js";
@@ -75,17 +68,21 @@ export class SteadyView {
     };
     this.#advanceWaits(difference, present);
 
-    // This poll's losses and new services start a wait of their own. If nothing is missing, `#endWaits` releases the
-    // new services at once.
+    // The items that went missing in this poll share a new wait.
     const wait = new PossibleReload(missing);
     for (const item of newlyMissing) this.#waitByMissingItem.set(item, wait);
-    for (const service of services) {
-      if (this.#services.get(service.ID) === undefined) this.#withheldServices.set(service.ID, wait);
-      this.#services.set(service.ID, service);
-    }
+    for (const service of services) this.#recordService(service, wait);
     for (const check of checks) this.#checks.set(check.CheckID, check);
     this.#present = present;
-    this.#endWaits();
+    this.#dropLostChecks();
+    this.#releaseNewServices();
+  }
+
+  /** A new service is held back during this poll's wait. If nothing is missing, the same poll releases it. */
+  #recordService(service: ListedService, wait: PossibleReload): void {
+    const isNew = this.#services.get(service.ID) === undefined;
+    if (isNew) this.#withheldServices.set(service.ID, wait);
+    this.#services.set(service.ID, service);
   }
 
   /** Stops waiting for the items that have returned, and shows this poll to the remaining waits. */
@@ -113,7 +110,8 @@ export class SteadyView {
       this.#withheldServices.delete(id);
       this.#waitByMissingItem.delete(serviceItem(id));
     }
-    this.#endWaits();
+    this.#dropLostChecks();
+    this.#releaseNewServices();
   }
 
   /**
@@ -133,8 +131,7 @@ export class SteadyView {
     return { services, checks: [...this.#checks.values()] };
   }
 
-  /** Drops the missing checks whose wait is over, and releases the new services that need no longer be held back. */
-  #endWaits(): void {
+  #dropLostChecks(): void {
     for (const { CheckID, ServiceID } of this.#checks.values()) {
       const isWaitOver = this.#waitByMissingItem.get(checkItem(CheckID))?.isOver === true;
       if (!isWaitOver) continue;
@@ -144,7 +141,14 @@ export class SteadyView {
       this.#checks.delete(CheckID);
       this.#waitByMissingItem.delete(checkItem(CheckID));
     }
-    for (const [id, wait] of this.#withheldServices)
-      if (!wait.waitsFor((item) => this.#waitByMissingItem.has(item))) this.#withheldServices.delete(id);
+  }
+
+  /** Releases a new service once its wait is over, or none of the awaited items is missing any more. */
+  #releaseNewServices(): void {
+    const isMissing = (item: string): boolean => this.#waitByMissingItem.has(item);
+    for (const [id, wait] of this.#withheldServices) {
+      const mayStillBeReloading = wait.waitsFor(isMissing);
+      if (!mayStillBeReloading) this.#withheldServices.delete(id);
+    }
   }
 }

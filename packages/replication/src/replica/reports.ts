@@ -42,19 +42,20 @@ export class Reports {
 
   sum(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     const { database } = this.#parts;
+    // The hash of all rows is unavailable while it may rightly differ from a peer's, as with a change in quarantine.
     const digest = database.comparableDigest() ?? NOT_COMPARABLE;
     return frameTo(to, {
       kind: "sum",
       holdingsHash: database.held.hash(),
       digest,
       isReply,
-      isDurable: this.#isDurable,
+      isDurable: this.#areCurrentVersionsDurable,
     });
   }
 
   /** Reports the versions that are held now, whether or not they are on disk yet. */
   current(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
-    return this.#report(to, { isReply, isDurable: this.#isDurable });
+    return this.#report(to, { isReply, isDurable: this.#areCurrentVersionsDurable });
   }
 
   /**
@@ -63,43 +64,45 @@ export class Reports {
    * them.
    */
   durable(to: NodeId): ReplicaEffect[] {
-    const { durable } = this.#parts.tombstoneGc;
-    if (durable === undefined || this.#reportedRevisions.get(to) === durable.revision) return [];
-    this.#reportedRevisions.set(to, durable.revision);
+    const lastDiskSync = this.#parts.tombstoneGc.durable;
+    if (lastDiskSync === undefined || this.#reportedRevisions.get(to) === lastDiskSync.revision) return [];
+    this.#reportedRevisions.set(to, lastDiskSync.revision);
     // The report is flagged as a reply, so that the peer does not send a report in return.
-    return [this.#report(to, { isReply: true, isDurable: true }, durable)];
+    return [this.#report(to, { isReply: true, isDurable: true }, lastDiskSync)];
   }
 
   /** Repeats a `recent` report in full, for a peer that differs in the origins which that report left out. */
-  repeatInFull(to: NodeId, { isReply, isDurable }: Report): ReplicaEffect[] {
-    const { durable } = this.#parts.tombstoneGc;
-    const current = this.#fullReport(to, { isReply, isDurable: this.#isDurable });
-    // If the short report was durable but the current versions are not, also send the versions of the last disk sync.
-    if (!isDurable || this.#isDurable || durable === undefined) return [current];
-    return [current, this.#fullReport(to, { isReply: true, isDurable: true }, durable)];
+  repeatInFull(to: NodeId, { isReply, isDurable: wasShortReportDurable }: Report): ReplicaEffect[] {
+    const lastDiskSync = this.#parts.tombstoneGc.durable;
+    const current = this.#fullReport(to, { isReply, isDurable: this.#areCurrentVersionsDurable });
+    const stillOwesDurableReport = wasShortReportDurable && !this.#areCurrentVersionsDurable;
+    if (stillOwesDurableReport && lastDiskSync !== undefined)
+      return [current, this.#fullReport(to, { isReply: true, isDurable: true }, lastDiskSync)];
+    return [current];
   }
 
   /**
    * Whether all held versions are on disk and no dependency is missing. Peers purge tombstones only on such a report.
    */
-  get #isDurable(): boolean {
+  get #areCurrentVersionsDurable(): boolean {
     return this.#parts.database.isDurable && this.#parts.database.isComplete;
   }
 
   /**
-   * Builds a short report if possible, and otherwise a full one. It describes `earlier` if that is given, and otherwise
-   * the current versions.
+   * Builds a short report if possible, and otherwise a full one. It describes `lastDiskSync` if that is given, and
+   * otherwise the current versions.
    */
-  #report(to: NodeId, flags: Report, earlier?: DurableHoldings): ReplicaEffect {
-    const recent = this.#recentOrigins.describe(earlier);
+  #report(to: NodeId, flags: Report, lastDiskSync?: DurableHoldings): ReplicaEffect {
+    const recent = this.#recentOrigins.describe(lastDiskSync);
     return recent === undefined
-      ? this.#fullReport(to, flags, earlier)
+      ? this.#fullReport(to, flags, lastDiskSync)
       : frameTo(to, { kind: "recent", ...recent, ...flags });
   }
 
-  #fullReport(to: NodeId, flags: Report, earlier?: DurableHoldings): ReplicaEffect {
+  #fullReport(to: NodeId, flags: Report, lastDiskSync?: DurableHoldings): ReplicaEffect {
     const { database, config } = this.#parts;
-    const holdings = holdingsWithin(earlier?.holdings ?? database.holdings(), config.gossip.spansMax);
+    // A peer accepts only `spansMax` gaps in an origin's versions, so any versions beyond them are left out.
+    const holdings = holdingsWithin(lastDiskSync?.holdings ?? database.holdings(), config.gossip.spansMax);
     return frameTo(to, { kind: "holdings", holdings, ...flags });
   }
 }

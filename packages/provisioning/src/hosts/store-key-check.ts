@@ -1,0 +1,77 @@
+/**
+ * Checks the key that protects a fleet's checkpoints (backups), so that hosts never write unprotected ones by accident.
+ * Setting up that key in the operator's fleet directory takes three steps, and may have stopped after any of them:
+ *
+ * 1. The key is "prepared" in a file of its own.
+ * 2. It is "adopted" as the current key.
+ * 3. The plan (`fleet.json`) records in `sealed_store` which object store has a key.
+ */
+import { join } from "node:path";
+import { AppError } from "@patina/base";
+import { type KeyRing, openObjectStore } from "@patina/checkpoint";
+import { isSameStore } from "@patina/operator";
+import type { FleetPlan } from "./fleet-plan.js";
+import type { StoreKeys } from "./store-keys.js";
+
+interface FleetFiles {
+  readonly dir: string;
+  readonly keys: StoreKeys;
+  read(): FleetPlan;
+  /** Saves the plan, which includes step 3. */
+  write(plan: FleetPlan): void;
+  /** Performs steps 2 and 3. */
+  adoptKey(store: string): void;
+}
+
+/** Performs any missing steps, and returns the store's key if it has one. Throws `sealing-mismatch`. */
+export function repairAndReadStoreKey(fleet: FleetFiles): KeyRing | undefined {
+  const plan = fleet.read();
+  const { checkpoints: configuredUrl, machines: hosts, retired_machines: retiredHosts = [] } = plan;
+  if (configuredUrl === undefined) return undefined;
+  const { url: normalisedUrl } = openObjectStore(configuredUrl);
+  const currentKey = fleet.keys.present();
+  const preparedKey = fleet.keys.prepared(normalisedUrl);
+
+  if (preparedKey !== undefined && !isAdopted(preparedKey, currentKey)) {
+    // The setup stopped after step 1. It may continue only if no host can have used the store without the key.
+    const hasHadHosts = hosts.length + retiredHosts.length > 0;
+    if (hasHadHosts) throw unadoptedKey(fleet, configuredUrl, fleet.keys.pathFor(normalisedUrl));
+    fleet.adoptKey(normalisedUrl);
+    return preparedKey;
+  }
+
+  const planRecordsKey = isSameStore(plan.sealed_store, configuredUrl);
+  const hasKey = currentKey !== undefined;
+  if (planRecordsKey && !hasKey) throw lostKey(fleet, normalisedUrl);
+  if (hasKey && !planRecordsKey) fleet.write(fleet.read()); // Version 0.4.0 omits step 3.
+  return currentKey;
+}
+
+/**
+ * Whether the prepared key has become the current one, which may have been rotated since. Only `names` is compared. It
+ * is not a list, but the one secret string in a key ring that no rotation changes.
+ */
+function isAdopted(preparedKey: KeyRing, currentKey: KeyRing | undefined): boolean {
+  return preparedKey.names === currentKey?.names;
+}
+
+/**
+ * The error for a key that was prepared but never made current. The directory does not show whether hosts have written
+ * unprotected checkpoints since, so the operator has to decide how to continue.
+ */
+function unadoptedKey({ dir }: FleetFiles, url: string, path: string): AppError {
+  const moveTo = (store: string): string => `patina fleet move-store --dir ${dir} ${store}`;
+  return new AppError(
+    "sealing-mismatch",
+    `an interrupted command made the key ${path} for ${url}, but no host has received it`,
+    {
+      hint: `If that was a move, finish it: \`${moveTo(`'${url}'`)}\`. If it was \`fleet init\`, the hosts write plain checkpoints: encrypt them with \`${moveTo("NEW-URL")} --encrypt\`, or delete that key file to leave them plain.`,
+    },
+  );
+}
+
+function lostKey({ dir, keys }: FleetFiles, store: string): AppError {
+  return new AppError("sealing-mismatch", `${keys.path} is missing, and it is the key of ${store}`, {
+    hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(dir, "fleet.json")}.`,
+  });
+}

@@ -45,10 +45,12 @@ export interface RegionalParts {
 }
 
 export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
-  const { daemon, workers, appReader, worker, endpointRules: rules } = parts;
+  const { daemon, workers, appReader, endpointRules: rules } = parts;
   const { cluster } = daemon.database;
-  const { view, feed, watchFeed, watches } = worker;
-  const streams = new AppStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
+  // `view` caches the apps that clients look up. The other three push changes: `feed` to routers, `watchFeed` to
+  // clients that watch an app in this region, and `fleetWatches` to clients that watch it in all regions.
+  const { view, feed, watchFeed, watches: fleetWatches } = parts.worker;
+  const regionStreams = new AppStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
   serve(app, API.listRegionApps, async (c) =>
@@ -57,24 +59,21 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   serve(app, API.explainInRegion, (c) =>
     explainApp({ ...parts, availability: workers.availability }, c.req.param("app")),
   );
-  addBorderRoutes(app, parts);
+  addPublisherRoutes(app, parts);
   addWorkerReportRoute(app, parts);
   const fastPlacement = addPlacementRoute(app, parts);
   const fastEndpoints = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
   const direct: DirectRoute = (url, request) => fastEndpoints(url, request) ?? fastPlacement(url, request);
   serve(app, API.watchApp, async (c) => {
-    if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
-    const problem = appNameProblem(c.req.param("app"));
-    if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
-    // `leaseOf(c).share` identifies the client, for the limit on open streams.
-    return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone, leaseOf(c).share));
+    if (c.req.query("everywhere") === "true") return streamWatch(c, fleetWatches, c.req.param("app"));
+    return watchInRegion(c, regionStreams, c.req.param("app"));
   });
   addInstancesRoute(app, parts);
-  serve(app, API.followCatalog, (c) => streamLines(c, (gone) => streams.catalog(gone, leaseOf(c).share)));
+  serve(app, API.followCatalog, (c) => streamLines(c, (gone) => regionStreams.catalog(gone, quotaKeyOf(c))));
   addWorkerRoutes(app, parts);
   addMoveRoutes(app, daemon);
   const sockets = new Map([
-    ["/v1/watch", watchSocket(watches)],
+    ["/v1/watch", watchSocket(fleetWatches)],
     [LINK_PATH, linkSocket(feed)],
   ]);
   return { routes: app, handlers: { direct, sockets } };
@@ -83,20 +82,20 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
 /** Serves an app's placement: the regions in which it runs, with their machines. Returns the route's fast path. */
 function addPlacementRoute(app: Hono, { daemon, worker, endpointRules: rules, routers }: RegionalParts): DirectRoute {
   const { cluster } = daemon.database;
-  const { view, waiting, source } = worker;
+  const { view, waiting: writeWaiter, parts: localApps, source: otherRegions } = worker;
   const onFailure = (): void => routers.noteFailure();
   const finder = new PlacementFinder({
     region: cluster.name,
-    parts: worker.parts,
+    parts: localApps,
     staleMs: () => staleMsOf(daemon),
     view,
-    source,
+    source: otherRegions,
     isWholeFleet: () => routers.isWholeFleet,
     rules,
     onFailure,
   });
   serve(app, API.getPlacement, async (c) => {
-    const { waited: hasWrite = false } = await awaitRequestedWrite(c, waiting);
+    const { waited: hasWrite = false } = await awaitRequestedWrite(c, writeWaiter);
     const query = new URL(c.req.url).searchParams;
     if (hasWrite) query.delete("wait"); // The router need not wait for it too.
     const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
@@ -105,22 +104,23 @@ function addPlacementRoute(app: Hono, { daemon, worker, endpointRules: rules, ro
     return hasWrite ? { ...placement, hasWaited: true } : placement;
   });
   return directPlacement(finder, {
-    onChanged: (listener) => {
-      worker.parts.onChanged(listener);
-      // Undefined clears the cached responses of all apps.
-      routers.onWholeFleetChanged(() => listener(undefined));
+    // The fast path caches its responses, so it must be told when they become outdated.
+    onChanged: (clearCached) => {
+      localApps.onChanged(clearCached);
+      const allApps = undefined;
+      routers.onWholeFleetChanged(() => clearCached(allApps));
     },
   });
 }
 
 /** Serves one page of an app's machines in this region. */
 function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker }: RegionalParts): void {
-  const { waiting, parts: localApps } = worker;
+  const { waiting: writeWaiter, parts: localApps } = worker;
   const { name: region, generation } = daemon.database.cluster;
   serve(app, API.listInstances, async (c) => {
     const name = c.req.param("app");
     const limit = limitOf(c);
-    const waited = await awaitRequestedWrite(c, waiting);
+    const waited = await awaitRequestedWrite(c, writeWaiter);
     const appSummary = appReader.app(name);
     if (appSummary === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
       // The app cannot be called absent, because other agents of the region may have rows that this one lacks.
@@ -143,7 +143,7 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker }: Re
   });
 }
 
-function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts): void {
+function addPublisherRoutes(app: Hono, { daemon, border, routers }: RegionalParts): void {
   const { name: region, generation } = daemon.database.cluster;
   serve(app, API.getBorder, () => ({ region, generation, ...border.counts }));
   // "Doubts" are index rows that a router believes to be wrong. `taken` says whether this agent will repair them.
@@ -160,6 +160,17 @@ function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts):
     await daemon.events.done(leaseOf(c), { action: "withdraw", subject: `apps of ${region}` }, `${confirmed} apps`);
     return { confirmed };
   });
+}
+
+function watchInRegion(c: Context, streams: AppStreams, appName: string): Response {
+  const problem = appNameProblem(appName);
+  if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
+  return streamLines(c, (gone) => streams.watch(appName, limitOf(c), gone, quotaKeyOf(c)));
+}
+
+/** Identifies the client, for the limit on its open streams. */
+function quotaKeyOf(c: Context): string {
+  return leaseOf(c).share;
 }
 
 /** Streams lines of JSON. The signal that `open` receives fires when the client disconnects. */

@@ -27,9 +27,15 @@ import type { StoreLocation } from "./store/store-setting.js";
  */
 const STORE_TIMEOUT_MS = 3000;
 
+/** An agent tolerates faults of the object store that would stop a command. */
+const AGENT_TOLERANCE = {
+  readsKeyLater: true, // Open the store even if its key file is unreadable.
+  isForAgent: true, // Keep writing even if the store stops respecting If-None-Match.
+} as const;
+
 /**
- * Returns the generation in which the agent starts, and what happened on the way. It may wait indefinitely for the
- * store.
+ * Returns the agent's generation, a number that rises each time an operator restores the cluster, and what happened
+ * during the start. It may wait indefinitely for the store.
  */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
@@ -39,29 +45,22 @@ export async function restoreIfNecessary(
 ): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
   let restored: Restored | undefined;
   let damageAtStart: string | undefined;
-  let whyUnread: string | undefined;
+  let whyUnread: string | undefined; // Set if the agent starts without having been able to read the store.
   const { store, key_file: keyFile } = config.checkpoint ?? {};
-  // While the agent waits, a local note says why. Calling `setWaitNote` without an argument clears the note. That is
-  // also done at first, because an earlier process may have left one.
-  let mayHaveNote = true;
-  const setWaitNote = (wait?: Wait): void => {
-    if (mayHaveNote || wait !== undefined) noteWait(config.node_dir, wait);
-    mayHaveNote = wait !== undefined;
-  };
-  setWaitNote();
+  const waitNote = waitNoteFor(config.node_dir);
+  waitNote.clear();
   const generation = await prepareOrWait({
-    objects:
-      store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true, isForAgent: true }),
+    objects: store === undefined ? undefined : await openStore({ store, keyFile }, AGENT_TOLERANCE),
     cluster: config.cluster.name,
-    claimant: claimantOf(credentials),
+    claimant: claimantOf(credentials), // The agent's fleet identity, which keeps it from using another fleet's store.
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     ...startOptions,
-    bootstrap: config.checkpoint?.bootstrap ?? true,
+    bootstrap: config.checkpoint?.bootstrap ?? true, // Whether an empty node starts from a checkpoint.
     wallMs: () => systemNow().wallMs,
     lookWithinMs: STORE_TIMEOUT_MS,
-    onWaiting: setWaitNote,
-    onProgress: () => setWaitNote(),
+    onWaiting: waitNote.write,
+    onProgress: waitNote.clear,
     onRestored: (from) => (restored = from),
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
@@ -69,8 +68,23 @@ export async function restoreIfNecessary(
       damageAtStart = reason;
       log.error({ reason }, "a checkpoint is damaged and cannot be used");
     },
-  }).finally(setWaitNote);
+  }).finally(waitNote.clear);
   return { generation, damageAtStart, whyUnread, restored };
+}
+
+/** Manages the local note that says why the agent cannot start yet. */
+function waitNoteFor(nodeDir: string): { write: (wait: Wait) => void; clear: () => void } {
+  let mayExist = true; // An earlier process may have left a note.
+  return {
+    write: (wait) => {
+      noteWait(nodeDir, wait);
+      mayExist = true;
+    },
+    clear: () => {
+      if (mayExist) noteWait(nodeDir, undefined);
+      mayExist = false;
+    },
+  };
 }
 
 /** Returns undefined if no object store is configured. */
@@ -102,7 +116,8 @@ export function startCheckpoints(
   const service = new CheckpointService({
     ...rest,
     objects,
-    openAfresh: async () => openStore(location, { patience: "short", readsKeyLater: true, isForAgent: true }),
+    // Opens the same store again, as a new host would, with only a few retries for each request.
+    openAfresh: async () => openStore(location, { patience: "short", ...AGENT_TOLERANCE }),
     claimant: () => claimantOf(watch?.credentials),
     location,
     retention: retention === "none" ? undefined : retention,
@@ -111,6 +126,7 @@ export function startCheckpoints(
     databasePath,
     nodeId,
   });
+  // The fleet identity comes from the certificates, so check again who owns the store whenever they are renewed.
   watch?.follow(() => service.ownership.check());
   return service;
 }

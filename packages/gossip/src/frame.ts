@@ -4,18 +4,58 @@
  * so newer releases can add more.
  *
  * An origin is a database that writes, a version is the number of one of its transactions, and its head is its latest
- * version. A member's holdings, or version vector, list the versions that it has of each origin. A tombstone records a
- * row's deletion, and is purged once all members have it. A generation is a cluster's lifetime between two restores.
- * PROTOCOL.md has the details and the limits. Each group below is one conversation between two members.
+ * version. A member's holdings, or version vector, list the versions that it has of each origin. PROTOCOL.md has the
+ * details and the limits.
+ */
+import type { Change, ClusterId, Heads, Hlc, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
+import type { Interval } from "./groups.js";
+import type { ProtocolRange } from "./protocol-range.js";
+
+/** Each group of frames is one conversation between two members. */
+export type Frame = GreetingFrame | PushFrame | RepairFrame | SnapshotFrame | PurgeFrame | PresenceFrame | LagFrame;
+
+/**
+ * Opens a stream. A generation is a cluster's lifetime between two restores.
  *
  *   hello ──►           names the cluster, generation and node; no other frame is read before it
  *   ◄── hello
  *   start ──►           follows each hello, with the boot number and address of the sender's process
  *   links ──►           follows the greeting, with the sender's hash of the receiver's own version history
+ */
+type GreetingFrame =
+  | { readonly kind: "hello"; readonly protocol: ProtocolRange; readonly cluster: ClusterId; readonly node: NodeId }
+  | ({ readonly kind: "start" } & ProcessStart)
+  | { readonly kind: "links"; readonly links: readonly OriginLink[] };
+
+/** Identifies one start of a node's process. The start with the greater boot number takes precedence. */
+export interface ProcessStart {
+  readonly boot: number;
+  /** The address at which the process can be reached. */
+  readonly address: string;
+}
+
+/** `chain` is a running hash of an origin's history up to `version`, with which two members can compare histories. */
+export interface OriginLink {
+  readonly origin: OriginId;
+  readonly version: number;
+  readonly chain: bigint;
+}
+
+/**
+ * Spreads new writes without being asked.
  *
  *   changes ──►         pushed changes, or part of the response to a want
  *   relay ──►           pushed changes, to be forwarded to the members within an interval of the hash space
  *   heads ──►           the latest version of each origin that the sender holds
+ */
+type PushFrame =
+  | { readonly kind: "changes"; readonly changes: readonly Change[] }
+  | { readonly kind: "relay"; readonly interval: Interval; readonly changes: readonly Change[] }
+  | { readonly kind: "heads"; readonly heads: Heads };
+
+/**
+ * Finds and fetches the versions that a member has missed. A response omits rows that have since been overwritten,
+ * so it "depends on" the versions that overwrote them.
  *
  *   sum ──►             starts a comparison, with a hash of the sender's version vector and a digest of its rows
  *   ◄── sum             if the hashes are equal: the digests must be equal, too
@@ -28,39 +68,18 @@
  *   ◄── empty           lists requested versions whose rows have all been overwritten
  *   ◄── repaired        ends the response
  *   holdings ──►        lets the peer request what it lacks in turn
- *
- *   piece-want ──►      requests the next piece of a snapshot of all rows, in order to merge them
- *   ◄── piece
- *   differs ──►         asks the receiver to merge the sender's rows, because versions do not account for them all
- *
- *   ◄── horizon         before a response: the latest timestamp of a tombstone that the sender has purged
- *   ◄── forgotten       before a response: the versions whose tombstones the sender has purged
- *   ◄── settled         before a piece: the versions that the sender held in full when it purged them
- *
- *   ◄── outlived        a later process has the receiver's node id, so the receiver's frames are now ignored
- *   reach-want ──►      asks whether the receiver has streams to these nodes
- *   ◄── reach
- *
- *   mark-want ──►       asks for the receiver's latest version, to measure the sender's replication lag
- *   ◄── mark
- *   ◄── lapses          in a large cluster: expired leases that other members have reported
  */
-import type { Change, ClusterId, Heads, Hlc, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
-import type { Interval } from "./groups.js";
-import type { ProtocolRange } from "./protocol-range.js";
-
-/** A set of one origin's versions, which are either requested or known to be empty. */
-export interface OriginRanges {
-  readonly origin: OriginId;
-  readonly versions: Ranges;
-}
-
-/** `chain` is a running hash of an origin's history up to `version`, with which two members can compare histories. */
-export interface OriginLink {
-  readonly origin: OriginId;
-  readonly version: number;
-  readonly chain: bigint;
-}
+type RepairFrame =
+  | ({ readonly kind: "sum"; readonly holdingsHash: string; readonly digest: string } & Report)
+  | ({ readonly kind: "holdings"; readonly holdings: Holdings } & Report)
+  /** `restHash` covers all origins that `holdings` does not name. */
+  | ({ readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string } & Report)
+  /** Requests a full `holdings` frame in place of a `recent` frame that had these flags. */
+  | ({ readonly kind: "holdings-want" } & Report)
+  | { readonly kind: "want"; readonly wants: readonly OriginRanges[] }
+  | { readonly kind: "repairing"; readonly dependencies: Heads }
+  | { readonly kind: "empty"; readonly empties: readonly OriginRanges[] }
+  | { readonly kind: "repaired"; readonly isComplete: boolean };
 
 /** The flags of the frames in which a member reports its versions. */
 export interface Report {
@@ -71,12 +90,28 @@ export interface Report {
   readonly isDurable: boolean;
 }
 
-/** Identifies one start of a node's process. The start with the greater boot number takes precedence. */
-export interface ProcessStart {
-  readonly boot: number;
-  /** The address at which the process can be reached. */
-  readonly address: string;
+/** A set of one origin's versions, which are either requested or known to be empty. */
+export interface OriginRanges {
+  readonly origin: OriginId;
+  readonly versions: Ranges;
 }
+
+/**
+ * Copies all of a member's rows, if fetching versions is not enough.
+ *
+ *   piece-want ──►      requests the next piece of a snapshot of all rows, in order to merge them
+ *   ◄── piece
+ *   differs ──►         asks the receiver to merge the sender's rows, because versions do not account for them all
+ */
+type SnapshotFrame =
+  /** `previous` is the number of the last piece that the sender has merged, or 0. */
+  | { readonly kind: "piece-want"; readonly after: Uint8Array; readonly previous: number }
+  /**
+   * If `previous` is above 0, this piece continues the piece with that number. The holdings and the frames about purged
+   * tombstones are then not repeated, and `dependencies` lists only the origins that have changed since.
+   */
+  | ({ readonly kind: "piece"; readonly number: number; readonly previous: number } & SnapshotPiece)
+  | { readonly kind: "differs" };
 
 /** One piece of a snapshot of all of a member's rows. */
 export interface SnapshotPiece {
@@ -92,49 +127,42 @@ export interface SnapshotPiece {
   readonly next: Uint8Array;
 }
 
-/** Says that the sender holds an origin's versions up to `head`, which was the latest version at most `ageMs` ago. */
-export interface FreshnessMark {
-  readonly origin: OriginId;
-  readonly head: number;
-  readonly ageMs: number;
-  /** The sender has since asked the origin's node again, and is still waiting for the response or its versions. */
-  readonly isLate?: true;
-}
-
-export type Frame =
-  | { readonly kind: "hello"; readonly protocol: ProtocolRange; readonly cluster: ClusterId; readonly node: NodeId }
-  | { readonly kind: "changes"; readonly changes: readonly Change[] }
-  | ({ readonly kind: "sum"; readonly holdingsHash: string; readonly digest: string } & Report)
-  | ({ readonly kind: "holdings"; readonly holdings: Holdings } & Report)
-  /** `restHash` covers all origins that `holdings` does not name. */
-  | ({ readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string } & Report)
-  /** Requests a full `holdings` frame in place of a `recent` frame that had these flags. */
-  | ({ readonly kind: "holdings-want" } & Report)
-  /** `previous` is the number of the last piece that the sender has merged, or 0. */
-  | { readonly kind: "piece-want"; readonly after: Uint8Array; readonly previous: number }
-  /**
-   * If `previous` is above 0, this piece continues the piece with that number. The holdings and the frames about purged
-   * tombstones are then not repeated, and `dependencies` lists only the origins that have changed since.
-   */
-  | ({ readonly kind: "piece"; readonly number: number; readonly previous: number } & SnapshotPiece)
-  | { readonly kind: "want"; readonly wants: readonly OriginRanges[] }
-  | { readonly kind: "empty"; readonly empties: readonly OriginRanges[] }
-  | { readonly kind: "repaired"; readonly isComplete: boolean }
-  | { readonly kind: "repairing"; readonly dependencies: Heads }
-  | { readonly kind: "relay"; readonly interval: Interval; readonly changes: readonly Change[] }
-  | { readonly kind: "heads"; readonly heads: Heads }
-  | ({ readonly kind: "start" } & ProcessStart)
-  /** `isThere` is true if the later process is connected to the sender, and false if the sender believes it is gone. */
-  | ({ readonly kind: "outlived"; readonly isThere: boolean } & ProcessStart)
-  /** `copy` is unused. It remains part of the encoding, and agents of 0.4.0 still set it. */
-  | { readonly kind: "forgotten"; readonly heads: Heads; readonly copy: OriginId | undefined }
+/**
+ * Describes deletions that the sender can no longer send. A tombstone records a row's deletion, and is purged once
+ * all members have it.
+ *
+ *   ◄── horizon         before a response: the latest timestamp of a tombstone that the sender has purged
+ *   ◄── forgotten       before a response: the versions whose tombstones the sender has purged
+ *   ◄── settled         before a piece: the versions that the sender held in full when it purged them
+ */
+type PurgeFrame =
   /** `applied` is unused and empty, but remains part of the encoding. */
   | { readonly kind: "horizon"; readonly stamp: Hlc; readonly applied: Heads }
-  | { readonly kind: "settled"; readonly heads: Heads }
-  | { readonly kind: "differs" }
-  | { readonly kind: "links"; readonly links: readonly OriginLink[] }
+  /** `copy` is unused. It remains part of the encoding, and agents of 0.4.0 still set it. */
+  | { readonly kind: "forgotten"; readonly heads: Heads; readonly copy: OriginId | undefined }
+  | { readonly kind: "settled"; readonly heads: Heads };
+
+/**
+ * Tells which processes are running and reachable.
+ *
+ *   ◄── outlived        a later process has the receiver's node id, so the receiver's frames are now ignored
+ *   reach-want ──►      asks whether the receiver has streams to these nodes
+ *   ◄── reach
+ */
+type PresenceFrame =
+  /** `isThere` is true if the later process is connected to the sender, and false if the sender believes it is gone. */
+  | ({ readonly kind: "outlived"; readonly isThere: boolean } & ProcessStart)
   | { readonly kind: "reach-want"; readonly nodes: readonly NodeId[] }
-  | { readonly kind: "reach"; readonly reached: readonly NodeId[]; readonly unreached: readonly NodeId[] }
+  | { readonly kind: "reach"; readonly reached: readonly NodeId[]; readonly unreached: readonly NodeId[] };
+
+/**
+ * Measures how far a replica is behind, and passes on expired leases (see `LapseReport`).
+ *
+ *   mark-want ──►       asks for the receiver's latest version, to measure the sender's replication lag
+ *   ◄── mark
+ *   ◄── lapses          in a large cluster: expired leases that other members have reported
+ */
+type LagFrame =
   /** `stamp` is the sender's time, which the response echoes. `nodes` are further members whose marks are requested. */
   | { readonly kind: "mark-want"; readonly stamp: number; readonly nodes: readonly NodeId[] }
   /**
@@ -151,6 +179,15 @@ export type Frame =
     }
   /** Follows a `mark` in a large cluster, to pass on other members' reports of expired leases. */
   | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ForwardedLapse[] };
+
+/** Says that the sender holds an origin's versions up to `head`, which was the latest version at most `ageMs` ago. */
+export interface FreshnessMark {
+  readonly origin: OriginId;
+  readonly head: number;
+  readonly ageMs: number;
+  /** The sender has since asked the origin's node again, and is still waiting for the response or its versions. */
+  readonly isLate?: true;
+}
 
 /**
  * The programs that register machines (Patina's registrars and users' schedulers) hold a lease at their agent. A lapse

@@ -9,7 +9,7 @@ import type { Location, Near } from "./near.js";
 
 /** What a caller selects. */
 export interface Question {
-  /** Where the caller is. A worker defaults to its own region, and a router keeps the placement's order. */
+  /** Where the caller is. By default, a worker uses its own region, and a router does not reorder the regions. */
   readonly near?: Near | undefined;
   /** The tags, in lower case, that a machine must all have. */
   readonly tags?: readonly string[];
@@ -17,7 +17,7 @@ export interface Question {
   readonly regions?: readonly string[] | "first" | undefined;
   /** Limits the list to `count` machines. `seed` differs between agents, so that they choose different machines. */
   readonly nearest?: { readonly count: number; readonly seed: string } | undefined;
-  /** For callers that use every machine that they get: a lost region is left out instead of coming last. */
+  /** Leaves out unreachable (lost) regions instead of listing them last, for callers that use every listed machine. */
   readonly omitsLost?: boolean;
   /** The machines whose data is older than the caller's `max_age`. */
   readonly tooOld?: readonly TooOld[];
@@ -31,12 +31,13 @@ export interface TooOld {
 
 /** An app as an agent knows it. */
 export interface KnownApp {
+  /** The regions in which the app runs, each with its machines. */
   readonly placement: Omit<Placement, "endpoints">;
   /** The agent's map of apps to regions is incomplete, so the app may run in further regions. */
   readonly hasPartialMap?: boolean;
   /**
-   * Although its map is incomplete, the worker still has a router's last response about the app, or the fleet has no
-   * routers. It therefore knows of no further region to wait for.
+   * There is no further region to wait for, despite `hasPartialMap`. Either a router has named the app's regions
+   * earlier, or the fleet has no routers.
    */
   readonly expectsNoOtherRegion?: boolean | undefined;
 }
@@ -50,14 +51,15 @@ export interface Viewpoint {
   readonly ownRegion?: string | undefined;
 }
 
+/** A region's share of the caller's traffic, from 0 to 1, and its machines, grouped by whether they are used. */
 export interface ListedRegion extends RegionShare {
-  /** The machines that take the region's traffic whenever it has a share. */
+  /** The machines that receive any traffic that goes to this region. */
   readonly used: readonly Endpoint[];
-  /** Machines that are not used only because the region is lost. */
+  /** Machines that are not used only because the whole region is unreachable. */
   readonly lost: readonly Endpoint[];
   /** Started machines that are not used because their worker or registrar is unreachable. */
   readonly silent: readonly Endpoint[];
-  /** Machines that are not used only because their worker is unconfirmed. */
+  /** Machines that are not used only because this agent may lack their worker's latest changes. */
   readonly demoted: readonly Endpoint[];
 }
 

@@ -7,12 +7,6 @@
  * 2. `fallback` probes the other regions whose routes may be incomplete, if round 1 finds no healthy machine.
  *
  * For example, `shop` has a route to `iad`, and the heartbeat of `fra` is overdue: ask `iad`, and fall back to `fra`.
- *
- * Each round has a size limit, and the plan lists the regions that do not fit:
- *
- * - `unasked`: regions with a route. The result describes them from the map alone.
- * - `missing`: probes of round 1. The result always reports them as missing.
- * - `unverified`: probes of round 2. The result reports them as missing only if round 2 is needed.
  */
 import type { Now } from "@patina/base";
 import { checkRouterConfig, type RouterConfig } from "./config.js";
@@ -20,6 +14,12 @@ import type { Route } from "./fib.js";
 import { gradeOf } from "./grade.js";
 import type { Ask, Missing, Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { sortByPreference } from "./region-order.js";
+
+/** The requests that fit within a limit, and the others, each with a note that says why it is skipped. */
+interface Selection {
+  readonly asks: Plan["asks"];
+  readonly skipped: Plan["unasked"];
+}
 
 /** Plans one resolution. Reads its arguments only. */
 export function planResolve(
@@ -71,8 +71,7 @@ function chooseRegions(
   const awaitsWrite = options.wait !== undefined;
   // An `unheard` region responds to this router, but its updates to the index do not arrive here.
   const isUrgent = ({ region }: Ask): boolean => awaitsWrite || view.unheard?.includes(region) === true;
-  // Returns the chosen `asks`, and all the rest as `unasked`. Unlike the plan's `unasked`, that includes probes.
-  const chooseBest = (candidates: readonly Ask[], max: number) =>
+  const chooseBest = (candidates: readonly Ask[], max: number): Selection =>
     limitAsks(sortByPreference(view, app, candidates, options.near), max);
 
   // First round: the regions with a route, and the probes that cannot wait.
@@ -82,20 +81,18 @@ function chooseRegions(
   const notUrgent = allProbes.filter((ask) => !isUrgent(ask));
   const secondRound = chooseBest(notUrgent, config.probesMax);
 
-  // Divide the regions that were left out among the plan's `unasked`, `missing` and `unverified`, in that order. The
-  // reason "index" means that the region has a route: the map is this router's copy of the global index.
-  const skippedWithRoute = firstRound.unasked.filter(({ ask }) => ask.reason === "index");
-  const alwaysMissing = skippedProbes([...firstRound.unasked, ...urgentProbes.unasked]);
-  const missingIfFallingBack = skippedProbes(secondRound.unasked);
-  const uncovered = uncoveredRegions(view, routes, wanted);
-  const hasClientNamedRegions = wanted !== undefined;
-  if (hasClientNamedRegions) alwaysMissing.push(...uncovered);
-  else missingIfFallingBack.push(...uncovered);
-  const skipped = { unasked: skippedWithRoute, unverified: missingIfFallingBack, missing: alwaysMissing };
+  // If a skipped region has a route, the result describes it from the map (the copy of the global index) alone.
+  const unasked = firstRound.skipped.filter(({ ask }) => ask.reason === "index");
+  // The result always reports the skipped probes of round 1 as missing.
+  const missing = probesAmong([...firstRound.skipped, ...urgentProbes.skipped]);
+  // It reports those of round 2 only if that round is needed.
+  const unverified = probesAmong(secondRound.skipped);
+  if (wanted === undefined) unverified.push(...unpublishedRegions(view, routes));
+  else missing.push(...unknownOrUnwantedRegions(view, routes, wanted));
 
   // If the first round is empty, the second takes its place.
-  if (firstRound.asks.length === 0) return { asks: secondRound.asks, fallback: [], ...skipped };
-  return { asks: firstRound.asks, fallback: secondRound.asks, ...skipped };
+  if (firstRound.asks.length === 0) return { asks: secondRound.asks, fallback: [], unasked, unverified, missing };
+  return { asks: firstRound.asks, fallback: secondRound.asks, unasked, unverified, missing };
 }
 
 function planRequest(view: RouterView, region: string, route: Route | undefined, now: Now, config: RouterConfig): Ask {
@@ -145,7 +142,7 @@ export function isPartial({ fib, regions }: RouterView, region: string): boolean
 }
 
 /** Selects the first `asksMax` regions that have an address, and notes why each of the others is not asked. */
-function limitAsks(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" | "unasked"> {
+function limitAsks(ordered: readonly Ask[], asksMax: number): Selection {
   const reachable = ordered.filter(({ apis }) => apis.length > 0);
   const asks = reachable.slice(0, asksMax);
   const overLimit = reachable
@@ -154,23 +151,20 @@ function limitAsks(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" 
   const withoutAddress = ordered.filter(({ apis }) => apis.length === 0);
   return {
     asks,
-    unasked: [...overLimit, ...withoutAddress.map((ask) => ({ ask, note: "not asked: no address known" }))],
+    skipped: [...overLimit, ...withoutAddress.map((ask) => ({ ask, note: "not asked: no address known" }))],
   };
 }
 
-/**
- * Lists the regions that the lookup cannot cover. Without `wanted`, these are the expected regions that have never
- * published. With it, they are the wanted regions that are unknown, and the unwanted regions that have the app.
- */
-function uncoveredRegions(
-  view: RouterView,
-  routes: readonly Route[],
-  wanted: ReadonlySet<string> | undefined,
-): Missing[] {
+/** The regions that the router expects, but has never heard from. */
+function unpublishedRegions(view: RouterView, routes: readonly Route[]): Missing[] {
   const routed = new Set(routes.map(({ region }) => region));
   const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
-  if (wanted === undefined)
-    return unpublished.map((region) => ({ region, reason: "it has not published anything yet" }));
+  return unpublished.map((region) => ({ region, reason: "it has not published anything yet" }));
+}
+
+/** What a lookup cannot cover if the client has limited it to the `wanted` regions. */
+function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string>): Missing[] {
+  const routed = new Set(routes.map(({ region }) => region));
   const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));
   const outside = [...routed].filter((region) => !wanted.has(region));
   return [
@@ -179,6 +173,6 @@ function uncoveredRegions(
   ];
 }
 
-function skippedProbes(unasked: Plan["unasked"]): Missing[] {
-  return unasked.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
+function probesAmong(skipped: Selection["skipped"]): Missing[] {
+  return skipped.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
 }

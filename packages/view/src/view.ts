@@ -64,11 +64,9 @@ export class View {
     if (!this.#isInBackground) entry.askedMs = nowMs;
     const cached = entry.snapshot;
     const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
-    // If a machine is moving between this region and another, only the other region can tell whether it still counts
-    // here. A caller that needs only this region then gets all regions. An `own` snapshot lists no other region, so
-    // `regions[0]` is this one.
-    const isMoving = need === "own" && Object.keys(snapshot.placement.regions[0]?.moves ?? {}).length > 0;
-    return isMoving ? this.peek(app, "endpoints") : snapshot;
+    // If a machine is moving between this region and another, only the other region can tell whether it still counts.
+    if (need === "own" && hasMovingMachine(snapshot)) return this.peek(app, "endpoints");
+    return snapshot;
   }
 
   /**
@@ -104,18 +102,20 @@ export class View {
    * returns undefined, wait for `settled` with the lower-case name.
    */
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
-    // The snapshot of `web` lists the apps with other spellings, such as `Web`, in `names.others`.
+    // To resolve `Web`, look up `web`. Its snapshot lists the apps with other spellings in `names.others`.
     const lower = name.toLowerCase();
     const { placement, names, isPending } = this.peek(lower, need);
+
+    // If that lookup is inconclusive, as when no router is reachable, `Web` itself may still be in the cache.
+    const isInconclusive = placement.result === "unknown";
+    if (isInconclusive && name !== lower && this.#isFollowedAndFound(name, need)) return name;
+
     const hasLowerCaseApp = placement.regions.length > 0;
-    // "unknown" means that the app was neither found nor ruled out, as when no router is reachable. `names` may then
-    // lack spellings, but an app that is subscribed under exactly this name can still be found.
-    const mayBeOtherSpelling = name !== lower && placement.result === "unknown";
-    if (mayBeOtherSpelling && this.#isFollowedAndFound(name, need)) return name;
-    // An exact match is final even while regions are awaited, because no other spelling could be preferred to it.
-    const isLowerCaseMatch = hasLowerCaseApp && name === lower;
-    const isExactMatch = isLowerCaseMatch || names?.others?.includes(name) === true;
-    if (isPending && !isExactMatch) return undefined;
+    if (isPending) {
+      // A region that has yet to respond may have a better spelling, unless the exact one has already been found.
+      const hasExactSpelling = (name === lower && hasLowerCaseApp) || names?.others?.includes(name) === true;
+      if (!hasExactSpelling) return undefined;
+    }
     return chooseSpelling(name, hasLowerCaseApp, names);
   }
 
@@ -182,4 +182,9 @@ export class View {
   close(): void {
     this.#entries.close();
   }
+}
+
+/** Takes a snapshot with the need `own`, which lists no region but this one. */
+function hasMovingMachine({ placement }: AppSnapshot): boolean {
+  return Object.keys(placement.regions[0]?.moves ?? {}).length > 0;
 }

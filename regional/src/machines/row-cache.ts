@@ -1,11 +1,9 @@
 /**
  * Caches the rows of large apps. If one of an app's 5000 machines changes, `note` remembers its key, and the next call
- * of `listed` reads only that row from SQLite. Two separate limits apply:
+ * of `listed` reads only that row from SQLite.
  *
- * - The budget limits what is served. An app's bytes beyond a free allowance, its "excess", come out of a budget that
- *   all apps share. An app that does not fit is "shortened": its rows are served without their long values. A smaller
- *   app can displace a larger one from the budget, and `takeDue` reports the apps that should therefore be read again.
- * - `KEPT_BYTES_MAX` limits only what is cached. An evicted app is served as before, but its next read is slower.
+ * Very large apps also share a budget of bytes that may be served. An app that does not fit is "shortened": its rows
+ * are served without their long values.
  */
 import type { ChangedRow } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
@@ -41,7 +39,7 @@ export class RowCache {
   readonly #database: ReplicatedDatabase;
   /** The cached apps, with the least recently used app first. */
   readonly #cached = new Map<string, Cached>();
-  /** An app stays charged after its rows are evicted from the cache, because routers still hold those rows. */
+  /** Eviction from the cache does not release an app's share, because routers still hold its rows. `forget` does. */
   readonly #budget = new ExcessBudget();
   #schema: string;
   #hasSchemaChanged = false;
@@ -60,14 +58,8 @@ export class RowCache {
     const cached = this.#applyChanges(app) ?? this.#readInFull(app, nowMs);
     const { rows } = cached;
     cached.lastUsedAtMs = nowMs;
-    this.#budget.setExcess(app, rows.excess);
-    while (this.#budget.isOverdrawn) this.#displaceLargest();
-    // Reinserting the app makes it the most recently used. A shortened app is always kept, so that `takeDue` can retry
-    // it.
-    this.#cached.delete(app);
-    if (rows.size >= KEPT_ROWS_MIN || rows.isShortened) this.#cached.set(app, cached);
-    const wasReadInFull = cached.fullReadAtMs === nowMs;
-    if (wasReadInFull && this.#cached.has(app)) this.#evictDownToLimit();
+    this.#chargeBudget(app, rows);
+    this.#storeAsMostRecent(app, cached, nowMs);
     return { ...rows.listed, isShortened: rows.isShortened };
   }
 
@@ -95,10 +87,24 @@ export class RowCache {
     return { rows, fullReadAtMs, lastUsedAtMs: fullReadAtMs, hasChanged: false, changed: new Map() };
   }
 
-  #displaceLargest(): void {
-    const { app } = this.#budget.largest();
-    this.forget(app);
-    this.#displaced.push(app);
+  /** Charges the app's bytes beyond a free allowance (its excess). The largest apps make room if necessary. */
+  #chargeBudget(app: string, rows: AppRows): void {
+    this.#budget.setExcess(app, rows.excess);
+    while (this.#budget.isOverdrawn) {
+      const { app: largestApp } = this.#budget.largest();
+      this.forget(largestApp);
+      this.#displaced.push(largestApp);
+    }
+  }
+
+  #storeAsMostRecent(app: string, cached: Cached, nowMs: number): void {
+    this.#cached.delete(app);
+    // A shortened app is kept even if it has few rows, so that `takeDue` can retry it.
+    const isWorthCaching = cached.rows.size >= KEPT_ROWS_MIN || cached.rows.isShortened;
+    if (!isWorthCaching) return;
+    this.#cached.set(app, cached);
+    const isNewEntry = cached.fullReadAtMs === nowMs;
+    if (isNewEntry) this.#evictDownToLimit();
   }
 
   #evictDownToLimit(): void {
@@ -121,6 +127,7 @@ export class RowCache {
     cached.changed.set(idOf(table, key), { table, key });
   }
 
+  /** Drops the app's rows and its share of the budget. The next call of `listed` reads and charges it afresh. */
   forget(app: string): void {
     this.#cached.delete(app);
     this.#budget.setExcess(app, 0);

@@ -3,9 +3,6 @@
  *
  * A member is asked for the number of its latest transaction. Once that transaction has arrived here, the response is a
  * proof that this replica is current with the member. The member's `Watermark` records its latest proof.
- *
- * Members are asked in rotation: with 20 members and `marksPerRound` of 8, the rounds ask members 1-8, then 9-16, then
- * 17-20 and 1-4. A member whose proof is outstanding is asked in every round.
  */
 import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -13,7 +10,8 @@ import type { PeerSelection } from "../peer-selection.js";
 import type { DatabasePort } from "../ports.js";
 import type { Delivery } from "../streams/delivery.js";
 import type { PeerStreams } from "../streams/peer-streams.js";
-import { type DepartedMember, ReturnedMembers } from "./returned-members.js";
+import { describeDepartedMembers } from "./departed-members.js";
+import { ReturnedMembers } from "./returned-members.js";
 import type { Freshness } from "./verdict.js";
 import { Watermark } from "./watermark.js";
 
@@ -29,9 +27,9 @@ export interface MeasuringAgent {
 
 export class MeasuredMembers {
   readonly watermarks = new Map<NodeId, Watermark>();
-  /** The members that count towards a majority again, because they have run since their departure was recorded. */
+  /** The members that the database still records as dead or stopped, but that have been seen running since. */
   readonly returned = new ReturnedMembers();
-  /** The other members that count towards a majority, as of the last round. */
+  /** The members, apart from this agent, that count towards a majority of the cluster, as of the last round. */
   counted: readonly NodeId[] = [];
   /** The counted members that are up, and to which this agent keeps a stream. */
   askable: ReadonlySet<NodeId> = new Set();
@@ -49,9 +47,10 @@ export class MeasuredMembers {
   /** Recomputes the members at the start of a round. */
   update(freshness: Freshness, nowMs: number): void {
     const { node: self, database, peers, delivery } = this.#agent;
-    this.returned.update(this.#describeDepartedMembers(freshness), nowMs);
+    this.returned.update(describeDepartedMembers(this.#agent, this.watermarks, freshness), nowMs);
     const hasLeft = (node: NodeId): boolean => peers.member(node)?.state === "left";
-    const allMembers = new Set([...database.members.voters(), ...this.returned.nodes, ...peers.up().keys()]);
+    const recordedAsPresent = database.members.voters();
+    const allMembers = new Set([...recordedAsPresent, ...this.returned.nodes, ...peers.up().keys()]);
     this.counted = [...allMembers].filter((node) => node !== self && !hasLeft(node));
     this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     for (const node of this.watermarks.keys()) {
@@ -59,25 +58,6 @@ export class MeasuredMembers {
       const isDown = allMembers.has(node) && !peers.up().has(node) && !hasLeft(node);
       if (!this.askable.has(node) && !isDown) this.watermarks.delete(node);
     }
-  }
-
-  /**
-   * When a member dies or leaves, the cluster records its departure, which takes it out of the `voters()` among which
-   * majorities are counted. If it comes back, it must count again even before that record is withdrawn. This lists the
-   * evidence for each departed member: when the record was written (`hlc`), when the member last provably ran, and
-   * whether it is gone again. Members that were removed from the cluster altogether (evicted) are left out.
-   */
-  #describeDepartedMembers({ late, staleSinceMs }: Freshness): DepartedMember[] {
-    const { database, peers } = this.#agent;
-    const isReplicaFresh = staleSinceMs === undefined;
-    return [...this.watermarks].flatMap(([node, { currentAtMs }]) => {
-      const departure = database.members.departure(node);
-      if (departure === undefined || database.members.isNodeEvicted(node)) return [];
-      // A late member's proof is overdue. That says little while our replica is stale, as we may be the one cut off.
-      const isDownAndLate = !peers.up().has(node) && late.has(node);
-      const isGone = (isDownAndLate && isReplicaFresh) || peers.member(node)?.state === "left";
-      return { node, hlc: departure.hlc, ranAtMs: currentAtMs, isGone };
-    });
   }
 
   ensureWatermark(node: NodeId): Watermark {
@@ -95,10 +75,10 @@ export class MeasuredMembers {
     this.#outOfTurn.add(node);
   }
 
-  /** Returns this round's members: those in `scope`, and those that are awaited, queued out of turn, or down. */
-  takeMembersToAsk(awaited: readonly NodeId[], scope: "all" | "next-in-rotation"): Set<NodeId> {
+  /** Returns this round's members: those in `scope`, and those that owe a proof, are queued, or are down. */
+  takeMembersToAsk(owingProof: readonly NodeId[], scope: "all" | "next-in-rotation"): Set<NodeId> {
     const inScope = scope === "all" ? this.askable : this.#nextInRotation();
-    const membersToAsk = new Set([...awaited, ...inScope]);
+    const membersToAsk = new Set([...owingProof, ...inScope]);
     for (const node of this.counted) {
       const isQueued = this.askable.has(node) && this.#outOfTurn.has(node);
       // A member that is down cannot receive a request, but still becomes late like any other.
@@ -108,6 +88,7 @@ export class MeasuredMembers {
     return membersToAsk;
   }
 
+  /** With 20 members and `marksPerRound` of 8, the rounds ask members 1-8, then 9-16, then 17-20 and 1-4. */
   #nextInRotation(): NodeId[] {
     const members = [...this.askable];
     const { marksPerRound } = this.#agent.config;

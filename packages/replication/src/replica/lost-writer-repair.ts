@@ -1,15 +1,11 @@
 /**
  * Recovers rows that this replica lacks because a writer is permanently gone (design decision 5).
  *
- * Suppose that a row is written by version (transaction) 3 of `a`, and overwritten by version 7 of `b`. A peer that
- * rebuilds version 3 from its current rows omits that row. This replica then depends on version 7, and is incomplete
- * until it arrives. If it never does, the row survives only in other replicas. `MergePlanner` drives the repair:
+ * Suppose that `a` writes a row, and `b` overwrites it. A peer that rebuilds `a`'s transaction (version) for us from
+ * its current rows omits that row, so our replica is incomplete until `b`'s version arrives. If that version is lost,
+ * the row can only be recovered by merging all rows of other replicas into ours.
  *
- * 1. `nextPeer` notices lost versions, waits `lostAfterMs`, and chooses a peer whose rows are to be merged.
- * 2. `onMerged` counts the merge. One complete peer that holds all our versions is enough, or else all members.
- * 3. `takeResult` then names the writers (origins) to stop waiting for.
- *
- * The lost versions do not count as held afterwards, so they are replicated as usual if their writer returns after all.
+ * `MergePlanner` calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
  */
 import {
   coversHeads,
@@ -35,10 +31,7 @@ import type { Merged } from "./merge.js";
 interface Repair {
   /** For each lost writer (origin), the latest version that was needed when the repair began. */
   readonly lost: Heads;
-  /**
-   * The versions applied here, any of which may have arrived with rows omitted. One peer is enough only if it has them
-   * all. This is cleared when more rebuilt versions arrive, and is read afresh when the next peer is chosen.
-   */
+  /** The versions applied here, which a peer must hold to be enough on its own. Undefined if they must be reread. */
   requiredVersions: Holdings | undefined;
   /** The peers whose rows have been merged during this repair. */
   readonly merged: Set<NodeId>;
@@ -58,6 +51,7 @@ export class LostWriterRepair {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #lostVersions: LostVersions;
+  /** The peers that were last seen waiting for no versions. This guides the choice, and `onMerged` verifies it. */
   readonly #completePeers = new Set<NodeId>();
   /** The repair in progress. Undefined while no versions count as lost. */
   #repair: Repair | undefined;
@@ -68,7 +62,7 @@ export class LostWriterRepair {
     this.#lostVersions = new LostVersions(database);
   }
 
-  /** Starts, restarts or cancels the repair as needed. Returns the peer whose rows to read (merge) now, if any. */
+  /** Brings the repair's state up to date, and returns the peer whose rows to merge now, if any. */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     const lost = this.#lostVersions.find();
     if (lost.size === 0) {
@@ -76,7 +70,7 @@ export class LostWriterRepair {
       return undefined;
     }
     const self = originNode(this.#database.origin);
-    const rank = peers.filter((peer) => peer < self).length;
+    const rank = peers.filter((peer) => peer < self).length; // This member's position in the order of node ids.
     // Start a repair, or start again if more versions have been lost since the current repair began.
     if (this.#repair === undefined || !coversHeads(this.#repair.lost, lost))
       this.#repair = this.#newRepair(lost, rank, monotonicMs);
@@ -86,6 +80,7 @@ export class LostWriterRepair {
     if (missingDependencies(this.#database).length > lost.size) return undefined;
 
     const unmergedPeers = peers.filter((peer) => !repair.merged.has(peer)).sort();
+    // Even if no peer was complete, there is nothing more to recover once all have been merged.
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
     return this.#takeNextCandidate(repair, unmergedPeers, rank, monotonicMs);
   }
@@ -126,6 +121,7 @@ export class LostWriterRepair {
     return unmergedPeers.length === 0 && roster.every((node) => node === self || merged.has(node));
   }
 
+  /** Counts a merge. It finishes the repair if the peer was complete, and held all the versions applied here. */
   onMerged({ peer, first: peerStateAtStart, skippedVersions }: Merged, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
@@ -136,8 +132,10 @@ export class LostWriterRepair {
     }
     repair.merged.add(peer);
     if (!this.#wasComplete(peerStateAtStart)) return;
-    const required = repair.requiredVersions ?? appliedIn(this.#database);
-    if (!hasVersionsBeyond(required, peerStateAtStart.holdings)) repair.finishedWith = "one";
+    // Any of our versions may have arrived with rows omitted, so the peer must have held every one of them.
+    const ourVersions = repair.requiredVersions ?? appliedIn(this.#database);
+    const peerHeldThemAll = !hasVersionsBeyond(ourVersions, peerStateAtStart.holdings);
+    if (peerHeldThemAll) repair.finishedWith = "one";
   }
 
   #hasSkippedLostRows({ lost }: Repair, skippedVersions: Merged["skippedVersions"]): boolean {
@@ -149,18 +147,19 @@ export class LostWriterRepair {
     });
   }
 
-  /**
-   * Whether a peer held all its dependencies. A snapshot reports versions as missing if they could not be applied (are
-   * in quarantine), so the peer may lack those that are in quarantine here.
-   */
+  /** Whether a peer held all the versions that its rows depend on. */
   #wasComplete({ holdings, dependencies }: Merged["first"]): boolean {
     return [...dependencies].every(([origin, version]) => {
-      const heldOrQuarantined = withVersions(holdings.get(origin) ?? NO_HOLDING, this.#database.quarantinedIn(origin));
-      return holdsUpTo(heldOrQuarantined, version);
+      // A peer reports a version that it cannot apply as missing. Excuse those that we cannot apply either.
+      const heldOrExcused = withVersions(holdings.get(origin) ?? NO_HOLDING, this.#database.quarantinedIn(origin));
+      return holdsUpTo(heldOrExcused, version);
     });
   }
 
-  /** Ends the repair once enough peers have been merged, and returns the origins to stop waiting for. */
+  /**
+   * Ends the repair once enough peers have been merged, and returns the writers to stop waiting for. Their lost
+   * versions do not count as held, so they are replicated as usual if a writer returns after all.
+   */
   takeResult(): { readonly origins: OriginId[]; readonly from: "one" | "all" } | undefined {
     if (this.#repair?.finishedWith === undefined) return undefined;
     const { lost: lostAtStart, finishedWith } = this.#repair;

@@ -1,15 +1,9 @@
 /**
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * tombstone can go once every member in the member table has the deletion on disk.
+ * tombstone can go once every member has the deletion on disk.
  *
- * Each member's database (replica) has an id, its origin, under which it numbers its transactions (versions). Its
- * holdings say which versions it has from each origin, and its heads are just the highest numbers.
- *
- * 1. Members report their holdings on disk: peers via `noteHeld`, this one via `noteDurable`.
- * 2. `run` is called regularly. When all members have reported, a round ends, and `Stability` finds the versions that
- *    are safe to purge (stable). If three members have an origin's versions up to 9, 7 and 8, none after 7 is stable.
- * 3. The database is told to purge up to the stable versions. This waits while this replica or a peer is downloading a
- *    snapshot of the other's rows (a merge), which is how a replica that missed a purged deletion repairs itself.
+ * Members therefore report their holdings: the transactions (versions) that they have from each writing database
+ * (origin). From rounds of such reports, `Stability` finds the stable versions, whose tombstones are safe to purge.
  */
 import {
   headsOf,
@@ -41,18 +35,16 @@ export class TombstoneGc {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #stability: Stability;
+  /** This member's own report. */
   #durable: DurableHoldings | undefined;
-  /**
-   * When the holdings were last copied, and when a round of reports last ended. Both operations visit every writer
-   * (origin), so they run less often as origins accumulate.
-   */
+  /** When the two costly operations last ran, for `#isThrottled`. */
   #holdingsCopiedMs = -Infinity;
   #roundEndedMs = -Infinity;
-  /** The origin ids in the member table (`copies`), indexed by node. Rebuilt when the database returns a new array. */
+  /** The cache of `#originOfMember`. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** The peers that are reading a snapshot of this replica, each with the deadline for its next request. */
   readonly #readUntilMs = new Map<NodeId, number>();
-  /** The latest stable versions, and the replicas that reported them. */
+  /** The highest stable version of each origin (`heads`), and the members' databases that reported it (`copies`). */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
   #isPurgePending = false;
@@ -66,6 +58,28 @@ export class TombstoneGc {
     this.#stability = new Stability(SYNCS_PER_ROUND_MAX * config.syncEveryMs);
     this.#database = database;
     this.#config = config;
+  }
+
+  /**
+   * Ends the round if all members have reported, and tells the database which tombstones it may purge. Call it
+   * regularly.
+   */
+  run(now: Now, isMerging = false): void {
+    if (this.#durable === undefined) return;
+    this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
+    const memberOrigins = this.#database.members.copies();
+    this.#endRoundIfOver(memberOrigins, now);
+    this.#forgetExpiredReaders(now);
+    // A member that joined after the round may have an older write of a deleted row, so the round's result is void.
+    if (this.#isPurgePending && !isSameList(memberOrigins, this.#stable.copies)) this.#isPurgePending = false;
+    if (!this.#isPurgePending) return;
+
+    // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. While this replica
+    // is on either side of a merge, the purge stays pending, so no new round of reports is needed afterwards.
+    const isPeerMerging = this.#readUntilMs.size > 0;
+    if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
+    this.#isPurgePending = false;
+    this.#allowPurge(this.#durable.holdings, now);
   }
 
   /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
@@ -84,7 +98,7 @@ export class TombstoneGc {
     if (replica !== undefined) this.#stability.noteHeldExcept(replica, listed, held);
   }
 
-  /** The origin id of a member's replica (its copy of the data), if the member table has one. */
+  /** The id of a member's database. The index is rebuilt whenever the member table returns a new array of ids. */
   #originOfMember(member: NodeId): OriginId | undefined {
     const copies = this.#database.members.copies();
     if (this.#copyOf?.copies !== copies)
@@ -101,8 +115,8 @@ export class TombstoneGc {
   }
 
   /**
-   * Whether it is too soon to repeat an operation that ran at `sinceMs`. Each origin beyond `wholeOriginsMax` lengthens
-   * the pause, so a cluster with fewer origins is never throttled.
+   * Whether it is too soon to copy the holdings, or to end a round, again. Both visit every origin, so each origin
+   * beyond `wholeOriginsMax` lengthens the pause. A cluster with fewer origins is never throttled.
    */
   #isThrottled(sinceMs: number, { monotonicMs }: Now): boolean {
     const { restPerOriginMs, gossip } = this.#config;
@@ -127,39 +141,19 @@ export class TombstoneGc {
     this.#database.deletions.pause();
   }
 
-  /**
-   * Tells the database which tombstones it may purge. If a merge delays that, the result is kept, so no new round of
-   * reports is needed afterwards.
-   */
-  run(now: Now, isMerging = false): void {
-    if (this.#durable === undefined) return;
-    this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
-    const replicas = this.#database.members.copies();
-    this.#endRoundIfOver(replicas, now);
-    this.#forgetExpiredReaders(now);
-    // A member that joined after the round may have an older write of a deleted row, so the round's result is void.
-    if (this.#isPurgePending && !isSameList(replicas, this.#stable.copies)) this.#isPurgePending = false;
-    if (!this.#isPurgePending) return;
-
-    const isPeerMerging = this.#readUntilMs.size > 0;
-    if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
-    this.#isPurgePending = false;
-    this.#allowPurge(this.#durable.holdings, now);
-  }
-
   /** Stops waiting for peers that have abandoned their snapshot. */
   #forgetExpiredReaders(now: Now): void {
     for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
   }
 
-  #endRoundIfOver(replicas: readonly OriginId[], now: Now): void {
-    if (this.#isThrottled(this.#roundEndedMs, now) || !this.#stability.isRoundOver(replicas)) return;
+  #endRoundIfOver(memberOrigins: readonly OriginId[], now: Now): void {
+    if (this.#isThrottled(this.#roundEndedMs, now) || !this.#stability.isRoundOver(memberOrigins)) return;
     this.#roundEndedMs = now.monotonicMs;
-    const stableHeads = this.#stability.advance(replicas, now);
+    const stableHeads = this.#stability.advance(memberOrigins, now);
     if (stableHeads === undefined) return;
     this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
     this.rounds++;
-    this.#stable = { heads: stableHeads, copies: replicas };
+    this.#stable = { heads: stableHeads, copies: memberOrigins };
     this.#isPurgePending = true;
   }
 

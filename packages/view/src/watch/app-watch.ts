@@ -1,10 +1,7 @@
 /**
- * Turns the changes of one watched app into events for clients that stream them. `update` takes each new state:
- *
- * 1. It finds the regions that differ from the previous state, and rebuilds the endpoint list if anything has changed.
- * 2. It records one event for each such region. If `shop` moves from iad to fra, these are `{ region: <fra's state> }`
- *    and `{ gone: "iad" }`. Every event carries the whole new list, so that a moving machine is never missing.
- * 3. If these events cannot express the change, it records a snapshot of all regions, as well or instead.
+ * Turns the changes of one watched app into events for clients that stream them. `update` takes each new state, and
+ * records events for what has changed. Every event carries the app's whole endpoint list, so that a machine that moves
+ * between regions is never missing.
  *
  * Watchers call `since` with the token of their last event. If that token is from another agent or too old, the watcher
  * gets a notice and a new snapshot.
@@ -21,6 +18,7 @@ import {
 } from "@patina/placement";
 import { EventHistory, type GapNotice, type WatchLine } from "./event-history.js";
 import { isSameJson } from "./json-equality.js";
+import { planEvents, type WatchedState } from "./plan-events.js";
 
 export type { WatchLine };
 
@@ -47,18 +45,6 @@ export type WatchEvent =
   | ({ readonly gone: string; readonly token: string } & Listed)
   | GapNotice;
 
-/** An event that has yet to get its token and the endpoint list. */
-type PlannedEvent = { readonly region: PlacedRegion } | { readonly gone: string } | "snapshot";
-
-/** What the watchers knew before an update. */
-interface PreviousState {
-  readonly regionNames: readonly string[];
-  readonly isUnknown: boolean;
-  /** Undefined before the first update. */
-  readonly isComplete: boolean | undefined;
-  readonly listJson: string;
-}
-
 export interface WatchConfig {
   /**
    * The most events, and the most characters, kept for slow and returning watchers. The latest update's events are
@@ -83,7 +69,7 @@ export class AppWatch {
   /** Everything other than the regions' states on which the list depends, kept to detect changes. */
   #listInputs: unknown;
   #isComplete: boolean | undefined;
-  /** `Listed` as JSON, without its braces. */
+  /** The endpoint list as JSON without the outer braces, so that `#withList` can splice it into each event. */
   #listJson = '"endpoints":[],"complete":true';
   #cachedSnapshot: WatchLine | undefined;
 
@@ -105,27 +91,23 @@ export class AppWatch {
 
   /** `at` says where the watchers are, which decides the order of the regions. */
   update(state: KnownApp, at: Viewpoint): void {
-    const { regions, missing, result } = state.placement;
-    const before: PreviousState = {
-      regionNames: [...this.#regions.keys()],
-      isUnknown: this.#missingWhileUnknown !== undefined,
-      isComplete: this.#isComplete,
-      listJson: this.#listJson,
-    };
-    const changed = regions.filter((placed) => !isSameRegion(this.#regions.get(placed.region), placed));
+    const before = this.#watchedState();
+    const changed = state.placement.regions.filter((placed) => !isSameRegion(this.#regions.get(placed.region), placed));
     const listInputs = otherListInputs(state, at);
     const isUnchanged = changed.length === 0 && isSameJson(listInputs, this.#listInputs);
-    // Without a change, no list is built and no event is recorded. The regions are still stored, for their new ages.
-    const list = isUnchanged ? undefined : callerList(state, this.#endpointQuery, at);
-    this.#regions = inOrder(regions, list === undefined ? before.regionNames : namesOf(list.regions));
-    this.#missingWhileUnknown = result === "unknown" ? missing : undefined;
-    this.#cachedSnapshot = undefined;
-    if (list === undefined) return;
+    if (isUnchanged) {
+      this.#storeRegions(state, before.regionNames); // Later snapshots must still show the regions' new ages.
+      return;
+    }
+
+    const list = callerList(state, this.#endpointQuery, at);
+    this.#storeRegions(state, namesOf(list.regions));
 
     this.#listInputs = listInputs;
     this.#isComplete = list.complete;
     this.#listJson = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
-    const events = this.#planEvents(before, changed);
+
+    const events = planEvents(before, this.#watchedState(), changed, this.#config.historyCharsMax);
     if (events.length === 0) return;
     this.#history.append(events, (event) =>
       event === "snapshot" ? this.snapshot() : this.#withList({ ...event, token: this.token }),
@@ -133,32 +115,19 @@ export class AppWatch {
     this.trim(this.#config.historyCharsMax);
   }
 
-  #planEvents(before: PreviousState, changed: readonly PlacedRegion[]): PlannedEvent[] {
-    // Only a snapshot can say that the result has changed to or from `unknown`. `gone` would claim that the app has
-    // left its region, and no event says that it has become absent.
-    const isUnknown = this.#missingWhileUnknown !== undefined;
-    if (isUnknown !== before.isUnknown && changed.length === 0) return ["snapshot"];
-
-    const gone = before.regionNames.filter((region) => !this.#regions.has(region));
-    const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
-    // Each event repeats the list, so send one snapshot if the events of many regions would be too large.
-    const repeatedChars = (events.length - 1) * this.#listJson.length;
-    if (repeatedChars > this.#config.historyCharsMax) return ["snapshot"];
-    if (events.length === 0 && before.listJson !== this.#listJson) return ["snapshot"];
-
-    return this.#needsFinalSnapshot(before, changed, gone) ? [...events, "snapshot"] : events;
+  #watchedState(): WatchedState {
+    return {
+      regionNames: [...this.#regions.keys()],
+      isUnknown: this.#missingWhileUnknown !== undefined,
+      isComplete: this.#isComplete,
+      listJson: this.#listJson,
+    };
   }
 
-  /**
-   * Clients append a new region to those that they have, so only a snapshot can put it before a farther one. Older
-   * clients also read `complete`, which says that the list lacks nothing, only from a snapshot.
-   */
-  #needsFinalSnapshot(before: PreviousState, changed: readonly PlacedRegion[], gone: readonly string[]): boolean {
-    const withAppended = new Set([...before.regionNames, ...namesOf(changed)]);
-    const orderAtClients = [...withAppended].filter((region) => !gone.includes(region));
-    const isReordered = !isSameJson(orderAtClients, [...this.#regions.keys()]);
-    const hasCompletenessChanged = before.isComplete !== undefined && before.isComplete !== this.#isComplete;
-    return isReordered || hasCompletenessChanged;
+  #storeRegions({ placement }: KnownApp, order: readonly string[]): void {
+    this.#regions = inOrder(placement.regions, order);
+    this.#missingWhileUnknown = placement.result === "unknown" ? placement.missing : undefined;
+    this.#cachedSnapshot = undefined;
   }
 
   /** The events since `token`, or a snapshot. */

@@ -17,6 +17,23 @@ import { groupTermsOf } from "./groups.js";
 import { KeyedSql } from "./keyed-sql.js";
 import type { SelectParts, Tokens } from "./select-parts.js";
 
+export interface KeyedPlan {
+  /**
+   * What is recomputed when a match changes:
+   * - `row`: its result row, with the `rowsSql` of the changed source. The query above is of this kind.
+   * - `group`: its group, with `group.rowsSql`, as for `SELECT host, count(*) FROM tasks GROUP BY host`.
+   * - `query`: everything, as for a query with a LIMIT. The matches then only serve to ignore irrelevant changes.
+   */
+  readonly unit: "row" | "group" | "query";
+  readonly sources: readonly KeyedSource[];
+  /** Selects the full result. Each row is followed by its match, or by its group's GROUP BY values. */
+  readonly rowsSql: string;
+  /** Selects all matches, each with its GROUP BY values. Undefined if `rowsSql` already returns exactly the matches. */
+  readonly matchesSql: string | undefined;
+  /** Selects the result row and the matches of the one group whose GROUP BY values are in `@k0`, `@k1`, … */
+  readonly group: { readonly rowsSql: string; readonly matchesSql: string | undefined } | undefined;
+}
+
 export interface KeyedSource {
   readonly table: string;
   /** The names of the table's primary key columns. */
@@ -25,29 +42,10 @@ export interface KeyedSource {
   readonly isOptional: boolean;
   /** Conditions such as `app = 'shop'`, by which changes of irrelevant rows are skipped. */
   readonly equalities: Equalities | undefined;
-  /**
-   * Like `rowsSql` and `matchesSql` of the plan, but limited to the row of this source whose key is in `@k0`, `@k1`, …
-   */
+  /** Selects the result rows for one key of this table (`@k0`, `@k1`, …). Only the unit `row` has this statement. */
   readonly rowsSql: string | undefined;
+  /** Selects the matches that contain that key. It exists whenever the plan's `matchesSql` does. */
   readonly matchesSql: string | undefined;
-}
-
-export interface KeyedPlan {
-  /**
-   * What is recomputed when a match changes: one result row, one group, or the full query. In the last case, the
-   * matches only serve to ignore irrelevant changes.
-   */
-  readonly unit: "row" | "group" | "query";
-  readonly sources: readonly KeyedSource[];
-  /** Selects the full result. Each row is followed by its match, or by its group's GROUP BY values (_terms_). */
-  readonly rowsSql: string;
-  /**
-   * Selects all matches, each followed by its group's terms. Undefined if `rowsSql` already returns exactly the
-   * matches.
-   */
-  readonly matchesSql: string | undefined;
-  /** Selects the result row and the matches of the one group whose terms are in `@k0`, `@k1`, … */
-  readonly group: { readonly rowsSql: string; readonly matchesSql: string | undefined } | undefined;
 }
 
 export interface PlanContext {
@@ -63,15 +61,16 @@ export interface PlanContext {
 
 /** Returns the statements for updates by key, or undefined if they would save no work or cannot be built. */
 export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan | undefined {
-  const { unit, terms } = chooseUnit(query, context);
+  const { unit, groupBy } = chooseUnit(query, context);
   const hasLeftJoin = query.sources.some(({ isOptional }) => isOptional);
+  // The filters are the WHERE conditions that a combination of rows must meet to be tracked as a match.
   const wholeWhere = query.WHERE.length === 0 ? [] : [query.WHERE];
   const matchFilters = hasLeftJoin ? filtersBeforeLeftJoins(query, context) : wholeWhere;
   if (matchFilters === undefined) return undefined;
   // Without a filter, every change would cause a full run anyway, so tracking the matches would save nothing.
   if (unit === "query" && matchFilters.length === 0) return undefined;
 
-  const builder = new KeyedSql(query, terms, context.textOf);
+  const builder = new KeyedSql(query, groupBy, context.textOf);
   const isEachMatchAResultRow = unit === "row" && !hasLeftJoin;
   const selectMatches = (conditions: readonly string[]): string | undefined =>
     isEachMatchAResultRow ? undefined : builder.selectMatches(matchFilters, conditions);
@@ -105,15 +104,15 @@ export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan
   return allCompile ? { unit, sources, rowsSql, matchesSql, group } : undefined;
 }
 
-/** Chooses the smallest part of the result that can be recomputed alone. `terms` are the GROUP BY expressions. */
-function chooseUnit(query: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; terms: string[] } {
+/** Chooses the smallest part of the result that can be recomputed alone. */
+function chooseUnit(query: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; groupBy: string[] } {
   const hasWindow = [...query.SELECT, ...query.ORDER].some((token) => isWord(token, "OVER"));
   const needsAllRows = hasWindow || context.isRanked || query.LIMIT.length > 0 || isWord(query.SELECT[0], "DISTINCT");
-  if (needsAllRows) return { unit: "query", terms: [] };
+  if (needsAllRows) return { unit: "query", groupBy: [] };
   const hasGroups = [context.aggregates, query.GROUP, query.HAVING].some(({ length }) => length > 0);
-  if (!hasGroups) return { unit: "row", terms: [] };
-  const terms = groupTermsOf(query, context.aggregates)?.map((term) => `(${context.textOf(term)})`);
-  return terms === undefined ? { unit: "query", terms: [] } : { unit: "group", terms };
+  if (!hasGroups) return { unit: "row", groupBy: [] };
+  const groupBy = groupTermsOf(query, context.aggregates)?.map((term) => `(${context.textOf(term)})`);
+  return groupBy === undefined ? { unit: "query", groupBy: [] } : { unit: "group", groupBy };
 }
 
 /**

@@ -4,9 +4,6 @@
  * jumps, the agent continues from the previous time with its monotonic clock, and asks the other members for the time.
  * See ops/guide/inside/replication.md#clocks.
  *
- * The agent's time starts out unconfirmed, and becomes confirmed when other agents agree with it. Until then, `read`
- * may add a cap for timestamps (`safeWallMs`): the earliest time that any other evidence suggests.
- *
  * Every clock in this file is stored as its offset from this process's monotonic clock, because an offset stays
  * constant as time passes. For example, if the host's clock jumps an hour ahead, its offset grows by an hour, while the
  * agent's own offset stays the same.
@@ -41,6 +38,7 @@ export class TrustedClock {
   readonly #toleranceMs: number;
   /** The time that the agent currently uses. */
   #agentOffsetMs: number;
+  /** Whether other agents have agreed with that time. */
   #isConfirmed = false;
 
   // While the time is unconfirmed, each of these three clocks caps timestamps if it is set.
@@ -65,14 +63,17 @@ export class TrustedClock {
     const { monotonicMs } = host;
     const isHostClockRight = this.#agree(offsetOf(host), this.#agentOffsetMs);
     const now = isHostClockRight ? host : { monotonicMs, wallMs: Math.floor(monotonicMs + this.#agentOffsetMs) };
-    if (this.#isConfirmed) return now;
-    // The time is unconfirmed, so only the earliest of the caps has certainly passed.
+    return this.#isConfirmed ? now : this.#withTimestampCap(now);
+  }
+
+  /** If the agent's time is 11:00 but other evidence says 10:00, only 10:00 is safe for timestamps (`safeWallMs`). */
+  #withTimestampCap(now: Now): Now {
     const capOffsetMs = Math.min(
       this.#beforeJumpOffsetMs ?? NO_CAP,
       this.#knownOffsetMs ?? NO_CAP,
       this.#disputedOffsetMs ?? NO_CAP,
     );
-    const safeWallMs = Math.floor(monotonicMs + capOffsetMs);
+    const safeWallMs = Math.floor(now.monotonicMs + capOffsetMs);
     const isWithinCap = now.wallMs - safeWallMs <= this.#toleranceMs;
     return isWithinCap ? now : { ...now, safeWallMs };
   }
@@ -116,13 +117,14 @@ export class TrustedClock {
     if (reports.length === 0) return;
     const hostClock = offsetOf(host);
     const peerClocks = reports.map(({ clockOffsetMs }) => clockOffsetMs);
-    // Look for a time that most system clocks agree with. The candidates are in order of preference.
-    const candidates = [hostClock, this.#agentOffsetMs, ...peerClocks];
-    const winner = candidates.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
+
+    // First, the uncorrected system clocks vote. If this host says 11:00 and two peers say 10:00, then 10:00 wins.
+    const candidatesByPreference = [hostClock, this.#agentOffsetMs, ...peerClocks];
+    const winner = candidatesByPreference.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
     if (winner !== undefined) return this.#adoptAsConfirmed(winner);
 
-    // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
-    // is not enough, because two clocks can be wrong in the same way.
+    // Otherwise, the corrected times vote on this agent's time from before any jump. Several hosts' clocks may have
+    // jumped while their agents still agree. This needs a majority too, since two clocks can be wrong in the same way.
     const steadyTime = this.#beforeJumpOffsetMs ?? this.#agentOffsetMs;
     const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#adoptAsConfirmed(steadyTime);

@@ -21,6 +21,8 @@ export type Listing = Partial<
  */
 export const YOUNGER_BY_MS = 10_000;
 
+type Verdict = "better" | "same" | "worse";
+
 const INCOMPLETE = "incomplete list";
 const NO_LIST = "no list";
 /**
@@ -57,33 +59,37 @@ export function isNoWorse(candidate: Listing, inUse: Listing): boolean {
 function hasGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   if (gaps.includes(gap)) return true;
-  if (gap === NO_LIST || !gaps.includes(UNKNOWN_REGIONS)) return false;
-  // No region is named like `INCOMPLETE`, so a watch with unnamed missing regions always counts as incomplete.
-  return list.regions?.every(({ region }) => region !== gap) === true;
+  const hasUnnamedGaps = gaps.includes(UNKNOWN_REGIONS);
+  if (!hasUnnamedGaps || list.regions === undefined) return false;
+  // The unnamed gaps stand for `INCOMPLETE`, and for every region that is not listed.
+  const isListedRegion = list.regions.some(({ region }) => region === gap);
+  return gap !== NO_LIST && !isListedRegion;
 }
 
 /**
  * Rates the candidate's `/endpoints` response against the list in use. "same" means that a switch would gain nothing.
  * `hasNear` says whether the client passed `near`; without it, each agent orders the regions from its own location.
  */
-export function compare(candidate: Listing, inUse: Listing, hasNear: boolean): "better" | "same" | "worse" {
+export function compare(candidate: Listing, inUse: Listing, hasNear: boolean): Verdict {
   if (candidate.endpoints === undefined) return "worse";
   if (inUse.endpoints === undefined) return "better";
   const addsGap = !isNoWorse(candidate, inUse);
   if (addsGap) return "worse";
 
-  const youngerByMs = inUse.ageMs === undefined ? 0 : inUse.ageMs - (candidate.ageMs ?? 0);
-  const isClearlyOlder = youngerByMs < -YOUNGER_BY_MS / 2;
-  const isAtMostSlightlyYounger = youngerByMs <= YOUNGER_BY_MS;
-  const isMoreComplete = closesGap(candidate, inUse);
+  const verdict = closesGap(candidate, inUse) ? "better" : compareAges(candidate, inUse);
+  // A better list is not worth sending traffic further away.
+  if (verdict === "better" && !hasNear && drawsTrafficAway(candidate, inUse)) return "same";
+  return verdict;
+}
 
-  // The candidate adds no gap. Keeping traffic nearby now matters most, then closing a gap, and age least.
-  if (isClearlyOlder && !isMoreComplete) return "worse";
-  if (!hasNear && drawsTrafficAway(candidate, inUse)) return "same";
-  if (isMoreComplete) return "better";
-  if (isAtMostSlightlyYounger) return "same";
+function compareAges(candidate: Listing, inUse: Listing): Verdict {
+  if (inUse.ageMs === undefined) return "same";
+  const youngerByMs = inUse.ageMs - (candidate.ageMs ?? 0);
+  const olderByMs = -youngerByMs;
+  if (olderByMs > YOUNGER_BY_MS / 2) return "worse";
+  if (youngerByMs <= YOUNGER_BY_MS) return "same";
   // The candidate is much younger, but would also look so if it had simply never heard of the outdated regions.
-  const coversAllRegions = inUse.endpoints.every(({ region }) => hasMachinesIn(candidate, region));
+  const coversAllRegions = (inUse.endpoints ?? []).every(({ region }) => hasMachinesIn(candidate, region));
   return coversAllRegions ? "better" : "same";
 }
 

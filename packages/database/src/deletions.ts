@@ -1,15 +1,10 @@
 /**
- * Controls the purging of tombstones, the records of deleted rows, on behalf of the replication code. Names in the code
- * call a purged deletion "forgotten". A tombstone is always kept while some member may still need it. Other tombstones
- * are kept for a while if there is room, because incremental checkpoints and replicas that start from a checkpoint need
- * them.
+ * Controls the purging of tombstones, the records of deleted rows. A tombstone is always kept while some member may
+ * still need it. It then stays for a while if there is room, because incremental checkpoints (backups) and replicas
+ * that start from a checkpoint need it.
  *
- * A replica that has missed a purged deletion would keep a row that all others have deleted. Each member therefore
- * tells its peers what it has purged before it sends them changes, and an outdated replica then merges all of that
- * member's rows (`merge/merges.ts`).
- *
- * An origin is a writer, and a version is the number of one of its transactions. `Heads` maps each origin to a version,
- * and stands for all versions up to that one: `{a: 7}` means the first seven transactions of `a`.
+ * Each writer (origin) numbers its transactions (versions). `Heads` describes a set of transactions: `{a: 7}` means the
+ * first seven of the writer `a`.
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
@@ -52,19 +47,25 @@ export class Deletions {
    * older write that could bring one of their rows back. A tombstone is purged if it is older than `before`, or older
    * than `beforeIfMany` when there are too many.
    *
-   * `receivedHere` does not affect what is purged. It is only stored with the purge, and `settled()` returns it later.
+   * `receivedHere` is what this replica itself has received. It is only saved, for `settled`.
    */
   noteStable(receivedByAll: Heads, before: Hlc, beforeIfMany: Hlc, receivedHere = receivedByAll): void {
-    const { origins, quarantine, engine } = this.#context;
+    const { origins, quarantine } = this.#context;
     // A quarantined change could not be applied yet, and a retry must not bring back a row that was deleted since.
     // Neither cutoff may therefore be later than the oldest such change.
     const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : before);
     const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
-    // While this replica copies all rows of a peer, rows arrive before their transactions count as received. Their
-    // tombstones are kept too, because the received versions do not show that this replica ever had those rows.
-    const earlyRowIds = new Set(engine.log.unheld().map(({ table, key }) => rowId(table, key)));
-    const localState = { heads: receivedHere, unheld: earlyRowIds };
+    const localState = { heads: receivedHere, unheld: this.#rowsExemptFromPurge() };
     this.collector.begin(origins.byIndex(receivedByAll), cutoff, cutoffIfMany, localState);
+  }
+
+  /**
+   * While this replica copies all rows of a peer, a row can arrive before its transaction counts as received. If that
+   * row is deleted, its tombstone must stay, because nothing else shows that this replica ever had the row.
+   */
+  #rowsExemptFromPurge(): Set<string> {
+    const rowsAheadOfTheirTransactions = this.#context.engine.log.unheld();
+    return new Set(rowsAheadOfTheirTransactions.map(({ table, key }) => rowId(table, key)));
   }
 
   /** Whether the number of tombstones has passed half of its limit. */
@@ -80,6 +81,9 @@ export class Deletions {
   /**
    * Returns each origin's latest version with a purged tombstone, including those purged by peers whose rows this
    * replica has merged. The same map is returned until more is purged.
+   *
+   * Peers are told this before they are sent changes. A peer that has missed a purged deletion would keep the row for
+   * ever, so it has to merge a full copy of this replica's rows (`merge/merges.ts`).
    */
   forgotten(): Heads {
     const { revision } = this.collector;
@@ -99,7 +103,10 @@ export class Deletions {
     return this.#context.guard.read(() => this.collector.horizon);
   }
 
-  /** Returns the versions that this replica held in full when it purged tombstones. */
+  /**
+   * Returns the transactions that this replica had received when it purged tombstones. If one of them wrote a row that
+   * this replica now lacks, a peer can conclude that the row was deleted, rather than never received.
+   */
   settled(): Heads {
     return this.#context.guard.read(() => this.collector.settled());
   }

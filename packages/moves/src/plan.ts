@@ -1,14 +1,14 @@
 /**
- * Plans the next step in moving a machine to another region. The source first notes that the machine is leaving, the
- * destination then creates its row, and the source finally deletes the old row. Each step is derived only from the rows
- * and move notes that the regions have now, so an interrupted move continues where it stopped. The caller performs the
- * step, reads the regions again, and repeats until the plan is `done`.
+ * Plans the next step in moving a machine to another region. Each step writes a note beside that region's row. A move
+ * from iad to fra takes these steps:
  *
- * For a request to move a machine from iad to fra, the first case that applies gives the step:
+ *   leave    iad notes "leaving" for fra
+ *   arrive   fra creates its row, and notes "here"
+ *   depart   iad deletes its row, and notes "gone"
+ *   stay     fra notes that the move is finished
  *
- * 1. iad already has the note `leaving`, so fra creates the row (`arrive`).
- * 2. Some move of the machine is unfinished, and is finished or cancelled ("settled"). This deletes iad's old row.
- * 3. The machine is not in fra yet, so iad writes the note `leaving` (`leave`).
+ * The caller performs one step, reads the regions again, and repeats until the plan is `done`. The plan depends only on
+ * what was read, so an interrupted move continues where it stopped.
  */
 import type { MachineAt } from "./in-region.js";
 import { appOfNote, hasNotedRow, isNoted, hasExpired, isSameApp, type NotedAt } from "./lives.js";
@@ -52,26 +52,26 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   // An id can be reused, so several machines may have had it. These places have the latest note of each.
   const latestNotes = survey.heads().filter((place) => isSameApp(appOfNote(place), app));
 
-  // Case 1: the source has begun a move. `hasNotedRow` checks that its note is about the row that it has now.
+  // If the machine is already leaving, `arrive` is next. `hasNotedRow` rules out a note about an earlier row.
   const source = latestNotes.find((place) => place === machine && place.note.state === "leaving" && hasNotedRow(place));
   const continuation = source && continueOrCancel(survey, source, to);
   if (continuation !== undefined) return continuation;
 
-  // Case 2: an unfinished move is in the way.
+  // Any other unfinished move is completed or cancelled ("settled"). This yields the steps `depart` and `stay`.
   const settling = settleUnfinished(survey, latestNotes, to, machine);
   if (settling !== undefined) return settling;
 
-  // Case 3: begin the move, if there is anything to move.
+  // No move is in progress, so begin one with `leave`, if there is anything to move.
   if (machine === undefined) return unblockId(survey, to, app);
   return machine === to ? { kind: "done" } : planLeaving(survey, machine, to);
 }
 
-/** Compares the request with the move that `source` has already begun. Returns undefined to leave it to case 2. */
+/** Compares the request with the move that `source` has begun. Returns undefined to leave it to `settleUnfinished`. */
 function continueOrCancel(survey: Survey, source: NotedAt, requested: MachineAt): MovePlan | undefined {
   const leavingFor = source.note.region;
   const isAskedToStay = requested.region === source.region;
   if (isAskedToStay) {
-    // Case 2 cancels the move too, but would wait for a destination that has not answered.
+    // `settleUnfinished` cancels the move too, but would wait for a destination that has not answered.
     const hasDestinationAnswered = survey.at(leavingFor) !== undefined;
     return hasDestinationAnswered ? undefined : cancelMoveFrom(survey, source);
   }
@@ -86,7 +86,7 @@ function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
   return keepMachineAt(survey, source, placeToKeep, abandonedDestination);
 }
 
-/** Returns undefined if no unfinished move is in the way. One that only waits for an unreachable region is not. */
+/** Returns undefined if no unfinished move is in the way. */
 function settleUnfinished(
   survey: Survey,
   latestNotes: readonly NotedAt[],
@@ -94,10 +94,12 @@ function settleUnfinished(
   machine: MachineAt | undefined,
 ): MovePlan | undefined {
   const settling = settleLives(survey, latestNotes);
-  if (settling === undefined || settling.kind === "unread") return undefined;
-  // Only an old row is left. A request to move the machine implies that it is running, so that row can count again.
+  if (settling === undefined) return undefined;
+  // A move that only waits for an unreachable region does not hold up this request.
+  if (settling.kind === "unread") return undefined;
+  // The new row was deleted during the move. This request implies that the machine still runs, so revive the old row.
   if (settling.kind === "orphaned") return step(settling.revival);
-  if (settling.kind === "step" && wouldDeleteRequestedRow(settling.step, to, machine))
+  if (settling.kind === "step" && isTurningBack(settling.step, to, machine))
     return cancelMoveFrom(survey, to);
   return settling;
 }
@@ -106,7 +108,7 @@ function settleUnfinished(
  * Detects a request to turn back halfway. A machine from iad has arrived in fra, and only iad's old row remains to be
  * deleted. If the request is now for iad, that row must be kept, and the move is cancelled instead.
  */
-function wouldDeleteRequestedRow(
+function isTurningBack(
   { kind, region, note }: MoveStep,
   to: MachineAt,
   machine: MachineAt | undefined,

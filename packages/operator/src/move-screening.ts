@@ -93,8 +93,13 @@ async function statesIn(
 
 /** Reads the app's name from the column that the agent has reported, or else from the default column. */
 function appOf(row: NonNullable<MoveState["row"]>, reportedColumn: string | undefined): string | undefined {
-  const value = row[reportedColumn ?? APP_COLUMN];
-  if (reportedColumn === undefined) return typeof value === "string" ? value : undefined;
+  if (reportedColumn === undefined) {
+    // The default column is only a guess, so the app stays unknown unless that column holds text.
+    const guess = row[APP_COLUMN];
+    return typeof guess === "string" ? guess : undefined;
+  }
+  // The column is certain, so a value such as NULL means that the row has no app name.
+  const value = row[reportedColumn];
   return isTextOrNumber(value) ? String(value) : "";
 }
 
@@ -114,9 +119,10 @@ async function rowsIn(client: PatinaClient, table: string, ids: readonly string[
     const where = `id IN (${page.map(() => "?").join()})`;
     const sql = `SELECT CAST(id AS TEXT), CAST(_patina_hlc AS TEXT), * FROM ${storageTable} WHERE ${where}`;
     const { columns, rows } = await client.query([sql, page]);
-    for (const values of rows) {
-      const row = Object.fromEntries(columns.map((column, i) => [column, values[i]]).slice(2)) as MoveState["row"];
-      rowsById.set(String(values[0]), { row, writtenMs: hlcToMs(BigInt(String(values[1]))) });
+    const [, , ...rowColumns] = columns;
+    for (const [id, timestamp, ...values] of rows) {
+      const row = Object.fromEntries(rowColumns.map((column, i) => [column, values[i]])) as MoveState["row"];
+      rowsById.set(String(id), { row, writtenMs: hlcToMs(BigInt(String(timestamp))) });
     }
   }
   return rowsById;

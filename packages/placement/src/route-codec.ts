@@ -33,12 +33,13 @@ const stampBytes = new Uint8Array(stamp.buffer);
  * A kind's number is written as 14-bit digits, the lowest first. Each digit has one of three forms (x is a bit of it):
  *
  *   0xxxxxxx             the last digit, if it is below 128
- *   10xxxxxx xxxxxxxx    the last digit otherwise: `TWO_BYTES_FLAG` is set
- *   11xxxxxx xxxxxxxx    another digit follows: `HAS_MORE` is set as well
+ *   10xxxxxx xxxxxxxx    the last digit otherwise
+ *   11xxxxxx xxxxxxxx    another digit follows
  */
 const DIGIT_BASE = 2 ** 14;
-const HAS_MORE = 0b01000000_00000000;
-const TWO_BYTES_FLAG = 0b10000000;
+const TWO_BYTES_PREFIX = 0b10_000000;
+const MORE_DIGITS_PREFIX = 0b11_000000;
+const BITS_AFTER_PREFIX = 0b00_111111;
 
 export class RouteCodec {
   readonly #kinds: Kind[] = [];
@@ -63,11 +64,13 @@ export class RouteCodec {
     for (let at = 0; at < bytes.length;) {
       // Read the kind's number, as `appendKindNumber` wrote it, and then the timestamp.
       let number = 0;
-      for (let weight = 1; ; weight *= DIGIT_BASE) {
-        let digit = bytes[at++] ?? 0;
-        if (digit >= TWO_BYTES_FLAG) digit = ((digit - TWO_BYTES_FLAG) << 8) | (bytes[at++] ?? 0);
-        number += (digit % DIGIT_BASE) * weight;
-        if (digit < HAS_MORE) break;
+      let hasMoreDigits = true;
+      for (let placeValue = 1; hasMoreDigits; placeValue *= DIGIT_BASE) {
+        const firstByte = bytes[at++] ?? 0;
+        const isOneByte = firstByte < TWO_BYTES_PREFIX;
+        const digit = isOneByte ? firstByte : ((firstByte & BITS_AFTER_PREFIX) << 8) | (bytes[at++] ?? 0);
+        number += digit * placeValue;
+        hasMoreDigits = firstByte >= MORE_DIGITS_PREFIX;
       }
       for (let i = 0; i < STAMP_BYTES; i++) stampBytes[i] = bytes[at++] ?? 0;
       const { region, class: cls, generation } = must(this.#kinds[number], "a kind of route");
@@ -100,11 +103,12 @@ export class RouteCodec {
   }
 }
 
-/** `appendOneOrTwoBytes` sets `TWO_BYTES_FLAG` itself, for any value of 128 or more. */
 function appendKindNumber(to: Bytes, number: number): void {
+  // `appendOneOrTwoBytes` writes the prefix 0 or 10 itself. This bit turns the prefix into 11.
+  const moreDigitsBit = 0b01_000000_00000000;
   let remaining = number;
   while (remaining >= DIGIT_BASE) {
-    appendOneOrTwoBytes(to, HAS_MORE + (remaining % DIGIT_BASE));
+    appendOneOrTwoBytes(to, moreDigitsBit + (remaining % DIGIT_BASE));
     remaining = Math.floor(remaining / DIGIT_BASE);
   }
   appendOneOrTwoBytes(to, remaining);

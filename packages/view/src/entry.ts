@@ -3,9 +3,8 @@
  * which says whether callers want only endpoints or whole `rows`. It holds the app's current snapshot and the listeners
  * that wait for changes. A change only invalidates the snapshot, and the next request builds a new one.
  *
- * Formatted responses are cached per snapshot, so two rules let a larger app keep a snapshot of endpoints for longer:
- * - Renewal: if a change affects only columns that endpoints do not use, the outdated snapshot becomes current again.
- * - Pinning: polling clients get the same snapshot of a very large app for a moment, whatever changes meanwhile.
+ * Formatted responses are cached per snapshot. If a change turns out to affect only columns that endpoints do not use,
+ * the invalidated snapshot is therefore "renewed": it becomes current again, with its cached responses.
  */
 import { callerList } from "@patina/placement";
 import {
@@ -16,6 +15,7 @@ import {
   AppSnapshot,
   type ViewSource,
 } from "./app-snapshot.js";
+import { type Pin, pinIfLarge } from "./snapshot-pin.js";
 import { machineCount } from "./wire/parts.js";
 
 /**
@@ -23,13 +23,6 @@ import { machineCount } from "./wire/parts.js";
  * snapshots takes longer than formatting the response again.
  */
 const RENEWED_MACHINES_MIN = 32;
-
-/**
- * Evaluating and formatting a large app takes so long that polling clients could use all of an agent's time. Its
- * snapshot is therefore pinned for `msEach` per machine, and served with its true age. At 10,000 machines, that is a
- * quarter of a second.
- */
-const POLLED = { machinesMin: 1000, msEach: 0.025, msMax: 500 };
 
 export class Entry implements SnapshotOwner {
   readonly app: string;
@@ -43,34 +36,34 @@ export class Entry implements SnapshotOwner {
   /** The current snapshot, or undefined if the app has changed since it was built. */
   snapshot: AppSnapshot | undefined;
   /** The invalidated snapshot, kept in case the change turns out not to affect it. */
-  #outdated: AppSnapshot | undefined;
-  /** The pinned snapshot of a large app, and when the pin expires. */
-  #pin: { readonly snapshot: AppSnapshot; readonly untilMs: number } | undefined;
+  #awaitingRenewal: AppSnapshot | undefined;
+  /** To save work, clients that poll a very large app keep getting this snapshot for a moment, despite changes. */
+  #pin: Pin | undefined;
   /** The regions and their locations when the last snapshot was built. */
-  #regions: ViewSource["regions"] | undefined;
+  #regionsAtLastBuild: ViewSource["regions"] | undefined;
   /** A snapshot is pending while clients should wait for some region's data, and is ready otherwise. */
   #wasEverReady = false;
   #dependents: SnapshotOwner["dependents"] | undefined;
-  readonly #requestCompose: (entry: Entry) => void;
+  readonly #refresh: (entry: Entry) => void;
 
-  /** The entry does not keep the data source, so it asks the view through `refresh` to call `compose` with it. */
+  /** `refresh` must call `entry.compose` with the view's data source. */
   constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;
     this.askedMs = nowMs;
-    this.#requestCompose = refresh;
+    this.#refresh = refresh;
   }
 
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    return snapshot.recheck(nowMs);
+    return snapshot.recheck(nowMs); // True if the snapshot is current or can be renewed, and has not expired.
   }
 
-  /** Called by `snapshot.recheck`. It leads to `compose`, which renews the outdated snapshot if that is possible. */
+  /** Reads the app again if this snapshot is waiting for renewal. */
   tryToRenew(snapshot: AppSnapshot): void {
-    if (this.#outdated === snapshot) this.#requestCompose(this);
+    if (this.#awaitingRenewal === snapshot) this.#refresh(this);
   }
 
   /** Caches that were built from the snapshot. Unlike `listeners`, they do not keep the entry from being dropped. */
@@ -89,22 +82,19 @@ export class Entry implements SnapshotOwner {
    * Pins the snapshot that a polling client has received, if the app is large and the snapshot is current and ready.
    */
   notePolled(snapshot: AppSnapshot, nowMs: number): void {
-    const machines = machineCount(snapshot.placement);
-    if (machines < POLLED.machinesMin || this.need === "rows") return;
-    if (snapshot.isPending || snapshot !== this.snapshot) return;
-    const pinMs = Math.min(POLLED.msMax, machines * POLLED.msEach);
-    this.#pin = { snapshot, untilMs: Math.min(snapshot.expiresAtMs, nowMs + pinMs) };
+    const isCurrentAndReady = snapshot === this.snapshot && !snapshot.isPending;
+    if (isCurrentAndReady && this.need !== "rows") this.#pin = pinIfLarge(snapshot, nowMs) ?? this.#pin;
   }
 
   /** Builds the app's current snapshot, or reuses the outdated one if no relevant column has changed. */
   compose(source: ViewSource, nowMs: number): AppSnapshot {
     const composed = source.compose(this.app, this.need);
     // Cached responses also depend on the regions' locations. `source.regions` is the same object until they change.
-    const hasSameRegions = this.#regions === source.regions;
-    const renewable = hasSameRegions ? this.#outdated : undefined;
-    this.#regions = source.regions;
+    const hasSameRegions = this.#regionsAtLastBuild === source.regions;
+    const renewable = hasSameRegions ? this.#awaitingRenewal : undefined;
+    this.#regionsAtLastBuild = source.regions;
     const latest = this.#withoutNeedlessWait(composed, source);
-    this.#outdated = undefined;
+    this.#awaitingRenewal = undefined;
     if (!latest.isPending) this.#wasEverReady = true;
 
     if (renewable?.renew(latest, source.columns) === true) this.snapshot = renewable;
@@ -128,14 +118,15 @@ export class Entry implements SnapshotOwner {
     // A pinned snapshot is still served, so the age that it reports must grow from now on.
     if (snapshot === this.#pin?.snapshot) snapshot.beginAgeing(nowMs);
     this.snapshot = undefined;
-    if (this.need !== "rows" && machineCount(snapshot.placement) >= RENEWED_MACHINES_MIN) this.#outdated = snapshot;
+    if (this.need !== "rows" && machineCount(snapshot.placement) >= RENEWED_MACHINES_MIN)
+      this.#awaitingRenewal = snapshot;
     for (const listener of this.listeners ?? []) listener();
   }
 
   /** Call it when the view drops this entry. */
   end(): void {
     this.snapshot = undefined;
-    this.#outdated = undefined;
+    this.#awaitingRenewal = undefined;
     this.#pin = undefined;
     for (const dependent of this.#dependents ?? []) dependent("dropped");
   }

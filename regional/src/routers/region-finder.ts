@@ -7,9 +7,6 @@
  * 2. It keeps an agent with an empty database from founding a second copy of the region. If an empty `iad-4` learns
  *    that `iad-1` is running, it must join `iad-1` before it may publish.
  * 3. It warns of a `divided-region` if a second publisher (a "rival") is active on the other side of a partition.
- *
- * A response also has a "roll call", the agents that have contacted that router recently. It tells an agent that
- * reaches less than half of its region which hosts are still running.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -51,14 +48,12 @@ const mayBeRunning = (state: string | undefined): boolean => isUpFor("presence",
 export class RegionFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
-  /**
-   * Compares the heartbeats with the members known here. For an agent that started empty, `isUnproven` means that the
-   * region may exist without it, and `mustJoin` that a router has said so.
-   */
+  /** Compares the agents in the heartbeats with the members known here. */
   readonly #otherAgents: OtherAgents;
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
+  /** Each router's "roll call", which lists the agents that have contacted it recently. */
   readonly #rollCalls = new Rolls();
   /**
    * True if `isUndivided` or the roll call has been used since the last request. The routers are then polled more
@@ -72,12 +67,22 @@ export class RegionFinder implements RouterReports {
     this.#otherAgents = new OtherAgents(daemon.joining.beganEmpty);
   }
 
+  /** This agent started empty, and has not yet ruled out that its region already exists without it. */
+  get #mightDuplicateRegion(): boolean {
+    return this.#otherAgents.isUnproven;
+  }
+
+  /** This agent started empty, and a router has shown that its region does exist without it. */
+  get #isWaitingToJoin(): boolean {
+    return this.#otherAgents.mustJoin;
+  }
+
   /** Starts polling. An empty agent first waits for one response or its timeout, before it serves and publishes. */
   async start(): Promise<void> {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("divided-region", () => this.#dividedRegionText());
     this.#daemon.onEvent((event) => {
-      if (event.kind === "synced" && this.#otherAgents.mustJoin) setImmediate(() => this.#recheckUnknownPeers());
+      if (event.kind === "synced" && this.#isWaitingToJoin) setImmediate(() => this.#recheckUnknownPeers());
       if (event.kind !== "member") return;
       // Record each contact, because a publisher is a rival only if it keeps publishing after contact was lost.
       const isOrWasLive = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
@@ -85,7 +90,7 @@ export class RegionFinder implements RouterReports {
       const api = usableApi(event.member.meta.api);
       if (api !== undefined) this.#otherAgents.noteMet(api, systemNow().monotonicMs);
     });
-    if (this.#otherAgents.isUnproven) await this.#askRouters();
+    if (this.#mightDuplicateRegion) await this.#askRouters();
     void this.#pollUntilStopped();
   }
 
@@ -94,8 +99,8 @@ export class RegionFinder implements RouterReports {
    * this agent's first heartbeat could overwrite the heartbeat that leads to the existing region.
    */
   async assertMayPublish(): Promise<void> {
-    const failure = this.#otherAgents.isUnproven ? await this.#askRouters() : undefined;
-    if (!this.#otherAgents.isUnproven) return;
+    const failure = this.#mightDuplicateRegion ? await this.#askRouters() : undefined;
+    if (!this.#mightDuplicateRegion) return;
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
@@ -106,7 +111,10 @@ export class RegionFinder implements RouterReports {
     return !hasRouters || this.#otherAgents.isUndivided(systemNow().monotonicMs);
   }
 
-  /** The agents that have contacted a router recently. Undefined if no router has responded, or too many would ask. */
+  /**
+   * The roll call, from which an agent that reaches less than half of its region learns which hosts are still running.
+   * Undefined if no router has responded, or if too many agents would be polling for it.
+   */
   roll(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
     this.#needsFrequentPolls = true;
@@ -123,7 +131,7 @@ export class RegionFinder implements RouterReports {
     while (!signal.aborted) {
       const nowMs = systemNow().monotonicMs;
       const pauseMs = this.#needsFrequentPolls ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
-      if (this.#otherAgents.mustJoin || nowMs - polledMs >= pauseMs) {
+      if (this.#isWaitingToJoin || nowMs - polledMs >= pauseMs) {
         polledMs = nowMs;
         this.#needsFrequentPolls = false;
         await this.#askRouters();
@@ -152,7 +160,7 @@ export class RegionFinder implements RouterReports {
     }
     // A restore from a backup raises the region's `generation`. Heartbeats from before the restore are ignored.
     const lastHeartbeat = answer.regions.find((it) => it.region === name && it.generation === generation);
-    this.#applyHeartbeat(lastHeartbeat);
+    this.#compareWithMembers(lastHeartbeat);
     return undefined;
   }
 
@@ -161,21 +169,16 @@ export class RegionFinder implements RouterReports {
    * while the routers are down.
    */
   #recheckUnknownPeers(): void {
-    if (!this.#otherAgents.mustJoin) return;
-    // This replays the last list, so nothing else may be concluded from it.
-    this.#applyHeartbeat({
-      apis: this.#otherAgents.unknownAgents,
-      ageMs: 0, // An old heartbeat would mean that the peers are gone, and end the wait.
-      solePublisherMs: 0, // A long time with a single publisher would confirm that there is no rival.
-    });
+    if (!this.#isWaitingToJoin) return;
+    // Both durations are zero, so that the recheck concludes neither that the peers are gone nor that no rival exists.
+    this.#compareWithMembers({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
-  #applyHeartbeat(region: RegionAtRouter | undefined): void {
+  #compareWithMembers(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
-    const hadToJoin = this.#otherAgents.mustJoin;
+    const wasWaiting = this.#isWaitingToJoin;
     this.#otherAgents.update(region, this.#knownAgents(), systemNow().monotonicMs);
-    const { mustJoin } = this.#otherAgents;
-    if (mustJoin !== hadToJoin) this.#daemon.joining.setMustJoin(mustJoin);
+    if (this.#isWaitingToJoin !== wasWaiting) this.#daemon.joining.setMustJoin(this.#isWaitingToJoin);
   }
 
   /**
@@ -211,11 +214,11 @@ export class RegionFinder implements RouterReports {
 
   /** The text of the finding `divided-region`. */
   #dividedRegionText(): string | undefined {
-    const { unknownAgents, mustJoin } = this.#otherAgents;
+    const { unknownAgents } = this.#otherAgents;
     // Every new agent waits for a moment, which is not worth reporting.
     if (systemNow().monotonicMs - this.#beganMs < PAUSE_MS) return undefined;
     const remedy = "Check that the gossip port is open between them";
-    if (mustJoin)
+    if (this.#isWaitingToJoin)
       return `this agent is empty, and waits for ${unknownAgents[0]}, which the routers know for its region. ${remedy}. If those hosts are gone, the wait ends five minutes after their last heartbeat`;
     const rival = this.#otherAgents.rival;
     if (rival === undefined || this.#knownAgents().apis.has(rival)) return undefined;

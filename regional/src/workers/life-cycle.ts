@@ -24,7 +24,7 @@ const NEVER_REMOVED_MS = 0;
 interface Removal {
   readonly nodes: readonly string[];
   readonly rows: readonly WorkerRow[];
-  /** The time that the removal is recorded with. */
+  /** If the region is later restored from a backup, all rows that the worker had up to this time are deleted again. */
   readonly atMs: number;
   /** Further writes for the first transaction. */
   readonly extraWrites?: readonly RowWrite[];
@@ -74,9 +74,8 @@ export class LifeCycle {
   }
 
   async order<Kind extends OrderKind>(worker: string, kind: Kind, detail: OrderDetails[Kind]): Promise<void> {
-    await writeRows(this.#daemon, [
-      this.#daemon.database.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail),
-    ]);
+    const write = this.#daemon.database.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail);
+    await writeRows(this.#daemon, [write]);
   }
 
   async lift(worker: string, kinds: readonly OrderKind[]): Promise<void> {
@@ -97,10 +96,12 @@ export class LifeCycle {
    */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#availability.requestedExclusionOf(worker) === "removed";
-    // `clearing/NODE` asks a removed host to delete its rows, and `absence/NODE` counts towards an automatic removal.
-    const removal = isRemoved ? ["removal" as const, ...this.#activeOrders(worker, "clearing/")] : [];
-    const absences = this.#workers.down.has(worker) ? this.#activeOrders(worker, "absence/") : [];
-    await this.lift(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer"), ...removal, ...absences]);
+    const kinds: OrderKind[] = ["drain", "shutdown", ...this.#orderKindsWithPrefix(worker, "transfer")];
+    // The order `clearing/NODE` asks a removed host to delete its rows.
+    if (isRemoved) kinds.push("removal", ...this.#orderKindsWithPrefix(worker, "clearing/"));
+    // The order `absence/NODE` counts the time until an automatic removal.
+    if (this.#workers.down.has(worker)) kinds.push(...this.#orderKindsWithPrefix(worker, "absence/"));
+    await this.lift(worker, kinds);
   }
 
   /**
@@ -139,12 +140,12 @@ export class LifeCycle {
         hint: `Run \`patina workers drain ${shellWord(worker)} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
-    return this.#remove(worker, {
+    return this.#writeRemoval(worker, {
       nodes: this.#workers.nodesOf(worker),
       rows: database.workerRows.of(worker),
       atMs: this.#daemon.now().wallMs,
       extraWrites: [
-        ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer")]),
+        ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#orderKindsWithPrefix(worker, "transfer")]),
         // Delete the worker's leases.
         ...database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source)),
       ],
@@ -170,26 +171,23 @@ export class LifeCycle {
       .filter(isFormer)
       .flatMap((host) => host.nodes);
     if (nodes.length === 0) return { evicted: 0, rows: 0 };
-    // A restore from a backup repeats each removal, by deleting all rows that the worker had up to the removal's time.
-    // With the present time, that would include the running host's rows, so the existing time is kept.
+    // Leave the removal's time unchanged, or a later restore would delete the running host's rows too.
     const atMs = database.orders.of(worker).removal?.atMs ?? NEVER_REMOVED_MS;
-    return this.#remove(worker, { nodes, rows: database.workerRows.of(worker).filter(isFormer), atMs });
+    return this.#writeRemoval(worker, { nodes, rows: database.workerRows.of(worker).filter(isFormer), atMs });
   }
 
   /** Records the removal, evicts the nodes, and deletes the rows. */
-  async #remove(worker: string, { nodes, rows, atMs, extraWrites = [] }: Removal): Promise<Removed> {
+  async #writeRemoval(worker: string, { nodes, rows, atMs, extraWrites = [] }: Removal): Promise<Removed> {
     const { orders, members } = this.#daemon.database;
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
     const [firstDeletions = [], ...laterBatches] = inTransactions(rows.map(deletionOf));
     const allRemovedNodes = new Set([...removedNodes(orders.of(worker)), ...nodes]);
-    await writeRows(this.#daemon, [
-      orders.ordering(worker, "removal", atMs, [...allRemovedNodes]),
-      // If a host returns, this order makes it delete the rows that it has written in the meantime.
-      ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined)),
-      ...extraWrites,
-      ...evictions,
-      ...firstDeletions,
-    ]);
+    const removalOrder = orders.ordering(worker, "removal", atMs, [...allRemovedNodes]);
+    // If a host returns, its clearing order makes it delete the rows that it has written in the meantime.
+    const clearingOrders = nodes.map((node) =>
+      orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined),
+    );
+    await writeRows(this.#daemon, [removalOrder, ...clearingOrders, ...extraWrites, ...evictions, ...firstDeletions]);
     for (const deletions of laterBatches) await writeRows(this.#daemon, deletions);
     return { evicted: evictions.length, rows: rows.length };
   }
@@ -200,7 +198,7 @@ export class LifeCycle {
   }
 
   /** The worker's current orders whose kind begins with `prefix`. */
-  #activeOrders(worker: string, prefix: OrderKind): OrderKind[] {
+  #orderKindsWithPrefix(worker: string, prefix: OrderKind): OrderKind[] {
     return Object.keys(this.#daemon.database.orders.of(worker)).filter((kind): kind is OrderKind =>
       kind.startsWith(prefix),
     );

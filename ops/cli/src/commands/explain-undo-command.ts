@@ -43,14 +43,7 @@ export function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
   const { region, changes } = target;
   const beganMs = Date.parse(toUndo.oldest.at);
   const { flags, scope } = selectRows(target, toUndo);
-  const adviceAtSource = adviceForManagedRow(toUndo.newest);
-  const lines = [
-    `If the last change (${toUndo.text}) was a mistake, ${adviceAtSource ?? "preview its undo"}.`,
-    adviceAtSource === undefined
-      ? "An undo restores rows, and does not start machines."
-      : "An undo skips these rows while that program is running. If it has exited, preview the undo.",
-    scope,
-  ];
+  const lines = [...openingLines(toUndo), scope];
   const previousChange = changes.find(({ at }) => at < toUndo.oldest.at);
   if (previousChange !== undefined && beganMs - Date.parse(previousChange.at) < CHECKPOINTED_WITHIN_MS)
     lines.push(
@@ -60,40 +53,59 @@ export function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
     lines.push("The history is too long to show when the change began, so you may need an earlier --to.");
   // The checkpoint must be older than the first change.
   const to = new Date(beganMs - 1).toISOString();
-  const command = `patina region undo --region ${region} --to ${to}${flags} --dry-run`;
+  const command = `patina region undo --region ${region} --to ${to} ${flags} --dry-run`;
   return { advice: lines.join("\n"), command };
 }
 
-/** Returns the flags that select the rows to undo, each after a space, and a sentence that explains what they cover. */
+function openingLines({ newest, text }: ChangesToUndo): string[] {
+  const ifMistake = `If the last change (${text}) was a mistake`;
+  const adviceAtSource = adviceForManagedRow(newest);
+  if (adviceAtSource === undefined)
+    return [`${ifMistake}, preview its undo.`, "An undo restores rows, and does not start machines."];
+  return [
+    `${ifMistake}, ${adviceAtSource}.`,
+    "An undo skips these rows while that program is running. If it has exited, preview the undo.",
+  ];
+}
+
+/** Selects the rows with both `--until` and `--where`, apart from three exceptions. `scope` explains the choice. */
 function selectRows(
   { app, appColumn, changes }: AppInRegion,
   { run, isRecent }: ChangesToUndo,
 ): { flags: string; scope: string } {
   const affectedIds = new Set(run.map(({ id }) => id));
-  const lastWrite = changes.find(({ id }) => affectedIds.has(id));
-  const until = ` --until ${lastWrite?.at}`;
+  const lastWriteToRows = changes.find(({ id }) => affectedIds.has(id));
+  const until = `--until ${lastWriteToRows?.at}`;
+
+  // Without a common app column, there is no --where to write.
   if (appColumn === undefined) {
     const scope = "It covers every app that changed at the same time, so add --where if the preview shows too much.";
     return { flags: until, scope };
   }
   const where = whereFlag(app, appColumn);
-  // One wrong DELETE usually hits many apps, and those that keep some machines show no other sign of it.
-  const isOneDelete = run.every(({ at, to: rowAfter }) => rowAfter === null && at === lastWrite?.at);
+
+  // Omit --where after a single DELETE. It usually hits many apps, and those that keep some machines go unnoticed.
+  const isOneDelete = run.every(({ at, to: rowAfter }) => rowAfter === null && at === lastWriteToRows?.at);
   if (isRecent && isOneDelete)
-    return { flags: until, scope: `It covers every app that this write changed. To limit it, add${where}.` };
-  // If the app has no later change to protect, --until is omitted. The history misses writes to other columns, such as
-  // a scheduler's timestamp, and --until would keep rows with such a write from being reverted.
-  if (lastWrite === changes[0]) {
-    const scope = `To include other apps that changed at the same time, replace --where with${until}.`;
+    return { flags: until, scope: `It covers every app that this write changed. To limit it, add ${where}.` };
+
+  // Omit --until if there is no later change to protect. It would skip rows with a later write that the history does
+  // not record, such as a scheduler's timestamp.
+  const hasLaterChange = lastWriteToRows !== changes[0];
+  if (!hasLaterChange) {
+    const scope = `To include other apps that changed at the same time, replace --where with ${until}.`;
     return { flags: where, scope };
   }
-  return { flags: until + where, scope: "To include other apps that changed at the same time, leave out --where." };
+  return {
+    flags: `${until} ${where}`,
+    scope: "To include other apps that changed at the same time, leave out --where.",
+  };
 }
 
 function whereFlag(app: string, column: string): string {
   const quotedColumn = column === "app" ? column : `[${column}]`;
   const condition = `${quotedColumn} = '${app.replaceAll("'", "''")}'`;
-  return ` --where ${sqlWord(condition)}`;
+  return `--where ${sqlWord(condition)}`;
 }
 
 /**

@@ -9,7 +9,7 @@
  *
  * `hostNow()` reads the host's own clock, which may be wrong. `systemNow()` returns the corrected time.
  */
-import { type AppError, type ClockFault, hlcToMs, isUpFor, type Now, Rng, TrustedClock } from "@patina/base";
+import { type AppError, type ClockFault, isUpFor, type Now, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import { type Credentials, MemberTls } from "@patina/security";
 import { everySeconds, hostNow, newNodeId, newSeed, type Stop, systemNow, useClock } from "@patina/system";
@@ -17,6 +17,7 @@ import type { AgentDriver } from "../agent-driver.js";
 import { askTime, timeHeaderOf } from "../io/time-question.js";
 import { RoundSchedule } from "./round-schedule.js";
 import { isStartNumberAhead, resetStartNumber } from "./start-number.js";
+import { raiseLimitToStoreTime, removeLimitIfOnlyMember, setInitialLimit } from "./timestamp-limit.js";
 
 export interface RunningParts {
   readonly driver: AgentDriver;
@@ -32,11 +33,6 @@ const PEERS_ASKED_MAX = 4;
 /** How long a starting agent waits for members to respond. */
 const START_WITHIN_MS = 1500;
 const ANSWER_WITHIN_MS = 5000;
-/**
- * Until its time is confirmed, a restarted agent's timestamps may begin at most this far after its last timestamp. The
- * margin is large enough not to affect an ordinary restart.
- */
-const UNCONFIRMED_ADVANCE_MS = 30_000;
 
 export class Timekeeper {
   readonly #clock = new TrustedClock(hostNow());
@@ -66,26 +62,25 @@ export class Timekeeper {
   /** Returns the header value with which this agent responds when a member asks for the time. */
   readonly header = (): string => timeHeaderOf(this.#processId, this.#clock.report(hostNow()));
 
-  /** Marks the time as confirmed. Call it when a regional agent and a router agree on the time of a signature. */
+  /** Call this when a signed request between a region and a router has shown that both ends agree on the time. */
   confirm(): void {
     this.#clock.confirm();
   }
 
-  /**
-   * Until the clock is confirmed, keeps timestamps near the latest time that is known to have passed: the database's
-   * last timestamp, or the start of the certificate's validity (`certifiedMs`). Call it before the first write. A host
-   * that has never had other members gets no limit, because nobody could confirm its clock.
-   */
+  /** Call this before the first write. `certifiedMs` is when the host's certificate became valid. */
   limitTimestamps(database: AgentDriver["database"], isJoining: boolean, certifiedMs: number): void {
-    const lastTimestampMs = hlcToMs(database.highWater());
-    const latestPastMs = Math.max(lastTimestampMs, certifiedMs);
-    const hasEvidenceOfTime = latestPastMs > 0;
-    if (!hasEvidenceOfTime) return;
-    if (isJoining || hasOtherMembers(database)) this.#clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
+    setInitialLimit(this.#clock, database, isJoining, certifiedMs);
   }
 
   /** Starts the periodic rounds. Call it once the agent's driver is running. */
   run(parts: RunningParts): void {
+    this.#checkClockOnClusterEvents(parts);
+    this.#stops.push(everySeconds(1, () => this.#checkClock(parts)));
+    // Errors are ignored here, because another health warning (finding) reports a failing store.
+    raiseLimitToStoreTime(this.#clock, parts.objects).catch(() => undefined);
+  }
+
+  #checkClockOnClusterEvents(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
       const hasMemberToAsk = isMemberUp || event.kind === "synced";
@@ -99,21 +94,6 @@ export class Timekeeper {
         this.#checkClock(parts);
       }
     });
-    this.#stops.push(everySeconds(1, () => this.#checkClock(parts)));
-    // If no member has confirmed the time, the object store's clock shows how long this agent was down. Errors are
-    // ignored here, because another finding reports a failing store.
-    const areTimestampsLimited = systemNow().safeWallMs !== undefined;
-    if (areTimestampsLimited) this.#raiseLimitToStoreTime(parts).catch(() => undefined);
-  }
-
-  /**
-   * Raises the limit on timestamps (`safeWallMs`) to the object store's time, if there still is a limit and it is
-   * lower.
-   */
-  async #raiseLimitToStoreTime({ objects }: RunningParts): Promise<void> {
-    const storeMs = (await objects?.now()) ?? 0;
-    const limitMs = systemNow().safeWallMs;
-    if (limitMs !== undefined && storeMs > limitMs) this.#clock.limitTo(storeMs, hostNow());
   }
 
   /** Returns the text of a finding if the clock has a fault of one of these kinds. */
@@ -138,13 +118,11 @@ export class Timekeeper {
   #checkClock(parts: RunningParts): void {
     const { driver, dataDir, onFatal } = parts;
     const host = hostNow();
-    // Members reject an agent whose start time is in the future. A restart fixes that once the correct time is known.
+    // Each start is numbered with its time, and members reject a future number. A restart with the right time fixes it.
     const mustRestart = isStartNumberAhead(dataDir, systemNow().wallMs) && this.#clock.isConfirmed;
     if (mustRestart) return onFatal(resetStartNumber(dataDir));
 
-    // Nobody could confirm the clock of a cluster's only member, so remove the limit on its timestamps.
-    const isOnlyMember = !driver.agent.isJoining && !hasOtherMembers(driver.database);
-    if (isOnlyMember) this.#clock.limitTo(undefined, host);
+    removeLimitIfOnlyMember(this.#clock, driver, host); // Nobody could ever confirm an only member's clock.
     this.#startRoundIfDue(parts, host);
   }
 
@@ -180,8 +158,4 @@ export class Timekeeper {
     if (isAlone) this.#clock.followHost(host);
     else this.#clock.onReports([...peerTimes.values()], host);
   }
-}
-
-function hasOtherMembers({ members, owners }: AgentDriver["database"]): boolean {
-  return members.roster().some((node) => node !== owners.self.node);
 }

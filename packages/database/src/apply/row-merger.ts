@@ -5,10 +5,6 @@
  * 2. Let `resolve` decide which state wins. It is the one with the greater timestamp (`stamp`).
  * 3. Record any conflict between the owners of the two states, such as two workers that both claimed the row.
  * 4. Write the incoming state if it has won.
- *
- * A row can belong to a worker (host), and its `epoch` counts its changes of owner. Suppose that worker A writes a row
- * at times 10 and 20, and that B takes the row over after seeing only the first write. The row's `cut` is then 10, from
- * which `resolve` can tell that B never saw the write at 20, and report a conflict.
  */
 import type { Change, OwnershipConflict } from "@patina/base";
 import { resolve, type RowState } from "../owners/resolve.js";
@@ -51,19 +47,22 @@ export class RowMerger {
   }
 
   /** Converts the local row to the form that `resolve` compares. Undefined if no write of this key is recorded. */
-  #localState(local: LocalRow, { row: { table, key }, rows: localTable }: IncomingRow): RowState | undefined {
-    // A live row is either `stored` in its table, or is kept as `unknown` because the schema has no place for it.
-    const { stored, unknown } = local;
-    const clock = localClock(local);
-    if (clock === undefined) return undefined;
+  #localState(local: LocalRow, incoming: IncomingRow): RowState | undefined {
+    const lastWrite = localClock(local);
+    if (lastWrite === undefined) return undefined;
     const { db, owners, origins } = this.#parts;
-    const { epoch, hlc, origin, version } = clock;
-    const stamp = { epoch, hlc, origin: origins.originOf(origin), version };
-    // A side table keeps the `cut`, and the last owner of a deleted row.
-    const ownership = owners.marks.read(db, table, key, epoch);
-    const isDeleted = stored === undefined && unknown === undefined;
-    const owner = isDeleted ? ownership?.owner : ownerOfLiveRow(local, localTable);
-    return { stamp, owner, cut: ownership?.cut, isDeleted };
+    // `epoch` counts the row's changes of owner, `hlc` is the write's time, and `version` is its transaction's number.
+    const { epoch, hlc, origin: writerIndex, version } = lastWrite;
+    const stamp = { epoch, hlc, origin: origins.originOf(writerIndex), version };
+
+    const ownership = owners.marks.read(db, incoming.row.table, incoming.row.key, epoch);
+    // The last write that the owner had seen when it took the row over. A later write by the old owner is a conflict.
+    const cut = ownership?.cut;
+
+    // A live row is either `stored` in its table, or is kept as `unknown` because the schema has no place for it.
+    const isDeleted = local.stored === undefined && local.unknown === undefined;
+    const owner = isDeleted ? ownership?.owner : ownerOfLiveRow(local, incoming.rows);
+    return { stamp, owner, cut, isDeleted };
   }
 }
 

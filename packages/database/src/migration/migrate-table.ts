@@ -57,27 +57,33 @@ interface TableChange {
 
 function alterColumns(db: Database, change: TableChange, { unknownData, indexes }: MigrationContext): void {
   const { before, hidden, wanted } = change;
-  // `unchanged` also includes hidden columns that return with their old definition.
   const { unchanged, removed, redefined, generatedToDrop, recreatesColumn } = compareColumns(before, hidden, wanted);
-  if (recreatesColumn) {
-    // The caller recreates the indexes afterwards.
-    for (const { name, table } of indexes)
-      if (table === wanted.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
-  }
-  // Columns are dropped before any are renamed, while the names in `before` are still valid.
+
+  // Drop columns before renaming any, while the names in `before` are still valid.
+  if (recreatesColumn) dropIndexes(db, wanted, indexes);
+  // Generated columns are computed from others, so their values need not be saved.
   for (const { name } of generatedToDrop.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
-  // A removed column with a CHECK is moved out of the table. If it were only hidden, its CHECK could still reject the
-  // writes of members that no longer have the column.
-  const movedOut = [...redefined, ...removed.filter(hasCheck)];
-  moveColumnsOut(db, tableOf(before, hidden), movedOut, unknownData);
-  // Add the new and redefined columns, and rename each returning hidden column to its original name.
+  // Hiding is not enough for a column with a CHECK, which could still reject the writes of members without the column.
+  const removedWithCheck = removed.filter(hasCheck);
+  moveColumnsOut(db, tableOf(before, hidden), [...redefined, ...removedWithCheck], unknownData);
+
+  addOrUnhideColumns(db, change, unchanged);
+  for (const column of removed) hideColumn(db, wanted, column);
+}
+
+/** `migrate` recreates the indexes afterwards. */
+function dropIndexes(db: Database, table: TableSchema, indexes: Schema["indexes"]): void {
+  for (const index of indexes) if (index.table === table.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(index.name)}`);
+}
+
+/** `reusable` are the existing columns, visible or hidden, that already have their wanted definition. */
+function addOrUnhideColumns(db: Database, { hidden, wanted }: TableChange, reusable: readonly Column[]): void {
   for (const column of wanted.columns) {
-    const existing = unchanged.find(({ name }) => name === column.name);
+    const existing = reusable.find(({ name }) => name === column.name);
     if (existing === undefined) addColumn(db, wanted, column);
     else if (hidden.includes(existing)) alter(db, wanted, renaming(hiddenName(column.name), column.name));
     deleteHiddenRecord(db, wanted.name, column.name);
   }
-  for (const column of removed) hideColumn(db, wanted, column);
 }
 
 /** The parts of a definition that ALTER TABLE cannot change. */
@@ -118,9 +124,9 @@ function addColumn(db: Database, table: TableSchema, column: Column): void {
  */
 function hideColumn(db: Database, table: TableSchema, column: Column): void {
   const { name, definition } = column;
-  const isAside = hasCheck(column);
-  if (!isAside) alter(db, table, renaming(name, hiddenName(name)));
-  recordAsHidden(db, table.name, name, { definition, isAside });
+  const isMovedOut = hasCheck(column);
+  if (!isMovedOut) alter(db, table, renaming(name, hiddenName(name)));
+  recordAsHidden(db, table.name, name, { definition, isAside: isMovedOut });
 }
 
 function alter(db: Database, table: TableSchema, change: string): void {

@@ -1,6 +1,7 @@
 /**
- * Defines the messages of a link, over which a router subscribes to apps in a region, or a worker subscribes at a
- * router. Each message is one line of JSON. For example, with `>` for what the subscriber sends:
+ * Defines the messages with which one agent subscribes to apps at another. A router, which indexes the apps of all
+ * regions, subscribes at a region's worker, and a worker subscribes at a router. Each message is one line of JSON. For
+ * example, with `>` for what the subscriber sends:
  *
  *   > {"follow":"shop"}
  *   < {"app":"shop","part":{…},"base":true}    the app's state (a "part"), to be kept as the base for patches
@@ -37,8 +38,8 @@ export type LinkRequest =
   | Question;
 
 /**
- * A numbered request for the agent's status. Its answer proves that every earlier change of `apps` has been sent,
- * except for apps that it lists as `owed`.
+ * A numbered request for the agent's status. Before it answers, the agent sends every pending change of `apps`. If it
+ * cannot do so for an app, the answer lists that app as `owed`.
  */
 export interface Question {
   readonly ask: number;
@@ -81,28 +82,17 @@ export interface AppReply<Part> {
   readonly base?: true;
 }
 
-export interface AgentStatus {
+/** The sender's health, which is part of every answer. */
+export interface AgentStatus extends WorkerStatus, RouterStatus {
   /** Increases when the region is restored from a backup, so that older data can be rejected. Routers send 0. */
   readonly generation: number;
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
   /**
-   * From a router, the number of regions that it cannot reach, that it reaches only through a stale agent, or whose
-   * heartbeats its stale index lacks. From a worker, 1 if it can reach less than half of its region.
+   * A worker sends 1 if it can reach less than half of its region. A router sends the number of regions without current
+   * data: it cannot reach them, reaches only a stale agent there, or lacks their heartbeats in its own stale index.
    */
   readonly unreached?: number;
-  /**
-   * From a worker that can reach less than half of its region: the routers' roll call tells it which hosts are running,
-   * so its lists are still valid.
-   */
-  readonly witnessed?: true;
-  /** From a worker whose whole replica may lack changes: it has all changes that are older than this. */
-  readonly stale_ms?: number;
-  /**
-   * From a worker: some member of its region is late or stale. That member may be the publisher, so the index may be
-   * outdated.
-   */
-  readonly uneven?: true;
   /** The age of the oldest change that the agent has not sent yet, apart from those of `late` apps. */
   readonly lag_ms: number;
   /**
@@ -110,19 +100,27 @@ export interface AgentStatus {
    */
   readonly late?: readonly (readonly [app: string, lagMs: number])[];
   /**
-   * From a router: regions whose lag exceeds `lag_ms`, and by how much, so that a slow region does not increase the age
-   * of the others.
-   */
-  readonly slow?: readonly (readonly [region: string, byMs: number])[];
-  /** From a router that has understood `only`. The other fields are then about that region alone. */
-  readonly relays?: true;
-  /**
-   * The workers that were most recently drained or removed, with an empty name for a drained region. Workers and
-   * relaying routers send the list whenever it changes. A removal deletes the worker's rows, so a stale worker could
-   * not learn of its removal from any app's state.
+   * The workers that were most recently drained or removed, with an empty name for a drained region. It is sent
+   * whenever it changes. A stale worker needs it to learn of its own removal, which no app's state would show.
    */
   readonly excluded?: readonly string[] | undefined;
-  /** The known regions, which a router sends whenever they change. */
+}
+
+interface WorkerStatus {
+  /** The worker reaches less than half of its region, but the routers tell it which hosts are running. */
+  readonly witnessed?: true;
+  /** Set if the worker's whole replica may lack recent changes. It has all changes that are older than this. */
+  readonly stale_ms?: number;
+  /** Some member of the region lags. If it is the one that reports to the routers, their index may be outdated. */
+  readonly uneven?: true;
+}
+
+interface RouterStatus {
+  /** Regions whose lag exceeds `lag_ms`, and by how much, so that one slow region does not make all look old. */
+  readonly slow?: readonly (readonly [region: string, byMs: number])[];
+  /** Confirms the request `only`. The rest of the status is then about that region, and not about the router. */
+  readonly relays?: true;
+  /** The known regions, which are sent whenever they change. */
   readonly regions?: readonly KnownPlace[];
 }
 

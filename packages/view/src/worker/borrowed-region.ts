@@ -116,16 +116,19 @@ export class BorrowedRegion {
     if (link === undefined || entry?.part === undefined || status === undefined) return undefined;
     const { clock, own, rules } = this.#options;
     const nowMs = clock.monotonicMs();
-    // If the region's agent stated an age, that age has grown since the state arrived.
-    const { age_ms: statedAgeMs } = entry.part;
-    const relayed =
-      statedAgeMs === undefined ? entry.part : { ...entry.part, age_ms: Math.ceil(statedAgeMs + nowMs - entry.atMs) };
+    const fromRouter = withCurrentAge(entry.part, entry.atMs, nowMs);
+
     // The region may not know that this worker is running, or what it has written lately, so `amended` adds both.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
-    const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
-    const borrowedStaleMs = status === "kept" ? this.#borrowedAgeMs(app, nowMs) : 0;
-    const usesStaleReplica = part !== relayed; // `amended` returns its input if it has nothing to add.
-    const staleMs = Math.max(borrowedStaleMs, usesStaleReplica ? this.#replicaStaleMs : 0);
+    const part = this.#isExcluded
+      ? fromRouter
+      : amended(fromRouter, { worker: own.worker, rules, own: ownPart, hasWritten });
+    const includesReplicaData = part !== fromRouter;
+
+    // The result is as stale as the worst source that went into it.
+    let staleMs = 0;
+    if (status === "kept") staleMs = Math.max(staleMs, this.#borrowedStaleMs(app, nowMs));
+    if (includesReplicaData) staleMs = Math.max(staleMs, this.#replicaStaleMs);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, entry, own.name) };
   }
 
@@ -201,7 +204,7 @@ export class BorrowedRegion {
   }
 
   #decideStatus(app: string): BorrowStatus | undefined {
-    const { clock, viewConfig, own } = this.#options;
+    const { clock, viewConfig } = this.#options;
     const link = this.#link;
     const nowMs = clock.monotonicMs();
     const entry = link?.mirror.get(app);
@@ -213,17 +216,21 @@ export class BorrowedRegion {
       return wasAwaited && mayStillArrive ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
-    // Both sources are stale now. Behind a network partition, the replica still receives this side's changes, so it
-    // soon becomes the better source. A frozen replica, which cannot be written, never does.
+    // An app that has fallen back to the replica stays there until it is live, so that it does not flip back and forth.
+    const isStillBorrowed = this.#statuses.has(app);
+    return this.#isStaleCopyBetterThanReplica(app, nowMs) && isStillBorrowed ? "kept" : undefined;
+  }
+
+  #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
+    const { viewConfig, own } = this.#options;
+    // Behind a network partition, the replica still receives this side's changes, so it soon becomes the better source.
+    // A frozen replica, which cannot be written, never does.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
-    const isBetterThanReplica = this.#borrowedAgeMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
-    // An app that has fallen back to the replica is borrowed again only once it is live, so that it does not flip back
-    // and forth.
-    return isBetterThanReplica && this.#statuses.has(app) ? "kept" : undefined;
+    return this.#borrowedStaleMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
   }
 
   /** The greater of two delays: this worker's behind the region's agent, and that agent's behind its region. */
-  #borrowedAgeMs(app: string, nowMs: number): number {
+  #borrowedStaleMs(app: string, nowMs: number): number {
     const link = this.#link;
     const entry = link?.mirror.get(app);
     return link && entry ? Math.max(link.mirror.ageMs(entry, nowMs), link.staleness.msAt(nowMs)) : Infinity;
@@ -232,4 +239,10 @@ export class BorrowedRegion {
   #notify(app: string): void {
     for (const listener of this.#listeners) listener(app);
   }
+}
+
+/** If the region's agent stated an age for the app's state, adds the time since that state arrived. */
+function withCurrentAge(state: RegionPart, arrivedMs: number, nowMs: number): RegionPart {
+  if (state.age_ms === undefined) return state;
+  return { ...state, age_ms: Math.ceil(state.age_ms + nowMs - arrivedMs) };
 }

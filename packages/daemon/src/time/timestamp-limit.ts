@@ -1,0 +1,52 @@
+/**
+ * Limits a starting agent's timestamps until other agents have confirmed its clock. For example, if a host reboots with
+ * next year's date, its writes keep timestamps close to those from before the reboot. `TrustedClock` enforces the
+ * limit, and this file decides where it lies.
+ */
+import { hlcToMs, type Now, type TrustedClock } from "@patina/base";
+import { hostNow, systemNow } from "@patina/system";
+import type { AgentDriver } from "../agent-driver.js";
+
+/** How far the limit lies after the last known time. The margin is large enough not to affect an ordinary restart. */
+const UNCONFIRMED_ADVANCE_MS = 30_000;
+
+/**
+ * Sets the limit from the latest time that is known to have passed: the database's last timestamp, or the start of the
+ * certificate's validity. A host without other members gets no limit, because nobody could confirm its clock.
+ */
+export function setInitialLimit(
+  clock: TrustedClock,
+  database: AgentDriver["database"],
+  isJoining: boolean,
+  certificateStartMs: number,
+): void {
+  const lastTimestampMs = hlcToMs(database.highWater());
+  const latestPastMs = Math.max(lastTimestampMs, certificateStartMs);
+  const hasEvidenceOfTime = latestPastMs > 0;
+  if (!hasEvidenceOfTime) return;
+  if (isJoining || hasOtherMembers(database)) clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
+}
+
+/** The object store has an independent clock, which shows how long this agent was down. */
+export async function raiseLimitToStoreTime(
+  clock: TrustedClock,
+  store: { now(): Promise<number> } | undefined,
+): Promise<void> {
+  if (currentLimitMs() === undefined) return;
+  const storeMs = (await store?.now()) ?? 0;
+  const limitMs = currentLimitMs(); // A member may have confirmed the clock meanwhile.
+  if (limitMs !== undefined && storeMs > limitMs) clock.limitTo(storeMs, hostNow());
+}
+
+export function removeLimitIfOnlyMember(clock: TrustedClock, driver: AgentDriver, host: Now): void {
+  const isOnlyMember = !driver.agent.isJoining && !hasOtherMembers(driver.database);
+  if (isOnlyMember) clock.limitTo(undefined, host);
+}
+
+function currentLimitMs(): number | undefined {
+  return systemNow().safeWallMs;
+}
+
+function hasOtherMembers({ members, owners }: AgentDriver["database"]): boolean {
+  return members.roster().some((node) => node !== owners.self.node);
+}

@@ -41,26 +41,27 @@ export class WatchedPlacement {
     this.resumeToken = undefined; // After an error below, the watch starts over with a snapshot.
     const { placements, token } = this.#updateLatest(events as readonly WatchEvent[], previousToken, url);
 
-    const lastReturned = placements.at(-1);
-    const isFromOldRelease = lastReturned !== undefined && lastReturned.complete === undefined;
-    if (isFromOldRelease) {
-      this.latest = undefined;
-      throw agentTooOld(url);
-    }
-
-    const { latest } = this;
-    const hasNewPlacement = latest !== undefined && latest !== previous;
-    if (hasNewPlacement) {
-      this.senderUrl = url;
-      this.arrivedMs = performance.now();
-      // `placements` omits a placement for which the agent could not find out where the app runs.
-      const isLocationKnown = latest === lastReturned;
-      if (isLocationKnown && latest.endpoints !== undefined) this.#agentsWithoutList.clear();
-      else this.#throwUnlessAllAgentsTried(url);
-      this.#scout.note(latest);
-    }
+    this.#throwIfFromOldRelease(placements.at(-1), url);
+    if (this.latest !== undefined && this.latest !== previous) this.#onNewPlacement(this.latest, placements, url);
     this.resumeToken = token;
     return placements;
+  }
+
+  /** Old releases do not send the field `complete`. */
+  #throwIfFromOldRelease(placement: Placement | undefined, url: string): void {
+    if (placement === undefined || placement.complete !== undefined) return;
+    this.latest = undefined;
+    throw agentTooOld(url);
+  }
+
+  #onNewPlacement(placement: Placement, forApplication: readonly Placement[], url: string): void {
+    this.senderUrl = url;
+    this.arrivedMs = performance.now();
+    // A placement is withheld from the application if the agent could not find out where the app runs.
+    const isWithheld = placement !== forApplication.at(-1);
+    if (isWithheld || placement.endpoints === undefined) this.#throwUnlessAllAgentsTried(url);
+    else this.#agentsWithoutList.clear();
+    this.#scout.note(placement);
   }
 
   /** Applies each event to `latest`. Returns the placements for the application, and the last event's resume token. */

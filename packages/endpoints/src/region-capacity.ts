@@ -10,10 +10,7 @@ import type { ListedMachine } from "./judge.js";
 import { canFailOpen, isFailing } from "./out.js";
 
 export interface RegionCapacity {
-  /**
-   * The number of machines that may get traffic, including demoted ones. If an app has no healthy machine, it "fails
-   * open" to those whose worker or registrar is unreachable, and they count too.
-   */
+  /** The number of machines that get traffic or are demoted. */
   readonly used: number;
   /** The number of addresses of healthy and demoted machines. */
   readonly passing: number;
@@ -33,10 +30,12 @@ export function countCapacity(
   if (!machines.some(mayGetTraffic)) return { used: 0, passing: 0, demoted: 0, counted };
 
   const available = machines.filter((machine) => mayGetTraffic(machine) || isDemoted(machine));
-  // This leaves out the machines that get traffic only because the app has failed open.
-  const passing = countAddresses(available.filter((it) => hasNoOutsideProblem(it) || isDemoted(it)));
-  // An address that a demoted machine shares with a healthy one counts as healthy.
-  const healthy = available.some(isDemoted) ? countAddresses(available.filter(hasNoOutsideProblem)) : passing;
+  // An app without healthy machines "fails open" to unreachable ones. They are available, but in neither list below.
+  const healthyMachines = available.filter(hasNoOutsideProblem);
+  const demotedMachines = available.filter(isDemoted);
+  const healthy = countAddresses(healthyMachines);
+  // An address that a demoted machine shares with a healthy one counts once, as healthy.
+  const passing = demotedMachines.length === 0 ? healthy : countAddresses([...healthyMachines, ...demotedMachines]);
   return { used: available.length, passing, demoted: passing - healthy, counted };
 }
 
@@ -59,9 +58,10 @@ function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<str
   const isStoppedOnPurpose = !isStarted && !isFailing(check);
   if (isStoppedOnPurpose) return false;
   if (hasNoOutsideProblem(machine) || isDemoted(machine)) return true;
-  if (reason === "region-lost") return true;
-  // Of the other reasons, only an unreachable worker or registrar counts. A drain, for example, does not.
-  return canFailOpen(reason) && !departedWorkers.has(worker);
+  // Being unreachable is a failure. Other reasons, such as a drain, do not count as lost capacity.
+  const isRegionUnreachable = reason === "region-lost";
+  const isWorkerOrRegistrarUnreachable = canFailOpen(reason);
+  return isRegionUnreachable || (isWorkerOrRegistrarUnreachable && !departedWorkers.has(worker));
 }
 
 /**

@@ -21,6 +21,14 @@ interface Selection {
   readonly skipped: Plan["unasked"];
 }
 
+interface ChosenRounds {
+  readonly routes: readonly Route[];
+  /** The regions to which the client has limited the lookup, if it has. */
+  readonly wanted: ReadonlySet<string> | undefined;
+  readonly firstRound: Selection;
+  readonly secondRound: Selection;
+}
+
 /** Plans one resolution. Reads its arguments only. */
 export function planResolve(
   view: RouterView,
@@ -30,17 +38,18 @@ export function planResolve(
   config: RouterConfig,
 ): Plan {
   checkRouterConfig(config);
-  const { asks, fallback, unasked, unverified, missing } = chooseRegions(view, app, options, now, config);
+  const rounds = chooseRounds(view, app, options, now, config);
+  const { firstRound, secondRound } = rounds;
+  // If the first round is empty, the second takes its place.
+  const hasFirstRound = firstRound.asks.length > 0;
   const mustBypassCache = options.requireLive === true || options.wait !== undefined;
   const cachedResponseMaxAgeMs = mustBypassCache ? 0 : (options.maxAgeMs ?? 0);
   return {
     app,
     regions: options.regions,
-    asks,
-    fallback,
-    unasked,
-    unverified,
-    missing,
+    asks: hasFirstRound ? firstRound.asks : secondRound.asks,
+    fallback: hasFirstRound ? secondRound.asks : [],
+    ...describeOmittedRegions(view, rounds),
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
     requireLive: options.requireLive ?? false,
     maxAgeMs: options.maxAgeMs ?? Infinity,
@@ -52,14 +61,13 @@ export function planResolve(
   };
 }
 
-/** Assigns the regions to the two rounds, and lists those that cannot be asked. */
-function chooseRegions(
+function chooseRounds(
   view: RouterView,
   app: string,
   options: ResolveOptions,
   now: Now,
   config: RouterConfig,
-): Pick<Plan, "asks" | "fallback" | "unasked" | "unverified" | "missing"> {
+): ChosenRounds {
   const wanted = options.regions === undefined ? undefined : new Set(options.regions);
   const isWanted = (region: string): boolean => wanted === undefined || wanted.has(region);
   const routes = view.fib.lookup(app);
@@ -76,23 +84,27 @@ function chooseRegions(
 
   // First round: the regions with a route, and the probes that cannot wait.
   const urgentProbes = chooseBest(allProbes.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
-  const firstRound = chooseBest([...withRoute, ...urgentProbes.asks], config.candidatesMax);
+  const { asks, skipped } = chooseBest([...withRoute, ...urgentProbes.asks], config.candidatesMax);
+  const firstRound = { asks, skipped: [...skipped, ...urgentProbes.skipped] };
   // Second round: all other probes.
   const notUrgent = allProbes.filter((ask) => !isUrgent(ask));
-  const secondRound = chooseBest(notUrgent, config.probesMax);
+  return { routes, wanted, firstRound, secondRound: chooseBest(notUrgent, config.probesMax) };
+}
 
-  // If a skipped region has a route, the result describes it from the map (the copy of the global index) alone.
-  const unasked = firstRound.skipped.filter(({ ask }) => ask.reason === "index");
-  // The result always reports the skipped probes of round 1 as missing.
-  const missing = probesAmong([...firstRound.skipped, ...urgentProbes.skipped]);
-  // It reports those of round 2 only if that round is needed.
-  const unverified = probesAmong(secondRound.skipped);
-  if (wanted === undefined) unverified.push(...unpublishedRegions(view, routes));
-  else missing.push(...unknownOrUnwantedRegions(view, routes, wanted));
+/** Decides what the lookup's result will say about the regions that neither round asks. */
+function describeOmittedRegions(
+  view: RouterView,
+  { routes, wanted, firstRound, secondRound }: ChosenRounds,
+): Pick<Plan, "unasked" | "unverified" | "missing"> {
+  const describedByRouteAlone = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
 
-  // If the first round is empty, the second takes its place.
-  if (firstRound.asks.length === 0) return { asks: secondRound.asks, fallback: [], unasked, unverified, missing };
-  return { asks: firstRound.asks, fallback: secondRound.asks, unasked, unverified, missing };
+  const alwaysMissing = probesAmong(firstRound.skipped);
+  if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, routes, wanted));
+
+  const missingIfFallbackIsNeeded = probesAmong(secondRound.skipped);
+  if (wanted === undefined) missingIfFallbackIsNeeded.push(...unpublishedRegions(view, routes));
+
+  return { unasked: describedByRouteAlone, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
 }
 
 function planRequest(view: RouterView, region: string, route: Route | undefined, now: Now, config: RouterConfig): Ask {

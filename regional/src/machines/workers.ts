@@ -57,7 +57,7 @@ export class Workers {
   /** Each worker's agents, as of the last refresh that included the worker. */
   readonly #byWorker = new Map<string, { readonly agents: readonly AgentSeen[]; readonly wallMs: number }>();
   /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
-  readonly #absentHostsKeys = new Map<string, string>();
+  readonly #absentHostsByWorker = new Map<string, string>();
   #isReplaced = false;
   #lastMemberCount = 0;
 
@@ -110,15 +110,7 @@ export class Workers {
 
     const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
     const down = this.#findDownWorkers(agents, nowMs);
-    const changed: string[] = [];
-    for (const [worker, workerAgents] of groupByWorker(selection.workers, agents)) {
-      const whyDown = down.get(worker);
-      this.#storeAgents(worker, workerAgents, wallMs);
-      const isDownAndEvicted = whyDown !== undefined && workerAgents.every(({ isEnlisted }) => !isEnlisted);
-      if (workerAgents.length === 0 || isDownAndEvicted) this.#scope.skipUntilChanged(worker);
-      const hasChanged = this.#storeAbsence(worker, workerAgents, whyDown);
-      if (hasChanged) changed.push(worker);
-    }
+    const changed = this.#storeResults(groupByWorker(selection.workers, agents), down, wallMs);
 
     if (changed.length > 0) {
       const workers = changed.slice(0, LOGGED_MAX);
@@ -138,9 +130,21 @@ export class Workers {
     return down;
   }
 
-  #storeAgents(worker: string, agents: readonly AgentSeen[], wallMs: number): void {
-    if (agents.length === 0) this.#byWorker.delete(worker);
-    else this.#byWorker.set(worker, { agents, wallMs });
+  /** Returns the workers whose state has changed. */
+  #storeResults(agentsByWorker: ReadonlyMap<string, AgentSeen[]>, down: WorkersDown, wallMs: number): string[] {
+    const changed: string[] = [];
+    for (const [worker, agents] of agentsByWorker) {
+      if (agents.length === 0) this.#byWorker.delete(worker);
+      else this.#byWorker.set(worker, { agents, wallMs });
+
+      const whyDown = down.get(worker);
+      const isDownAndEvicted = whyDown !== undefined && agents.every(({ isEnlisted: isMember }) => !isMember);
+      if (agents.length === 0 || isDownAndEvicted) this.#scope.skipUntilChanged(worker);
+
+      const hasChanged = this.#storeAbsence(worker, agents, whyDown);
+      if (hasChanged) changed.push(worker);
+    }
+    return changed;
   }
 
   /**
@@ -148,14 +152,14 @@ export class Workers {
    * of one of its hosts, has changed.
    */
   #storeAbsence(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined): boolean {
-    const absentHostsKey = agents
+    const absentHosts = agents
       .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))
       .sort()
       .join();
-    const hasSameAbsentHosts = absentHostsKey === (this.#absentHostsKeys.get(worker) ?? NO_ABSENT_HOSTS);
+    const hasSameAbsentHosts = absentHosts === (this.#absentHostsByWorker.get(worker) ?? NO_ABSENT_HOSTS);
     if (hasSameAbsentHosts && isDeepStrictEqual(this.#down.get(worker), absence)) return false;
-    if (absentHostsKey === NO_ABSENT_HOSTS) this.#absentHostsKeys.delete(worker);
-    else this.#absentHostsKeys.set(worker, absentHostsKey);
+    if (absentHosts === NO_ABSENT_HOSTS) this.#absentHostsByWorker.delete(worker);
+    else this.#absentHostsByWorker.set(worker, absentHosts);
     if (absence === undefined) this.#down.delete(worker);
     else this.#down.set(worker, absence);
     return true;
@@ -174,7 +178,7 @@ export class Workers {
 
   /** The worker names that have at least one host which is not up. */
   get withAbsentHosts(): Iterable<string> {
-    return this.#absentHostsKeys.keys();
+    return this.#absentHostsByWorker.keys();
   }
 
   absenceOf(node: string): NodeAbsence | undefined {

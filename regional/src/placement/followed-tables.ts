@@ -10,9 +10,11 @@ import type { Database } from "@patina/sqlite";
 import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } from "@patina/view";
 
 /**
- * All times are Unix milliseconds. `stale_since` is null while a router is keeping the app up to date; the app was then
- * current until `link.current_at`. A large app's real `arrived` and `stale_since` are those of its last patch.
- * A patch's `base` identifies the row in `apps` that it applies to, by that row's `arrived`.
+ * All times are Unix milliseconds. If an app has patches, the times of its last patch apply.
+ *
+ *   arrived       when this state of the app was received
+ *   stale_since   when routers stopped keeping it up to date, or null if they still do
+ *   base          the row in `apps` that a patch applies to, identified by that row's `arrived`
  */
 export const CREATE_TABLES = `
   CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
@@ -38,7 +40,7 @@ interface LargeApp {
   /** The `arrived` value of the app's row in `apps`, which identifies that row. */
   readonly base: number;
   /** How many more characters of patches may be appended before the app is rewritten in full. */
-  charsLeft: number;
+  charsUntilRewrite: number;
 }
 
 export class FollowedTables {
@@ -71,8 +73,8 @@ export class FollowedTables {
     if (saved === undefined || saved === "in-full") return false;
     const text = JSON.stringify(patchOf(saved.part, part) ?? {});
     saved.part = part;
-    saved.charsLeft -= Math.max(PATCH_CHARS_MIN, text.length);
-    if (saved.charsLeft < 0) return false;
+    saved.charsUntilRewrite -= Math.max(PATCH_CHARS_MIN, text.length);
+    if (saved.charsUntilRewrite < 0) return false;
     statements.appendPatch.run(app, saved.base, text, arrivedMs, staleSinceMs);
     return true;
   }
@@ -87,13 +89,12 @@ export class FollowedTables {
       this.apps.set(app, "in-full");
       return;
     }
-    // After a downgrade, an agent of 0.2.0 would read this row without its patches, so the row is flagged as stale. An
-    // empty patch carries the real times, which this release reads instead.
-    const staleSinceMsWithoutPatches = currentAtMs;
-    const base = arrivedMs; // The row's arrival time also serves as its id.
-    statements.putApp.run(app, text, arrivedMs, staleSinceMsWithoutPatches);
-    statements.appendPatch.run(app, base, "{}", arrivedMs, staleSinceMs);
-    this.apps.set(app, { part, base, charsLeft: text.length });
+    // After a downgrade, an agent of 0.2.0 would miss the patches, so a large app's row always claims to be stale.
+    statements.putApp.run(app, text, arrivedMs, currentAtMs);
+    // For this release, an empty patch overrides that claim with the true `staleSinceMs`.
+    const saved: LargeApp = { part, base: arrivedMs, charsUntilRewrite: text.length };
+    statements.appendPatch.run(app, saved.base, "{}", arrivedMs, staleSinceMs);
+    this.apps.set(app, saved);
   }
 
   remove(statements: Statements, app: string): void {

@@ -1,30 +1,37 @@
 /**
- * Lets a lease expire even if its agent cannot write that to the database, for example on a full disk. Such an agent
- * reports its expired leases to its peers in a bit mask instead. `OwnRegistrars` calls this class every second.
+ * A registrar, the process that health-checks a worker's machines, holds a lease at its agent. If the registrar dies,
+ * the agent writes the lease's expiry to the database. An agent with a full disk cannot do that, so agents also tell
+ * each other directly about the expiries that they have not written.
  */
-import { type RegistrarLeases, UnwrittenLapses } from "@patina/endpoints";
+import { UnwrittenLapses } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
+
+interface UnwrittenExpiries {
+  /** A bit mask with one bit for each kind of registrar. For example, 1 means that the lease `docker` has expired. */
+  readonly leases: number;
+  /** More expiries may follow, because a registrar still has time to reconnect to its restarted agent. */
+  readonly isPartial: boolean;
+}
 
 export class ExpiryExchange {
   readonly #daemon: HostAgent;
-  readonly #unwrittenExpiries = new UnwrittenLapses();
+  /** Decodes the masks. It ignores them if most nodes send one, as the whole region would lose its healthy machines. */
+  readonly #reportFilter = new UnwrittenLapses();
 
   constructor(daemon: HostAgent) {
     this.#daemon = daemon;
   }
 
-  /**
-   * Publishes this agent's report, and reads those of its peers. Returns, by node, the leases that count as expired.
-   * None does if most running nodes report one, because the whole region would lose its healthy machines.
-   */
-  exchange(ownReport: ReturnType<RegistrarLeases["unwritten"]>): ReadonlyMap<string, readonly string[]> {
-    const { lapses: sharedReports, nodeId } = this.#daemon;
-    sharedReports.own = ownReport;
-    const { heard: peerMasks, asked: askedPeers } = sharedReports;
+  /** Call it every second. Returns, for each node, the names of the leases that count as expired. */
+  exchange(ownReport: UnwrittenExpiries): ReadonlyMap<string, readonly string[]> {
+    // Replication sends `mailbox.own` to the peers, and fills in the other fields.
+    const { lapses: mailbox, nodeId } = this.#daemon;
+    mailbox.own = ownReport;
+    const { heard: peerMasks, asked: runningDirectPeers } = mailbox;
+
     const masksByNode = new Map(peerMasks);
-    const ownMask = ownReport.leases;
-    if (ownMask !== 0) masksByNode.set(nodeId, ownMask);
-    const runningNodes = new Set([...askedPeers, nodeId]);
-    return this.#unwrittenExpiries.tick(masksByNode, runningNodes);
+    if (ownReport.leases !== 0) masksByNode.set(nodeId, ownReport.leases);
+    const runningNodes = new Set([...runningDirectPeers, nodeId]);
+    return this.#reportFilter.tick(masksByNode, runningNodes);
   }
 }

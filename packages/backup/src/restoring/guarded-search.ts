@@ -39,14 +39,11 @@ export class GuardedSearch {
    * The nodes that took any rejected checkpoint. All are tracked, because hosts that were excluded together have each
    * other's writes.
    */
-  readonly #rejectedNodes = new Set<string>();
+  readonly #distrustedNodes = new Set<string>();
   /** Two fields change during the search: `next` determines `hasMembers`, and `learn` adds to `revoked`. */
   #options: GuardOptions & Admission;
-  /**
-   * The ids of checkpoints that fail the checks, but that `confirm` must let pass. Either there are no others, or an
-   * operator's restore with an earlier release of Patina has made one of them the cluster's starting point.
-   */
-  readonly #exemptIds = new Set<string>();
+  /** The ids of checkpoints that fail the checks but cannot be avoided, so that `confirm` must let them pass. */
+  readonly #unavoidableIds = new Set<string>();
 
   constructor(search: ChainSearch, options: GuardOptions) {
     this.#search = search;
@@ -99,17 +96,10 @@ export class GuardedSearch {
     const rejectedChains = proposed.filter((chain) => isRejected(tipOf(chain)));
     if (rejectedChains.length === 0) return proposed;
     const rejectedTips = rejectedChains.map(tipOf);
-    for (const tip of rejectedTips) this.#rejectedNodes.add(tip.by.node);
+    for (const tip of rejectedTips) this.#distrustedNodes.add(tip.by.node);
 
-    // Search again without the rejected checkpoints. This also examines older ones, whose nodes must be recorded too.
-    const alternatives = await this.#search.without((manifest) => {
-      if (!isRejected(manifest)) return false;
-      this.#rejectedNodes.add(manifest.by.node);
-      return true;
-    });
+    const alternatives = await this.#searchAgainWithout(isRejected);
     if (alternatives === undefined) this.#exemptFromChecks(rejectedTips);
-    // The search still returns a rejected checkpoint that an operator's restore has made the cluster's starting point.
-    else this.#exemptFromChecks(alternatives.map(tipOf).filter(isRejected));
 
     const hasOtherSource = alternatives !== undefined || hasMembers || hasInitialCheckpoint;
     if (hasOtherSource) {
@@ -123,10 +113,22 @@ export class GuardedSearch {
     return proposed;
   }
 
+  async #searchAgainWithout(isRejected: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
+    const chains = await this.#search.without((manifest) => {
+      if (!isRejected(manifest)) return false;
+      this.#distrustedNodes.add(manifest.by.node); // The search also reaches older checkpoints, from other nodes.
+      return true;
+    });
+    // The search never leaves out the checkpoint that an operator's restore has made the cluster's starting point.
+    // With an earlier release of Patina, that can be one that fails the checks.
+    if (chains !== undefined) this.#exemptFromChecks(chains.map(tipOf).filter(isRejected));
+    return chains;
+  }
+
   #exemptFromChecks(unavoidableTips: readonly Manifest[]): void {
     for (const tip of unavoidableTips) {
-      this.#rejectedNodes.add(tip.by.node);
-      this.#exemptIds.add(tip.id);
+      this.#distrustedNodes.add(tip.by.node);
+      this.#unavoidableIds.add(tip.id);
     }
   }
 
@@ -143,7 +145,7 @@ export class GuardedSearch {
   /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
   confirm(branches: Branches): void {
     const whyRejected = rejectionCheck(this.#options);
-    const isRuledOut = (tip: Manifest): boolean => !this.#exemptIds.has(tip.id) && whyRejected(tip) !== undefined;
+    const isRuledOut = (tip: Manifest): boolean => !this.#unavoidableIds.has(tip.id) && whyRejected(tip) !== undefined;
     if (branches.map(tipOf).some(isRuledOut))
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
   }
@@ -153,7 +155,7 @@ export class GuardedSearch {
    * writer's latest timestamp in that branch.
    */
   admitsFrom({ takenAtMs }: Manifest): (origin: string, hlc: Hlc) => boolean {
-    const excluded = new Set([...this.#rejectedNodes, ...revokedSince(this.#options.revoked).keys()]);
+    const excluded = new Set([...this.#distrustedNodes, ...revokedSince(this.#options.revoked).keys()]);
     return (origin, hlc) => !excluded.has(originNode(origin)) && !isAhead(hlc, latestStampMs(this.#options, takenAtMs));
   }
 

@@ -70,18 +70,22 @@ class StartingNode {
   readonly #isEmpty: boolean;
   /** Whether the previous process exited because it learned that the cluster was restored. */
   readonly #expectsNewGeneration: boolean;
-  /** Whether the node is known to need a checkpoint, and so must not start with what it has. */
-  #mustRestore: boolean;
-  /** The generation that the latest attempt tried to restore. */
-  #generationInStore = FIRST_GENERATION;
+  /** The generation that an attempt has begun to restore, if any got that far. */
+  #attemptedGeneration: number | undefined;
 
   constructor(start: StartOptions, objects: ObjectStore) {
     this.#start = start;
     this.#objects = objects;
     this.#localGeneration = generationIn(start.databasePath ?? join(start.nodeDir, DATABASE_FILE));
     this.#isEmpty = this.#localGeneration === undefined;
-    this.#mustRestore = this.#isEmpty && start.bootstrap; // `bootstrap` tells an empty node to use a checkpoint.
     this.#expectsNewGeneration = takeGenerationOverMarker(start.nodeDir);
+  }
+
+  /** Whether the node is known to need a checkpoint, and so must not start with what it has. */
+  get #mustRestore(): boolean {
+    const isConfiguredToRestore = this.#isEmpty && this.#start.bootstrap;
+    const hasUnfinishedRestore = this.#attemptedGeneration !== undefined;
+    return isConfiguredToRestore || hasUnfinishedRestore;
   }
 
   /**
@@ -106,9 +110,7 @@ class StartingNode {
       const seedGeneration = await seedGenerationIfStoreEmpty(start, objects);
       if (seedGeneration !== undefined) return seedGeneration;
     }
-    // Remember the store's response for `startWithoutStore`, in case the restore below fails.
-    this.#mustRestore = true;
-    this.#generationInStore = toRestore.generation;
+    this.#attemptedGeneration = toRestore.generation;
     if (localGeneration === undefined) await restoreEmptyNode(start, objects, toRestore);
     else await replaceOldGeneration(start, objects, toRestore, localGeneration);
     return toRestore.generation;
@@ -127,15 +129,16 @@ class StartingNode {
 
   /** Returns the generation in which the node starts although the store has failed. */
   async startWithoutStore(error: AppError): Promise<number | "must-wait"> {
-    // A seed may have missed an operator's restore, which only the store can reveal later. If the fleet has moved to
-    // another store, this one never will, so the seeds are no substitute for a restore.
+    // Copying from the seeds is safe only because the store will later reveal any restore that they have missed.
+    // A store that the fleet has moved away from will never do so.
     if (this.#mustRestore && error.code === "object-store-moved") return "must-wait";
 
     // An empty node starts in the generation of its running seeds, and copies their data.
     if (this.#isEmpty) {
       const seedGeneration = await this.#start.generationAtSeeds?.();
       // Never follow the seeds into an older generation than the store has already reported.
-      if (seedGeneration !== undefined && seedGeneration >= this.#generationInStore) {
+      const oldestAllowed = this.#attemptedGeneration ?? FIRST_GENERATION;
+      if (seedGeneration !== undefined && seedGeneration >= oldestAllowed) {
         this.#reportStartWithoutStore(seedGeneration, error);
         return seedGeneration;
       }

@@ -20,14 +20,24 @@ export async function claimRepair(
   { objects, cluster, self: by }: UpkeepOptions,
   { base, verified }: AnnouncedCheckpoints,
 ): Promise<boolean> {
-  const baseTakenAtMs = partsOfId(base ?? "")?.takenAtMs ?? 0;
-  const isBaseVerified = verified?.manifest === base;
-  // How long an existing claim blocks this one.
-  const ttlMs = (claimedAtMs: number): number => {
-    const hasProducedBase = baseTakenAtMs >= claimedAtMs;
-    return hasProducedBase && !isBaseVerified ? UNVERIFIED_CLAIM_TTL_MS : CLAIM_TTL_MS;
-  };
-  // The claim's period is the time of the last successful test restore, so each success permits one more replacement.
-  const claim = { work: "repair", period: verified?.atMs ?? 0, generation: cluster.generation, by, ttlMs } as const;
-  return claimPeriod(objects, cluster.name, claim);
+  // Claims compete only if they have the same `period`, which is part of the record's key. Each successful test restore
+  // changes that key, so that an old claim does not delay the repair of new damage.
+  const period = verified?.atMs ?? 0;
+  const newestBase = { takenAtMs: partsOfId(base ?? "")?.takenAtMs ?? 0, hasPassedTest: verified?.manifest === base };
+  return claimPeriod(objects, cluster.name, {
+    work: "repair",
+    period,
+    generation: cluster.generation,
+    by,
+    ttlMs: (claimedAtMs) => lifetimeOfExistingClaim(claimedAtMs, newestBase),
+  });
+}
+
+/** If the store already has a claim, this member can win only once that claim is older than this. */
+function lifetimeOfExistingClaim(
+  claimedAtMs: number,
+  newestBase: { readonly takenAtMs: number; readonly hasPassedTest: boolean },
+): number {
+  const wasReplacementTaken = newestBase.takenAtMs >= claimedAtMs;
+  return wasReplacementTaken && !newestBase.hasPassedTest ? UNVERIFIED_CLAIM_TTL_MS : CLAIM_TTL_MS;
 }

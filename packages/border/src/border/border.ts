@@ -119,23 +119,26 @@ export class Border {
         return this.#scheduleRoleReview(now);
       case "wake":
         return this.#onWake(input.timer, now);
+
+      // The results of requests to a router.
       case "sent":
         return this.#effects.pushAll(this.#outbox.onSent());
       case "send-failed":
         return this.#effects.pushAll(this.#outbox.onSendFailed());
-      case "sums":
+      case "sums": // An audit first fetches the index's checksums, and then the rows of the parts that differ.
         return this.#auditor.onSums(input.sums, now);
       case "index":
         return this.#auditor.onIndex(input.rows, now);
       case "index-failed":
         return this.#auditor.onAuditFailed(now);
-      case "heartbeat-failed":
-      case "standing-failed":
-        return this.#outbox.onUnanswered(input.to);
-      case "standing":
-        // A router has returned the region's last heartbeat.
+      case "standing": // The region's last heartbeat, which shows whether another agent is publishing.
         this.#failover.onLastHeartbeat(input.standing);
         return this.#reviewRole(now);
+      case "standing-failed":
+      case "heartbeat-failed":
+        return this.#outbox.onUnanswered(input.to);
+
+      // Other news about the routers, and operators' commands.
       case "globals":
         return this.#onRouterCount(input.count, now);
       case "doubts":
@@ -223,13 +226,15 @@ export class Border {
     const needsSummary = isElected || mayHaveToStandIn || this.#election.isAmongFirst();
     this.#keeper.keepSummary(needsSummary, now);
 
-    if (!isEligible) {
-      // Poll, because no event announces a late schema, or that an agent without peers now counts as synced.
-      const { auditMs: schemaPollMs, roleMs: syncPollMs } = this.#config;
-      this.#effects.wakeAfter("role", hasSynced ? schemaPollMs : syncPollMs, now);
-    }
+    if (!isEligible) this.#pollUntilEligible(hasSynced, now);
     this.#effects.wakeAt("role", this.#failover.nextCheckMs, now);
     this.#assumeRole(isElected, now);
+  }
+
+  /** No event announces a late schema, or that an agent without peers now counts as synced. */
+  #pollUntilEligible(hasSynced: boolean, now: Now): void {
+    const { auditMs: schemaPollMs, roleMs: syncPollMs } = this.#config;
+    this.#effects.wakeAfter("role", hasSynced ? schemaPollMs : syncPollMs, now);
   }
 
   /** A newly elected agent first examines its remaining apps, after which `#examineApps` repeats the review. */

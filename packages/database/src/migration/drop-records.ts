@@ -35,28 +35,32 @@ function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWr
   const { newDrops, storedList: allDrops } = prepareDroppedList(text("dropped"), earlierDrops);
   const versionRow = { ...row, values: { ...row.values, dropped: allDrops } };
 
-  // All drops of a name share one key, so the latest drop wins.
-  const dropRecords = newDrops.map((name) =>
-    recordRow({ key: name, sql: recordText("dropped", version, name), author }),
-  );
+  const dropRecords = newDrops.map((name) => dropRecord(name, version, author));
 
-  // If `machines.zone` is dropped and added again, it shows the values written since its first addition after the drop.
-  // Additions therefore get records too, each with its own key, so that a later one cannot replace the first. Every
-  // new column gets one, because another member's drop of that name may not have arrived yet.
+  // If `machines.zone` is dropped on Monday and added again on Tuesday, members must keep the values written since
+  // Tuesday, so additions get records too. Every new column gets one, as another member's drop may still be on its way.
   const isFirstVersion = schemaHistory(db).length === 0; // Nothing can have been dropped before it.
   const additions = isFirstVersion ? [] : addedColumns(current, text("sql"));
-  const additionRecords = additions.map((name) =>
-    recordRow({ key: `${name} ${version} ${author}`, sql: recordText("added", version, name), author }),
-  );
+  const additionRecords = additions.map((name) => additionRecord(name, version, author));
   return [versionRow, ...dropRecords, ...additionRecords];
+}
+
+/** Only the latest drop of a name matters, so all its drops overwrite the same row. */
+function dropRecord(name: string, version: number, author: string): RowWrite {
+  return recordRow({ identity: name, sql: recordText("dropped", version, name), author });
+}
+
+/** The first addition after a drop matters, so each addition has its own row, which no later one overwrites. */
+function additionRecord(name: string, version: number, author: string): RowWrite {
+  return recordRow({ identity: `${name} ${version} ${author}`, sql: recordText("added", version, name), author });
 }
 
 /**
  * In a record, `sql` is a text such as "dropped 5 machines.zone", and the row's timestamp says when that happened. The
  * primary key `version` is negative, so a release that does not know records takes them for very old versions.
  */
-function recordRow({ key, sql, author }: { key: string; sql: string; author: string }): RowWrite {
-  return { table: SCHEMAS_TABLE_NAME, values: { version: recordKey(key), sql, author } };
+function recordRow({ identity, sql, author }: { identity: string; sql: string; author: string }): RowWrite {
+  return { table: SCHEMAS_TABLE_NAME, values: { version: negativeHashOf(identity), sql, author } };
 }
 
 /** Each `table.column` that a schema adds to the existing tables. */
@@ -79,6 +83,6 @@ function parseIfReadable(sql: string): Schema | undefined {
 }
 
 /** Returns a negative key made from 52 bits of a hash, so that every release can read it as a number. */
-function recordKey(text: string): bigint {
+function negativeHashOf(text: string): bigint {
   return -1n - BigInt.asUintN(52, hashOf(Buffer.from(text)));
 }

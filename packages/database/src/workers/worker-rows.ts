@@ -27,8 +27,8 @@ export interface WorkerRow {
   /** The node ids, normally one, of the host that the row came from. Empty if no agent has ever had the name. */
   readonly nodes: readonly string[];
   /**
-   * The node ids of all hosts for which the row may be meant. If another worker wrote the row, that worker may have
-   * missed a takeover, so every host that had used the name by then is included. Otherwise this equals `nodes`.
+   * Usually the same as `nodes`. But if another worker wrote the row at 10:05, it may not have heard of B's takeover,
+   * and may have meant A. `nodes` then has only B, while this has both A and B.
    */
   readonly claimants: readonly string[];
 }
@@ -112,10 +112,11 @@ export class WorkerRows {
   wasWrittenAlone(id: string): boolean {
     const { engine, guard, origins, owners } = this.#context;
     const keyBytes = encodeKey([id]);
-    // The latest timestamp of all nodes except this one. Anything later must have been written here.
-    const lastWriteByOthers = origins.highWater(owners.self.node);
+    const exceptNode = owners.self.node;
+    const lastWriteByOthers = origins.highWater(exceptNode); // Anything later must have been written here.
     return [...engine.rows.values()].some((rows) => {
-      if (rows.table.key.length !== 1 || rows.workerColumn === undefined) return false;
+      const hasWorkerRowsById = rows.table.key.length === 1 && rows.workerColumn !== undefined;
+      if (!hasWorkerRowsById) return false;
       const clock = guard.read(() => rows.read([id], keyBytes)?.clock ?? rows.tombstone(keyBytes));
       return clock !== undefined && clock.hlc > lastWriteByOthers;
     });
@@ -134,8 +135,8 @@ export class WorkerRows {
 }
 
 /**
- * Returns a write that deletes a row on its owner's behalf, unless the row has changed since it was read. The write
- * does not claim the row, because the tombstone of a row that changed its owner could never be purged.
+ * Returns a write that deletes a row on its owner's behalf, unless the row has changed since it was read. The row
+ * keeps its owner, because the tombstone of a row that changed its owner could never be purged.
  */
 export function deletionOf({ table, key, hlc }: WorkerRow): RowWrite {
   return { table, values: key, deleted: true, asOwner: true, unlessAfter: hlc };

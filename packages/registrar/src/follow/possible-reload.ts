@@ -55,28 +55,24 @@ export class PossibleReload {
     return !this.isOver && [...this.#awaitedItems].some(isMissing);
   }
 
-  observe({ missing, lostCount, hasGained, isCertainReload }: PollDifference, present: Items): void {
-    const stillMissing = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
-    const hasAnyReturned = stillMissing.size < this.#awaitedItems.size;
-    // Crash loops cannot imitate this sign for long. If many services are crashing, every poll loses something. If few
-    // are, each counts just once, because an item that has returned is no longer awaited.
-    const showsRestoring = hasAnyReturned && lostCount === 0;
-    const showsRemoving = lostCount >= LOST_AT_ONCE && !hasGained;
-    const showsReload = showsRemoving || showsRestoring || isCertainReload;
+  observe(poll: PollDifference, present: Items): void {
+    const notReturned = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
+    // A reload returns items without losing others, whereas with many crashing services, every poll loses something.
+    const showsRestoring = notReturned.size < this.#awaitedItems.size && poll.lostCount === 0;
 
-    if (this.#tryCountFurtherReload(lostCount)) {
-      // Another reload has begun, so start over.
-      this.#phase = "removing";
-      this.#awaitedItems = missing;
-      this.#countPoll(showsReload);
-    } else if (this.#phase === "removing" || isCertainReload) {
-      // The reload also explains this poll's losses. It has finished removing as soon as any item appears.
-      this.#phase = hasGained ? "restoring" : "removing";
-      this.#awaitedItems = missing;
-      this.#countPoll(showsReload);
+    const startsFurtherReload = this.#tryCountFurtherReload(poll.lostCount);
+    const mayBeRemoving = this.#phase === "removing" || startsFurtherReload || poll.isCertainReload;
+    if (mayBeRemoving) {
+      // The reload explains this poll's losses too, so wait for everything that is missing.
+      this.#awaitedItems = poll.missing;
+      const hasFinishedRemoving = poll.hasGained && !startsFurtherReload;
+      this.#phase = hasFinishedRemoving ? "restoring" : "removing";
+      const showsRemoving = poll.lostCount >= LOST_AT_ONCE && !poll.hasGained;
+      this.#countPoll(showsRemoving || showsRestoring || poll.isCertainReload);
     } else {
-      // The reload is restoring, so only a returning item extends the wait. New losses get their own `PossibleReload`.
-      this.#awaitedItems = stillMissing;
+      // The awaited set now only shrinks, so a service that keeps crashing and returning extends the wait just once.
+      // New losses get their own `PossibleReload`.
+      this.#awaitedItems = notReturned;
       this.#countPoll(showsRestoring);
     }
   }

@@ -18,7 +18,7 @@ export class MemberWrites {
   readonly #writes: LocalWrites;
   readonly #diskCheck: StaleDiskCheck;
   readonly #eviction: Eviction;
-  /** Whether this node last wrote its member row because another row for the same node id had won against it. */
+  /** Whether the last write in `#enlistAgain` was a repair. */
   #hasRepairedRow = false;
 
   constructor(database: DatabasePort, writes: LocalWrites, diskCheck: StaleDiskCheck, eviction: Eviction) {
@@ -32,7 +32,7 @@ export class MemberWrites {
   onRound(seen: MembersSeen, now: Now): ReplicaEffect[] {
     const effects = this.#diskCheck.mayWrite ? this.#recordOwnReturn(now) : [];
     effects.push(...this.#eviction.due(seen, now).flatMap((row) => this.#writes.writeOwn(row, now)));
-    this.#eviction.noteWritten();
+    this.#eviction.noteWritten(); // Lets it check which departures are now recorded.
     return effects;
   }
 
@@ -56,27 +56,21 @@ export class MemberWrites {
 
   /** Writes this node's member row again, if the row does not name the node's current database. */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
-    const { members } = this.#database;
-    // Repair only once, because two processes with the same node id would overwrite each other's row for ever.
-    const isRepair = this.#wouldOverwriteRival(self);
-    if (isRepair && this.#hasRepairedRow) return [];
-    const row = members.enlistment(); // Undefined if the stored row is already right.
-    if (row === undefined) return [];
-    const effects = this.#writes.writeOwn(row, now);
-    const hasTakenEffect = members.enlistment() === undefined;
-    if (hasTakenEffect) this.#hasRepairedRow = isRepair;
-    return effects;
-  }
+    const { members, held, origin } = this.#database;
+    const correctRow = members.enlistment();
+    if (correctRow === undefined) return []; // The stored row is already right.
 
-  /**
-   * Whether enlisting would overwrite a row that has won against this database's own. With a slow clock, for example,
-   * the row of the node's previous database has the later timestamp.
-   */
-  #wouldOverwriteRival(self: NodeId): boolean {
-    const { members, origin } = this.#database;
-    if (members.isNodeEvicted(self)) return false;
     // A database enlists when it starts, so any write of its own shows that it has done so.
-    const hasEnlistedBefore = this.#database.held.get(origin) !== undefined;
-    return hasEnlistedBefore;
+    const hasEnlistedBefore = held.get(origin) !== undefined;
+    // Unless the node was evicted, that row must then have lost to another with the same node id, and needs a repair.
+    // With a slow clock, for example, the row of the node's previous database has the later timestamp.
+    const isRepair = hasEnlistedBefore && !members.isNodeEvicted(self);
+    // Repair only once, because two processes with the same node id would overwrite each other's row for ever.
+    if (isRepair && this.#hasRepairedRow) return [];
+
+    const effects = this.#writes.writeOwn(correctRow, now);
+    const hasWriteSucceeded = members.enlistment() === undefined;
+    if (hasWriteSucceeded) this.#hasRepairedRow = isRepair;
+    return effects;
   }
 }

@@ -65,17 +65,13 @@ export class RemoteChanges {
    * them.
    */
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
-    const { database, config, inbox, reconciliation } = this.#shared;
+    const { database, inbox, reconciliation } = this.#shared;
     // Ignore this database's own changes. If it has lost some, that is detected when a peer connects.
     const newChanges = changes.filter(
       (it) => it.origin !== database.origin && !holds(database.held.get(it.origin), it.version),
     );
     for (const change of newChanges) inbox.offer(change, database.held);
-    // Gather while frames are arriving quickly. A frame with nothing new neither starts nor ends the gathering.
-    const shouldGather = newChanges.length === 0 ? this.#hasGatheredChanges : this.#busyDetector.onArrival(now);
-    // Waiting gains nothing if a backlog is already being applied, or if the inbox has enough for a full slice.
-    const isWaitingUseful = !this.#isApplyingBacklog && inbox.parkedBytes < config.applyBytesMax;
-    if (shouldGather && isWaitingUseful) {
+    if (this.#shouldGather(newChanges, now)) {
       const writers = newChanges.map(({ origin }) => origin);
       const gaps = inbox.knownGaps(database.held, writers);
       return [...this.#waitForMoreChanges(), ...reconciliation.want(from, gaps, now)];
@@ -83,6 +79,16 @@ export class RemoteChanges {
     // One writer's backlog must not delay the others. The scope `fresh` takes only the writers that have no backlog.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
+  }
+
+  /** Changes are gathered while frames are arriving quickly. */
+  #shouldGather(newChanges: readonly Change[], now: Now): boolean {
+    const { config, inbox } = this.#shared;
+    // A frame with nothing new neither starts nor ends the gathering.
+    const isBusy = newChanges.length === 0 ? this.#hasGatheredChanges : this.#busyDetector.onArrival(now);
+    if (!isBusy || this.#isApplyingBacklog) return false;
+    const hasRoomInSlice = inbox.parkedBytes < config.applyBytesMax;
+    return hasRoomInSlice;
   }
 
   #waitForMoreChanges(): ReplicaEffect[] {
@@ -181,8 +187,8 @@ export class RemoteChanges {
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
     const { database, spread, reconciliation, planner } = this.#shared;
     try {
-      // A peer may send version 5 without a row that version 9 has overwritten, and names 9 as a dependency. That 9 is
-      // still needed is saved in the same transaction as the changes.
+      // If a peer sends version 5 without a row that version 9 has overwritten, this replica is incomplete until it
+      // has 9. Such dependencies are saved in the same transaction as the changes.
       const { dependencies } = reconciliation;
       const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
       dependencies.clearPending();

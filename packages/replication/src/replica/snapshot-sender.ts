@@ -1,5 +1,5 @@
 /**
- * Sends a snapshot of all rows to a peer, one piece for each request (`piece-want`).
+ * Sends a snapshot of all rows to a peer, which merges them into its own. The peer requests one piece at a time.
  *
  * Besides the rows, the peer needs this replica's state: which transactions (versions) it holds, and which tombstones
  * it has purged. The first piece has that state in full. Later pieces are normally continuations, which describe only
@@ -15,6 +15,8 @@ import { event, type ReplicaEffect } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 
 export type PieceWant = Extract<Frame, { kind: "piece-want" }>;
+
+type PieceRows = Pick<SnapshotPiece, "changes" | "after" | "next">;
 
 interface SenderState {
   /** The versions that this replica holds. */
@@ -58,8 +60,9 @@ export class SnapshotSender {
     const continued = this.#pieceToContinue(to, want);
     const needsFullState = continued === undefined;
     const announcement = needsFullState ? this.#purgeAnnouncement() : [];
-    // After a purge, the peer may treat rows that the snapshot lacks as deleted, so verify that the disk has lost none.
-    const mustVerify = announcement.length > 0 && !this.#verifiedPeers.has(to);
+    // Without tombstones, the peer deletes rows that the snapshot lacks. Verify once that the disk has not lost any.
+    const hasPurgedTombstones = announcement.length > 0;
+    const mustVerify = hasPurgedTombstones && !this.#verifiedPeers.has(to);
     if (mustVerify && !database.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
 
     const rows = this.#readRows(want);
@@ -69,15 +72,19 @@ export class SnapshotSender {
     // Purging pauses until the last piece, because it would force the peer to restart its merge.
     this.#tombstoneGc.noteRead(to, isLastPiece, now);
 
-    const state = needsFullState ? this.#fullState() : this.#stateSince(continued);
-    const number = ++this.#pieceCount;
-    if (!isLastPiece) this.#rememberSent(to, number);
-    const piece: Frame = { kind: "piece", number, previous: continued?.number ?? NO_PIECE, ...state, ...rows };
+    const piece = this.#buildPiece(rows, continued);
+    if (!isLastPiece) this.#rememberSent(to, this.#pieceCount);
     return [...announcement, piece].map((frame) => ({ kind: "frame", to, frame }));
   }
 
+  /** Numbers the piece, and adds this replica's state to its rows. */
+  #buildPiece(rows: PieceRows, continued: SentPiece | undefined): Frame {
+    const state = continued === undefined ? this.#fullState() : this.#stateSince(continued);
+    return { kind: "piece", number: ++this.#pieceCount, previous: continued?.number ?? NO_PIECE, ...state, ...rows };
+  }
+
   /** Reads the rows between the cursors `after` and `next`. An empty cursor is the snapshot's start or end. */
-  #readRows({ after }: PieceWant): Pick<SnapshotPiece, "changes" | "after" | "next"> {
+  #readRows({ after }: PieceWant): PieceRows {
     const { snapshotBytes } = this.#config.gossip;
     const start = after.length === 0 ? undefined : after;
     const { changes, next = NO_CURSOR } = this.#database.snapshot(start, snapshotBytes);
@@ -113,12 +120,10 @@ export class SnapshotSender {
     return { holdings, dependencies: this.#database.dependencies() };
   }
 
-  /**
-   * A continuation has no holdings, and lists only the dependencies that have changed or are missing here. Pieces are
-   * read from the live rows, so a version that arrived since the last piece may have overwritten some, and counts too.
-   */
+  /** A continuation has no holdings, and lists only the dependencies that are new or are missing here. */
   #stateSince({ revision }: SentPiece): SenderState {
     const database = this.#database;
+    // If version 10 has arrived since the last piece, it may have overwritten rows, so the peer now needs it too.
     const changed = database.held.changedSince(revision).map((it) => [it, latestVersion(database, it)] as const);
     return { holdings: new Map(), dependencies: new Map([...changed, ...missingDependencies(database)]) };
   }

@@ -62,9 +62,9 @@ export class StaleDiskCheck {
   // Step 1: checks at startup, which need no peer.
 
   /**
-   * Closes a loophole at startup. If an earlier run took a new id and this disk shows no write under it, nobody is
-   * asked to confirm. Yet the disk may have been copied just before the first write. Taking another id is safe, and an
-   * unused id costs the other members nothing. Throws `store-failed`.
+   * Replaces an id that an earlier run took but, according to this disk, never used. Such an id needs no confirmation,
+   * yet the disk may have been copied just before its first write. An unused id costs the other members nothing.
+   * Throws `store-failed`.
    */
   replaceUnusedId(): void {
     const node = originNode(this.#database.origin);
@@ -109,9 +109,13 @@ export class StaleDiskCheck {
     }
     const state = this.#confirmations.state(members, this.#startedMs, now);
     if (state === "waiting") return [];
+    if (state === "all-confirmed") {
+      this.#mayWrite = true;
+      return [];
+    }
+    // The wait has timed out, so writing is safe only under a new id.
     if (state === "none-confirmed") this.isUnconfirmed = true;
-    // If the wait has timed out, writing is safe only under a new id.
-    const effects = state === "all-confirmed" ? [] : this.renew("unconfirmed", now);
+    const effects = this.renew("unconfirmed", now);
     this.#mayWrite = true;
     return effects;
   }
@@ -185,13 +189,13 @@ export class StaleDiskCheck {
     return historiesDiffer ? this.#recordForkAndRenew(link.version, now) : [];
   }
 
-  /**
-   * Records the last version that both histories share, and takes a new id. Suppose that this process started at 7. A
-   * mismatch at 9 is blamed on its own writes, so 7 is shared. A mismatch at 6 may have begun anywhere, so none (0) is.
-   */
+  /** Records the last version that both histories share, and takes a new id. */
   #recordForkAndRenew(version: number, now: Now): ReplicaEffect[] {
     const { lineage, origin } = this.#database;
-    const lastSharedVersion = version > this.#lastVersionAtStart ? this.#lastVersionAtStart : 0;
+    // If this process started at version 7, a mismatch at 9 is blamed on its own writes, so 1 to 7 are shared.
+    const hasForkedSinceStart = version > this.#lastVersionAtStart;
+    // An older fork may have begun anywhere, so no version counts as shared.
+    const lastSharedVersion = hasForkedSinceStart ? this.#lastVersionAtStart : 0;
     lineage.setForks(new Map(lineage.forks).set(origin, lastSharedVersion));
     this.#hasForked = true;
     return this.renew("forked", now);

@@ -1,7 +1,6 @@
 /**
- * Supplies the latest checkpoint's rows when an operator rebuilds the global index, and the user's own tables have to
- * be preserved. The running routers are the usual source of those rows, so the checkpoint is copied only if it has
- * writes that they lack. If the routers have a higher generation than the store, it predates a restore, and is ignored.
+ * When an operator rebuilds the global index, the user's own tables have to be preserved. Their rows normally come from
+ * the running routers. This file adds the rows of the latest checkpoint, if it has writes that the routers lack.
  */
 import { tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
 import {
@@ -40,15 +39,15 @@ export async function addLatestCheckpoint(
   const checkpointTables = new Set<string>();
   const damage: string[] = [];
   const isStoreEmpty = storeGeneration === 0;
+  const hasStoreMissedRestore = storeGeneration < routerGeneration;
+  // Transactions can be compared only within one generation.
+  const comparableRouters = storeGeneration === routerGeneration ? newestRouters : undefined;
   try {
-    // Ask which transactions each router holds. They can be compared with a checkpoint's only within one generation.
-    const routerHoldings =
-      storeGeneration === routerGeneration
-        ? (await mapLimited(newestRouters, async ({ api }) => recordsAtAgent(api))).flat()
-        : [];
-    if (isStoreEmpty || storeGeneration < routerGeneration) return { checkpointTables, damage };
+    const routerTransactions = comparableRouters === undefined ? [] : await transactionsHeldBy(comparableRouters);
+    if (isStoreEmpty || hasStoreMissedRestore) return { checkpointTables, damage };
+
     // A network partition can leave several latest checkpoints ("tips"), one for each branch of the backups.
-    const aheadOfRouters = await tipsBeyond(objects, cluster, routerHoldings);
+    const aheadOfRouters = await tipsBeyond(objects, cluster, routerTransactions);
     if (aheadOfRouters.length === 0) return { checkpointTables, damage };
     for (const { schema } of aheadOfRouters) {
       for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
@@ -56,18 +55,21 @@ export async function addLatestCheckpoint(
 
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
     await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
-      // If the latest checkpoint is damaged, an older one has been restored instead. That one must also have new
-      // writes, because it may contain rows that the routers have since deleted.
+      // Check again, because damage makes the restore fall back on an older checkpoint. If that one has no new writes,
+      // copying it would only bring back rows that the routers have since deleted.
+      const isAhead = (tip: Manifest): boolean => hasNewWrites(tip, storeGeneration, routerTransactions);
       const isOnlySource = newestRouters.length === 0;
-      const shouldCopy =
-        isOnlySource || restored.branches.map(tipOf).some((tip) => hasNewWrites(tip, storeGeneration, routerHoldings));
-      if (shouldCopy) await target.add(selectIn(restored.database));
+      if (isOnlySource || restored.branches.map(tipOf).some(isAhead)) await target.add(selectIn(restored.database));
     });
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
     damage.push(thrown.message);
   }
   return { checkpointTables, damage };
+}
+
+async function transactionsHeldBy(routers: readonly RunningAgent[]): Promise<ReplicaRecords[]> {
+  return (await mapLimited(routers, async ({ api }) => recordsAtAgent(api))).flat();
 }
 
 /** Whether a checkpoint is current, and no router has all of its writes. */

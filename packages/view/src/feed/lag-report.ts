@@ -20,14 +20,15 @@ export function addQueueLag(
   nowMs: number,
 ): LagReport {
   const usualQueueMs = Math.max(topics.lagMs, outbox.lagMs(nowMs));
-  const sourceLags = new Map(lateAtSource.filter(([app]) => outbox.wants(app)));
-  const queueLags = new Map([...sourceLags.keys()].map((app) => [app, usualQueueMs]));
-  for (const [app, sinceMs] of outbox.lateApps())
-    queueLags.set(app, Math.max(queueLags.get(app) ?? usualQueueMs, nowMs - sinceMs));
+  const slowAtSource = new Map(lateAtSource.filter(([app]) => outbox.wants(app)));
+  const slowInQueue = longestWaitByApp(outbox, nowMs);
+  const slowApps = new Set([...slowAtSource.keys(), ...slowInQueue.keys()]);
 
-  const totalLags = [...queueLags].map(([app, queueMs]) => {
-    const appSourceMs = Math.max(sourceMs, sourceLags.get(app) ?? 0);
-    return [app, Math.ceil(queueMs + appSourceMs)] as const;
+  const totalLags = [...slowApps].map((app) => {
+    // An app that is slow in only one of the two places still has the usual delay in the other.
+    const appSourceMs = Math.max(sourceMs, slowAtSource.get(app) ?? 0);
+    const appQueueMs = Math.max(usualQueueMs, slowInQueue.get(app) ?? usualQueueMs);
+    return [app, Math.ceil(appSourceMs + appQueueMs)] as const;
   });
   const slowestFirst = totalLags.sort(([, aMs], [, bMs]) => bMs - aMs);
   const late = slowestFirst.slice(0, lateMax);
@@ -35,4 +36,14 @@ export function addQueueLag(
   const slowestUnlistedMs = slowestFirst[late.length]?.[1];
   const lagMs = slowestUnlistedMs ?? Math.ceil(sourceMs + usualQueueMs);
   return late.length > 0 ? { lag_ms: lagMs, late } : { lag_ms: lagMs };
+}
+
+/** How long each slow app has been waiting in the subscriber's own queues. */
+function longestWaitByApp(outbox: Outbox, nowMs: number): Map<string, number> {
+  const waits = new Map<string, number>();
+  for (const [app, sinceMs] of outbox.lateApps()) {
+    const waitMs = nowMs - sinceMs;
+    waits.set(app, Math.max(waitMs, waits.get(app) ?? waitMs));
+  }
+  return waits;
 }

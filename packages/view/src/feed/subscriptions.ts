@@ -1,11 +1,6 @@
 /**
- * Records which apps one subscriber of a feed wants, and which version of each it has. A subscriber names each app that
- * it wants, or subscribes to all apps ("listing"), or both. The subscriber's `Outbox` takes an app through these steps:
- *
- * 1. `follow` or `getOrAdd` creates the subscription.
- * 2. `joinTopic` attaches it to a topic, which reads and serialises one app in one format for all subscribers.
- * 3. `noteDelivered` records each version that was sent. If the version `isBase`, the next one can be a patch to it.
- * 4. `drop` reverses `follow`. A subscriber to all apps still gets the app afterwards.
+ * A feed pushes the state of apps to other agents. This class records which apps one such subscriber wants, and which
+ * version of each it has. A subscriber names each app that it wants, or subscribes to all apps ("listing"), or both.
  */
 import { asAppError } from "@patina/base";
 import type { PacedOutput } from "./paced-output.js";
@@ -27,8 +22,12 @@ export interface Subscription {
    * `listed` means that it gets the app only because it subscribes to all apps.
    */
   kind: "records" | "rows" | "listed";
-  /** Undefined until the app is first sent, because handling a subscription request has to be cheap. */
+  /**
+   * Reads and serialises the app once for all subscribers with the same format. It is undefined until the app is first
+   * sent, because handling a subscription request has to be cheap.
+   */
   topic: Topic<TopicReader> | undefined;
+  /** If this version `isBase`, the subscriber has kept it, and the next one can be sent as a patch. */
   deliveredVersion: AppVersion | undefined;
   /** The subscriber is waiting for a reply, even if nothing has changed. */
   mustSend: boolean;
@@ -75,7 +74,7 @@ export class Subscriptions {
     return added;
   }
 
-  /** Subscribes to an app by name, and has the outbox queue its initial state (`mayBegin`). */
+  /** Subscribes to an app by name. */
   follow(app: string, kind: "records" | "rows"): void {
     const { appsMax } = this.#context.options;
     const isNewlyNamed = !this.isNamed(app);
@@ -85,7 +84,7 @@ export class Subscriptions {
     if (isNewlyNamed) this.#adjustNamedCounts(subscription, 1);
     subscription.kind = kind;
     subscription.mustSend = true;
-    this.#subscriber.mayBegin(app);
+    this.#subscriber.mayBegin(app); // Queues the app's initial state for sending.
   }
 
   /** Starts or ends the subscription to all apps. */
@@ -121,16 +120,13 @@ export class Subscriptions {
 
   /** Leaves the subscription's topic, if it has one, for the topic with this format. The app is then sent in full. */
   #switchTopic(app: string, subscription: Subscription, format: AppFormat): Topic<TopicReader> {
-    const { kind, topic: oldTopic } = subscription;
+    const isNamed = subscription.kind !== "listed";
     this.#resetSubscriberCopy(app, subscription);
     this.#leaveTopic(subscription);
     const newTopic = this.#context.topics.join(app, format, this.#subscriber);
-    // A topic's `followers` counts only the subscribers that have named its app.
-    if (kind !== "listed") {
-      newTopic.followers++;
-      if (oldTopic !== undefined) oldTopic.followers--;
-    }
+    if (isNamed) this.#adjustNamedCounts(subscription, -1);
     subscription.topic = newTopic;
+    if (isNamed) this.#adjustNamedCounts(subscription, 1);
     subscription.mustSend = true;
     return newTopic;
   }
@@ -146,6 +142,7 @@ export class Subscriptions {
     if (subscription.kind === "listed" && !needsTopic) this.#remove(app, subscription);
   }
 
+  /** Reverses `follow`. */
   drop(app: string): void {
     const subscription = this.#byApp.get(app);
     if (subscription === undefined || subscription.kind === "listed") return;
@@ -153,7 +150,8 @@ export class Subscriptions {
     subscription.kind = "listed";
     // A subscriber to all apps still gets the app, so its base for patches or its partial message remains useful.
     const hasUsefulState = subscription.deliveredVersion?.isBase === true || this.#transfers.byApp.has(app);
-    if (!this.isListing || !hasUsefulState) this.#remove(app, subscription);
+    if (this.isListing && hasUsefulState) return;
+    this.#remove(app, subscription);
   }
 
   /** Leaves all topics without telling the subscriber. */
@@ -165,6 +163,7 @@ export class Subscriptions {
     this.#byApp.clear();
   }
 
+  /** A subscription by name is counted both here, for the subscriber's limit, and in its current topic. */
   #adjustNamedCounts({ topic }: Subscription, by: 1 | -1): void {
     this.#namedCount += by;
     if (topic !== undefined) topic.followers += by;

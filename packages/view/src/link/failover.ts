@@ -1,6 +1,7 @@
 /**
- * Changes the primary of a `Link`: the one agent ("peer") from which the link's cache (`mirror`) receives apps. `Link`
- * decides when to switch. This class moves the subscriptions to the new primary, and disconnects the previous one.
+ * Moves a link's subscriptions from one agent to another. A link connects to several interchangeable agents (peers),
+ * such as those of `iad`, and one of them, the primary, streams the subscribed apps. `Link` decides when to switch.
+ * `Part` is the type of one app's state.
  */
 import type { LinkRequest } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";
@@ -11,9 +12,12 @@ import type { Pinger } from "./pinger.js";
 import type { Rounds } from "./rounds.js";
 
 interface LinkComponents<Part> extends Pick<LinkOptions<Part>, "clock"> {
+  /** The cache of the subscribed apps. When it is attached to a peer, it subscribes to them there. */
   readonly mirror: Mirror<Part>;
   readonly peers: Peers<Part>;
+  /** The lookups that are waiting for a peer's response. */
   readonly rounds: Rounds<Part>;
+  /** Sends the pings that confirm that the cache is current, or reveal a failed peer. */
   readonly pinger: Pinger<Part>;
 }
 
@@ -32,30 +36,29 @@ export class Failover<Part> {
   }
 
   switchTo(peer: Peer<Part>): void {
-    const previous = this.#link.peers.primary;
-    peer.isUnlisted = false;
-    if (peer === this.#formerPrimary) this.#formerPrimary = undefined;
+    const { peers, mirror, pinger } = this.#link;
+    const outgoing = peers.primary;
+    peer.isUnlisted = false; // `peers` sets this flag if the cluster stops listing the primary's address.
+    const isSwitchingBack = peer === this.#formerPrimary;
+    if (isSwitchingBack) this.#formerPrimary = undefined;
     this.#setPrimary(peer);
-    if (previous !== undefined) this.#retire(previous);
-    if (this.#link.mirror.isResuming) this.#link.pinger.pingSoon();
+    if (outgoing !== undefined) this.#disconnectOrKeep(outgoing);
+    const hasAppsLeftToRequest = mirror.isResuming;
+    if (hasAppsLeftToRequest) pinger.pingSoon();
   }
 
-  /** Disconnects the previous primary, unless its only fault was that it stopped responding. */
-  #retire(previous: Peer<Part>): void {
-    if (previous.isBehind) return this.failPeer(previous, "it has not caught up");
+  /** Disconnects the outgoing primary, unless its only fault was that it stopped responding. */
+  #disconnectOrKeep(outgoing: Peer<Part>): void {
+    if (outgoing.isBehind) return this.failPeer(outgoing, "it has not caught up");
     // A flaw is a problem such as a stale replica, or a region that the agent cannot reach.
-    if (previous.flaws !== 0) return this.failPeer(previous, REPLACED);
+    if (outgoing.flaws !== 0) return this.failPeer(outgoing, REPLACED);
     // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
     // be mistaken for the end of the next one.
-    if (previous.isLoading) return this.failPeer(previous, REPLACED);
-    this.#replaceFormerPrimary(previous);
-  }
+    if (outgoing.isLoading) return this.failPeer(outgoing, REPLACED);
 
-  /** Replaces the former primary. The old one is disconnected, which ends its subscriptions. */
-  #replaceFormerPrimary(peer: Peer<Part> | undefined): void {
-    if (this.#formerPrimary !== undefined) this.failPeer(this.#formerPrimary, REPLACED);
-    this.#formerPrimary = peer;
-    if (peer !== undefined) peer.failedMs = this.#link.clock.monotonicMs();
+    this.dropFormerPrimary(); // At most one is kept.
+    this.#formerPrimary = outgoing;
+    outgoing.failedMs = this.#link.clock.monotonicMs(); // The peer that failed most recently is tried last.
   }
 
   #setPrimary(peer: Peer<Part> | undefined): void {
@@ -83,8 +86,10 @@ export class Failover<Part> {
     for (const peer of [this.#link.peers.primary, this.#formerPrimary]) peer?.send(request);
   }
 
+  /** Disconnects the former primary, which ends its subscriptions. */
   dropFormerPrimary(): void {
-    this.#replaceFormerPrimary(undefined);
+    if (this.#formerPrimary !== undefined) this.failPeer(this.#formerPrimary, REPLACED);
+    this.#formerPrimary = undefined;
   }
 
   disconnectAll(): void {

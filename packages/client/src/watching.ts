@@ -3,10 +3,11 @@
  * The imported `follow` keeps a connection to some agent open. For each connection it calls `Watch.next` for the
  * request, `onOpen` with the response's headers, and then `read` with each batch of events.
  */
+import { AgeLineBuffer } from "./age-line-buffer.js";
 import type { Ask } from "./agents.js";
 import { callAt } from "./calls.js";
 import type { Listing } from "./gaps.js";
-import { estimatedAgeMs, isAgeLine, type ListAge, Transit } from "./list-age.js";
+import { estimatedAgeMs, type ListAge } from "./list-age.js";
 import { OlderListFilter } from "./older-lists.js";
 import type { Placement } from "./placement.js";
 import { TRIAL_WITHIN_MS } from "./preference.js";
@@ -42,11 +43,8 @@ class Watch implements Stream<Placement> {
   readonly #olderLists = new OlderListFilter();
   /** When the request for the current connection was sent. */
   #askedMs = 0;
-  /**
-   * Set if the agent sends _age lines_, which say how far out of date the list can be. Only `followApp` asks for them.
-   * Events are `waiting` until the next such line, and `transit` estimates its network delay.
-   */
-  #ageLineBuffer: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
+  /** Holds events back until the agent has stated their age. Undefined if this connection carries no ages. */
+  #ageLineBuffer: AgeLineBuffer | undefined;
 
   constructor(follower: Follower, app: string, options: WatchOptions, age: ListAge | undefined) {
     this.#app = app;
@@ -68,19 +66,13 @@ class Watch implements Stream<Placement> {
   }
 
   onOpen(headers: Headers): void {
-    this.#ageLineBuffer = headers.has("patina-ages") ? { transit: new Transit(this.#askedMs), waiting: [] } : undefined;
+    this.#ageLineBuffer = headers.has("patina-ages") ? new AgeLineBuffer(this.#askedMs) : undefined;
   }
 
   read(events: readonly unknown[], url: string): Placement[] {
     if (this.#ageLineBuffer === undefined) return this.#applyAndFilter(events, url, undefined);
-    const { transit, waiting } = this.#ageLineBuffer;
-    waiting.push(...events);
-    // Take the events up to the last age line. Later ones stay in the buffer.
-    const ready = waiting.splice(0, waiting.findLastIndex(isAgeLine) + 1);
-    const line = ready.at(-1);
-    if (!isAgeLine(line)) return [];
-    const delayMs = transit.delayMs(line, performance.now());
-    return this.#applyAndFilter(ready, url, line.ageMs === undefined ? undefined : line.ageMs + delayMs);
+    const released = this.#ageLineBuffer.add(events);
+    return released === undefined ? [] : this.#applyAndFilter(released.events, url, released.ageMs);
   }
 
   /** Applies the events, and returns the placements to yield. `ageMs` is undefined if the agent has reported no age. */

@@ -7,18 +7,21 @@ import { LEASE_TICKS, type RegistrarState } from "./registrar-state.js";
 import { isSchedulerLease } from "./scheduler-leases.js";
 import { encodeLapses, SCHEDULERS } from "./unwritten-lapses.js";
 
+/** A disk failure counts as recent for twice the length of a lease. */
+const RECENT_FAILURE_TICKS = 2 * LEASE_TICKS;
+
 /** `expired` names the leases whose expiry is not among the `stored` states yet. A tick is one second. */
 export function expiryMask(
   expired: readonly string[],
   stored: readonly RegistrarState[],
   ticksSinceDiskFailure: number,
 ): number {
-  // While most hosts report an expiry, agents ignore all such reports, so as not to hide the whole region's machines.
-  // A scheduler can die on most hosts at once, and would then drown out the reports about other registrars. It is
-  // therefore reported only if the disk has failed. With a working disk, its expiry is simply written.
-  const hasDiskFailedRecently = ticksSinceDiskFailure <= 2 * LEASE_TICKS;
-  const reportsSchedulers = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
-  return encodeLapses(reportsSchedulers ? [...expired, SCHEDULERS] : expired);
+  // With a working disk, a scheduler's expiry is only written, and not reported. A scheduler can die on most hosts at
+  // once, and agents ignore every mask while most hosts send one, so as not to hide the whole region's machines.
+  const hasDiskFailedRecently = ticksSinceDiskFailure <= RECENT_FAILURE_TICKS;
+  const setsSchedulersBit = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
+  // `encodeLapses` skips the names of individual schedulers. Only the name `SCHEDULERS` sets their shared bit.
+  return encodeLapses(setsSchedulersBit ? [...expired, SCHEDULERS] : expired);
 }
 
 /** The shared bit requires this, so that a dead scheduler never takes traffic from a running one. */

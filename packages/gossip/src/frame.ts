@@ -12,7 +12,8 @@ import type { Interval } from "./groups.js";
 import type { ProtocolRange } from "./protocol-range.js";
 
 /** Each group of frames is one conversation between two members. */
-export type Frame = GreetingFrame | PushFrame | RepairFrame | SnapshotFrame | PurgeFrame | PresenceFrame | LagFrame;
+export type Frame =
+  GreetingFrame | PushFrame | ComparisonFrame | RepairFrame | SnapshotFrame | PurgeFrame | PresenceFrame | LagFrame;
 
 /**
  * Opens a stream. A generation is a cluster's lifetime between two restores.
@@ -54,14 +55,26 @@ type PushFrame =
   | { readonly kind: "heads"; readonly heads: Heads };
 
 /**
- * Finds and fetches the versions that a member has missed. A response omits rows that have since been overwritten,
- * so it "depends on" the versions that overwrote them.
+ * Finds the versions that a member has missed.
  *
  *   sum ──►             starts a comparison, with a hash of the sender's version vector and a digest of its rows
  *   ◄── sum             if the hashes are equal: the digests must be equal, too
  *   ◄── holdings        otherwise: the whole version vector
  *   ◄── recent          or only the origins that have changed recently, and a hash of the others
  *   holdings-want ──►   requests the whole version vector, if that hash differs too
+ */
+type ComparisonFrame =
+  | ({ readonly kind: "sum"; readonly holdingsHash: string; readonly digest: string } & Report)
+  | ({ readonly kind: "holdings"; readonly holdings: Holdings } & Report)
+  /** `restHash` covers all origins that `holdings` does not name. */
+  | ({ readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string } & Report)
+  /** Requests a full `holdings` frame in place of a `recent` frame that had these flags. */
+  | ({ readonly kind: "holdings-want" } & Report);
+
+/**
+ * Fetches the missed versions. If version 9 has overwritten a row of version 5, then version 5 is sent without that
+ * row. It "depends on" version 9, because the receiver lacks the row until that version arrives too.
+ *
  *   want ──►            requests versions
  *   ◄── repairing       lists the versions that the following rows may depend on
  *   ◄── changes
@@ -70,12 +83,6 @@ type PushFrame =
  *   holdings ──►        lets the peer request what it lacks in turn
  */
 type RepairFrame =
-  | ({ readonly kind: "sum"; readonly holdingsHash: string; readonly digest: string } & Report)
-  | ({ readonly kind: "holdings"; readonly holdings: Holdings } & Report)
-  /** `restHash` covers all origins that `holdings` does not name. */
-  | ({ readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string } & Report)
-  /** Requests a full `holdings` frame in place of a `recent` frame that had these flags. */
-  | ({ readonly kind: "holdings-want" } & Report)
   | { readonly kind: "want"; readonly wants: readonly OriginRanges[] }
   | { readonly kind: "repairing"; readonly dependencies: Heads }
   | { readonly kind: "empty"; readonly empties: readonly OriginRanges[] }
@@ -107,8 +114,8 @@ type SnapshotFrame =
   /** `previous` is the number of the last piece that the sender has merged, or 0. */
   | { readonly kind: "piece-want"; readonly after: Uint8Array; readonly previous: number }
   /**
-   * If `previous` is above 0, this piece continues the piece with that number. The holdings and the frames about purged
-   * tombstones are then not repeated, and `dependencies` lists only the origins that have changed since.
+   * If `previous` is above 0, this piece omits what was sent with the piece of that number: the holdings, the unchanged
+   * dependencies, and the `PurgeFrame`s.
    */
   | ({ readonly kind: "piece"; readonly number: number; readonly previous: number } & SnapshotPiece)
   | { readonly kind: "differs" };

@@ -1,11 +1,9 @@
 /**
  * The rules by which one region handles its move notes. When a machine moves between regions, each region keeps a note
- * beside the machine's row, which tells readers (the agents that build endpoint lists) which row counts. These
- * functions decide how long a note is included in responses, when it blocks a new row with the same id, and whether a
- * step of a move may still be applied.
+ * that tells readers (the agents that build endpoint lists) which region's row counts. In a move from iad to fra:
  *
- * In a move from iad to fra, iad's note is first `leaving`, and then `gone` with a copy of the row. fra's note is
- * `here`, and is `open` until the move is finished. Responses include the copy for ten minutes, and notes for a week.
+ * - iad's note is first `leaving`, and then `gone`, with a copy of the row for readers that have not seen it in fra.
+ * - fra's note is `here`, and is `open` until the move is finished.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 
@@ -49,14 +47,14 @@ export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undef
   const { row, origin, ...note } = stored.note;
   const ageMs = nowMs - stored.atMs;
 
-  // `origin` is the region that the machine left in its first move, which began at the time `life`. It is omitted a
-  // week later, so that this region can reuse the id for a new machine.
+  // `origin` and `life` say where and when the machine's first move began. After a week, `origin` is omitted, so that
+  // the original region can reuse the id for a new machine.
   const showsOrigin = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
   const withoutCopy = showsOrigin ? { ...note, origin } : note;
 
   const showsCopy = row !== undefined && ageMs < MOVE_COPY_FOR_MS;
   if (!showsCopy) return withoutCopy;
-  // `late` tells readers that if the global index does not list the destination, the reason is no longer its lag.
+  // `late` tells readers that the global index has had enough time to list the app in its new region.
   const shouldBeIndexed = ageMs >= MOVE_INDEXED_AFTER_MS;
   return shouldBeIndexed ? { ...withoutCopy, row, late: true } : { ...withoutCopy, row };
 }

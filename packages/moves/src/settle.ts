@@ -7,8 +7,8 @@
  * - `here`, in fra: the machine has arrived, so the move is finished.
  * - `gone`, in iad: if fra has lost the arrival, for example in a restore, the arrival is repeated.
  *
- * An old row is deleted only after the new region has itself shown either the new row, or the note of a finished move
- * whose row was deleted there. Every other unclear case is left to the operator.
+ * The row in iad is deleted only if fra itself shows that it has the machine, or deleted it after a finished move.
+ * Unclear cases are left to the operator.
  */
 import { finishMove } from "./finish-move.js";
 import type { MachineAt } from "./in-region.js";
@@ -23,7 +23,7 @@ import { Survey } from "./survey.js";
  * `places` has the row and the note of one machine id in each region that was read. `isWhole` means that all were read.
  */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
-  const survey = new Survey(places, isWhole);
+  const survey = new Survey(places, isWhole); // Answers questions about all these rows and notes together.
   // An id can be reused, so the notes may be about several machines (the id's "lives").
   const latestNoteOfEachMachine = survey.heads();
   return settleLives(survey, latestNoteOfEachMachine) ?? findDuplicates(survey);
@@ -32,8 +32,8 @@ export function planSettling(places: readonly MachineAt[], isWhole: boolean): Se
 /** Makes a plan for each machine, and returns the first that is a step to take, or else the first obstacle. */
 export function settleLives(survey: Survey, latestNotes: readonly NotedAt[]): Settling | undefined {
   const plannerByState = { leaving: cancel, gone: recoverArrival, here: finishMove };
-  // A lost arrival is detected because the destination has no note as new as the source's. Any other step there would
-  // write a newer note and hide the loss, so lost arrivals go first.
+  // Lost arrivals go first. The only sign of one is that fra has no note as new as iad's, so any other step that wrote
+  // a note in fra would hide it.
   const lost = latestNotes.filter((it) => survey.isArrivalLost(it));
   const others = latestNotes.filter((it) => !lost.includes(it));
   const outcomes = [...lost, ...others].flatMap((it) => plannerByState[it.note.state](survey, it) ?? []);

@@ -43,19 +43,21 @@ export async function settleOne(
     if (isSettled) return undefined;
     if (plan.kind !== "step") return problemOfPlan(plan, key);
 
-    let step: MoveStep = plan.step;
+    const { step } = plan;
     const ownerConnection = await connectionForStep(step, key, regions, states, connections);
-    // If a lost row cannot be restored because its worker is down, only `--abandon` may give it up.
-    const cannotRestoreRow = ownerConnection === undefined;
-    if (cannotRestoreRow && abandons !== true) return lostRowProblem(step, key);
-    if (!mayWrite) return { problem: describeMissingStep(step), remedy: SETTLE };
+    if (ownerConnection === undefined) {
+      // The step would restore a lost row, but the row's worker is down. Only `--abandon` may give the row up.
+      if (abandons !== true) return lostRowProblem(step, key);
+      if (!mayWrite) return dryRunProblem(step);
+      const noteOnlyStep: MoveStep = { ...step, kind: "stay" };
+      if (await performStep(noteOnlyStep, key, regions, states)) taken.push(noteOnlyStep);
+      continue;
+    }
+    if (!mayWrite) return dryRunProblem(step);
 
-    const regionIndex = regions.findIndex(({ name }) => name === plan.step.region);
-    const urlThatWasRead = regions[regionIndex]?.client.url;
-    if (cannotRestoreRow) {
-      // Abandon the row: a `stay` step writes only the note.
-      step = { ...plan.step, kind: "stay" };
-    } else if (ownerConnection.client.url !== urlThatWasRead) {
+    const regionIndex = regions.findIndex(({ name }) => name === step.region);
+    const wasReadAtOwner = regions[regionIndex]?.client.url === ownerConnection.client.url;
+    if (!wasReadAtOwner) {
       // Read again at the owner, because a step must be based on the state at the agent that performs it.
       regions = regions.with(regionIndex, ownerConnection);
       continue;
@@ -63,6 +65,10 @@ export async function settleOne(
     if (await performStep(step, key, regions, states)) taken.push(step);
   }
   return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
+}
+
+function dryRunProblem(step: MoveStep): MoveProblem {
+  return { problem: describeMissingStep(step), remedy: SETTLE };
 }
 
 /**

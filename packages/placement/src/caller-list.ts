@@ -42,12 +42,13 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
 /** Shares are rounded to millionths, as in xDS. */
 const SHARE_DIGITS = 6;
 
+/** `known` is what the agent knows about the app, and `viewpoint` has the agent's own region and health rules. */
 export function callerList(known: KnownApp, question: Question, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
   const { nearest } = question;
   const candidates = evaluateHealth(known, question, viewpoint);
   const regions = listRegions(known.placement, candidates, question, viewpoint);
-  const regionsWithTraffic = regions.filter(({ seats }) => seats > 0);
+  const regionsWithTraffic = regions.filter(({ seats: trafficSlots }) => trafficSlots > 0);
   const isPlain = regionsWithTraffic.length <= 1 && regions.every(hasEqualWeights);
   const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, question) : pickNearest(regions, nearest);
 
@@ -70,8 +71,8 @@ function evaluateHealth({ placement }: KnownApp, question: Question, { rules }: 
   // A tag can move between regions. If a database's tag `primary` has moved from an unreachable worker in iad to fra,
   // evaluating only iad would fail open to the former primary.
   const mustEvaluateAllRegions = tags.length > 0;
-  // If a worker is not confirmed to be running, its machines lose their traffic only if others with the caller's tags
-  // can replace them. Without such a worker, the tags are omitted, so that more callers share one cached evaluation.
+  // The tags are usually omitted, so that more callers share one cached evaluation. They matter only if a worker is
+  // unconfirmed (its rows may be outdated). Its machines then lose their traffic if others with those tags can take it.
   const doTagsAffectHealth = hasUnconfirmed(placement.regions);
   return candidatesOf(placement.regions, {
     rules,

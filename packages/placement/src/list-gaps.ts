@@ -13,8 +13,8 @@ import type { Missing } from "./lookup-plan.js";
 import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
 
 /**
- * Checks whether a selected region that may have the app has reported nothing. Returns `known` if the agent knows of
- * such a region, and `possible` if it only cannot rule one out.
+ * Looks for a selected region that may have the app, but has not reported its machines. The result is `known` if the
+ * agent can name such a region, and `possible` if the agent does not know all the regions where the app runs.
  */
 export function findUnreportedRegion(
   { placement, hasPartialMap }: KnownApp,
@@ -65,23 +65,26 @@ export function findOmissions(
   // An empty list would take all servers from a proxy whose configuration has a typo.
   if (requestedRegions !== undefined && !requestedRegions.some(isKnown))
     return requestedRegions.map((region) => ({ region, reason: "no region of this name is known here" }));
-  // A region with too many machines sends the usable ones first, and only counts the rest in `leftOut`. If all that it
-  // sent are usable, the rest may include a healthy machine that the caller would have selected.
-  const mayHideHealthyMachines = ({ region, instances: sentMachines, leftOut }: PlacedRegion): boolean => {
-    const isRequested = requestedRegions?.includes(region) ?? true;
-    if (leftOut === undefined || !isRequested) return false;
-    const usableMachines = (candidates.get(region) ?? []).filter(isListable);
-    return usableMachines.length >= sentMachines.length;
-  };
-  const truncatedRegions = endpoints.length === 0 ? regions.filter(mayHideHealthyMachines) : [];
-  return [
-    ...(question.tooOld ?? []).map(({ region, workers }) => ({
-      region,
-      reason: `its machines ${workers === undefined ? "" : `on ${workers.join(", ")} `}are older than max_age`,
-    })),
-    ...truncatedRegions.map(({ region }) => ({
-      region,
-      reason: "it has more healthy machines than fit into a response",
-    })),
-  ];
+
+  const outdated = (question.tooOld ?? []).map(({ region, workers }) => ({
+    region,
+    reason: `its machines ${workers === undefined ? "" : `on ${workers.join(", ")} `}are older than max_age`,
+  }));
+  if (endpoints.length > 0) return outdated;
+
+  const truncated = regions
+    .filter(({ region }) => requestedRegions?.includes(region) ?? true)
+    .filter((it) => mayHideHealthyMachines(it, candidates))
+    .map(({ region }) => ({ region, reason: "it has more healthy machines than fit into a response" }));
+  return [...outdated, ...truncated];
+}
+
+/**
+ * A region with too many machines sends the usable ones first, and only counts the rest in `leftOut`. If all that it
+ * sent are usable, the rest may include a healthy machine that the caller would have selected.
+ */
+function mayHideHealthyMachines({ region, instances: sent, leftOut }: PlacedRegion, candidates: Candidates): boolean {
+  if (leftOut === undefined) return false;
+  const usable = (candidates.get(region) ?? []).filter(isListable);
+  return usable.length >= sent.length;
 }

@@ -27,6 +27,7 @@ import { ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import { FormerHosts } from "./former-hosts.js";
 import type { HostAgent } from "./host-agent.js";
 import { LeaseStates } from "./lease-states.js";
+import { findLeftBehind } from "./left-behind.js";
 import type { Workers } from "./workers.js";
 
 export interface Unavailability {
@@ -114,25 +115,10 @@ export class MachineAvailability {
     if (exclusions.size > 0) out.workers = Object.fromEntries(exclusions);
     if (departed.length > 0) out.departed = departed;
     if (unconfirmed.length > 0) out.unconfirmed = Object.fromEntries(unconfirmed);
-    Object.assign(out, this.#formerHostReasons(machines, allWorkers));
+    Object.assign(out, findLeftBehind(this.formerHosts, machines, allWorkers, this.#addressColumn));
     // Kubernetes pods have no worker, so their leases are stored under `NO_WORKER`.
     Object.assign(out, this.#leases.reasonsToAvoid(machines, [...allWorkers, NO_WORKER]));
     return out;
-  }
-
-  /** The ids of those machines that a former host has left behind, by worker. */
-  #formerHostReasons(machines: readonly MachineRow[], workers: readonly string[]): Pick<ReasonsToAvoid, "former"> {
-    // The set is built only on demand, because few workers have machines from a former host.
-    let ids: ReadonlySet<string> | undefined;
-    const former = definedEntries(workers, (worker) => {
-      const leftBehind = this.formerHosts.waiting(worker);
-      const requested = leftBehind.filter(({ id }) => {
-        ids ??= new Set(machines.map((row) => String(row["id"] ?? row[this.#addressColumn])));
-        return ids.has(id);
-      });
-      return requested.length === 0 ? undefined : Object.fromEntries(requested.map(({ id }) => [id, true as const]));
-    });
-    return former.length === 0 ? {} : { former: Object.fromEntries(former) };
   }
 
   // Exclusions.

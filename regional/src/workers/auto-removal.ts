@@ -8,19 +8,13 @@
  *
  * The host may still be running behind a network partition, so it can revert every step when it returns.
  */
-import type { RowWrite } from "@patina/base";
 import { PATINA } from "@patina/daemon";
-import {
-  AbsenceTracker,
-  absenceOf as absenceRecordOf,
-  type AbsenceRecord,
-  removedNodes,
-  WHOLE_REGION,
-} from "@patina/endpoints";
+import { AbsenceTracker, type AbsenceRecord, WHOLE_REGION } from "@patina/endpoints";
 import type { HostAgent, RouterReports } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import { absentHosts, type AbsentWorkerHost } from "./absent-hosts.js";
-import { inTransactions, writeRows } from "./write-rows.js";
+import { deleteHostRows } from "./removed-host-rows.js";
+import { writeRows } from "./write-rows.js";
 
 /** The most hosts that one tick handles. The others wait for the next second. */
 const HOSTS_AT_ONCE_MAX = 20;
@@ -78,51 +72,20 @@ export class AutoRemoval {
   /** Advances the host's absence record to `next`, and carries out the eviction or deletion that this implies. */
   async #advance(host: AbsentWorkerHost, next: AbsenceRecord): Promise<void> {
     const { database, log, events } = this.#daemon;
-    const { worker, nodes, record } = host;
-    // When the host's rows are due for deletion, the tracker sets `droppedIn` to the region's generation, a number that
-    // changes with each restore from a backup. A restore may bring the rows back, so each new value means a deletion.
-    const isDeletionDue = next.droppedIn !== record?.droppedIn;
-    const leaseDeletions = isDeletionDue ? await this.#dropRows(host) : [];
+    const { worker, nodes, record: previous } = host;
+    // `droppedIn` gets a new value after each restore of the region, because a restore may bring deleted rows back.
+    const isDeletionDue = next.droppedIn !== previous?.droppedIn;
+    const leaseDeletions = isDeletionDue ? await deleteHostRows(this.#daemon, this.#workers, host) : [];
     // A host may have had several node ids, and each gets the same record. Nothing is committed until `writeRows`.
     const recordWrites = nodes.map((node) =>
       database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next),
     );
     const evictions = next.isRemoved === true ? nodes.flatMap((node) => database.members.eviction(node) ?? []) : [];
     await writeRows(this.#daemon, [...recordWrites, ...evictions, ...leaseDeletions]);
-    if (next.isRemoved === record?.isRemoved) return;
+
+    const isNewlyRemoved = next.isRemoved !== previous?.isRemoved;
+    if (!isNewlyRemoved) return;
     log.info({ worker }, "removed a worker that has stayed away");
     await events.done(PATINA, { action: "remove", subject: worker }, "it stayed away, so its rows are hidden");
-  }
-
-  /**
-   * Deletes the host's rows. Returns the writes that delete its leases, unless another host with its worker name may
-   * need them.
-   */
-  async #dropRows({ nodes, worker }: AbsentWorkerHost): Promise<RowWrite[]> {
-    const { database, log, events } = this.#daemon;
-    const workerRows = database.workerRows.of(worker);
-    const orders = database.orders.of(worker);
-    // A row's `claimants` are the nodes that it may belong to. If another worker wrote a row for `iad-2`, and two hosts
-    // have had that name, it may be meant for either. It is deleted only when both are gone.
-    const isGone = (node: string): boolean =>
-      nodes.includes(node) ||
-      removedNodes(orders).includes(node) ||
-      absenceRecordOf(orders, node)?.droppedIn !== undefined;
-    const rows = workerRows.filter(
-      ({ claimants }) => claimants.some((node) => nodes.includes(node)) && claimants.every(isGone),
-    );
-    for (const batch of inTransactions(rows))
-      await writeRows(this.#daemon, database.droppedRows.dropping(worker, batch));
-    if (rows.length > 0) {
-      log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
-      await events.done(
-        PATINA,
-        { action: "delete", subject: `rows of ${worker}` },
-        `${rows.length} rows; it stayed away`,
-      );
-    }
-    const isNameStillUsed = rows.length < workerRows.length || !this.#workers.down.has(worker);
-    if (isNameStillUsed) return [];
-    return database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source));
   }
 }

@@ -28,19 +28,20 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
   const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
   if (ownHost === undefined) return [];
   const { gotNameAtMs } = ownTenure(context);
-  // This is the host with the latest takeover, or else the oldest.
-  const latestHolder = holderAt(hosts, Infinity);
-  const isTakingOver = latestHolder !== ownHost && mayTakeOver(context);
   const otherNodes = hosts.flatMap((host) => (host === ownHost ? [] : host.nodes));
-  const writes = writesToEndShutdown(context, otherNodes, gotNameAtMs);
-  if (!isTakingOver) return writes;
+  // Several hosts can use a name, but only one holds it: the host with the latest takeover, or else the oldest.
+  const alreadyHoldsName = holderAt(hosts, Infinity) === ownHost;
+  const isTakingOver = !alreadyHoldsName && mayTakeOver(context);
+  const cleanupWrites = shutdownCleanup(context, otherNodes, gotNameAtMs);
+  if (!isTakingOver) return cleanupWrites;
 
+  // A host's `tenure` record has the time when it got the name (10:00 above), and the times of its takeovers (10:05).
   const takeoverTimes = withTakeover(ownHost, nowMs);
   const tenureWrite = database.orders.ordering(worker, `tenure/${nodeId}` as const, gotNameAtMs, takeoverTimes);
-  return [...writes, tenureWrite];
+  return [...cleanupWrites, tenureWrite];
 }
 
-/** Reads when this host started to use the name (10:00 above). Without a record, it has always had the name. */
+/** Reads this host's `tenure` record. Without one, the host has always had the name. */
 function ownTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number; hasTakenOverBefore: boolean } {
   const tenure = daemon.database.orders.of(worker)[`tenure/${daemon.nodeId}`];
   const takeoverTimes = tenure?.detail ?? [];
@@ -48,8 +49,8 @@ function ownTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number; 
 }
 
 /**
- * An older host prevents a takeover while its agent may be running. An agent that is known to have stopped does not,
- * even if it is only restarting, because a row that is handed to this name in the meantime is meant for this host.
+ * This host may take over once the agents of all hosts that got the name earlier have stopped. Even a restart counts,
+ * because a machine that is assigned to the name in the meantime is meant for this host.
  */
 function mayTakeOver(context: TakeoverContext): boolean {
   const { workers, runningDuplicates } = context;
@@ -70,7 +71,7 @@ function mayTakeOver(context: TakeoverContext): boolean {
  * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
  * not apply to this host, and nobody needs to wait for the other agent to restart.
  */
-function writesToEndShutdown(context: TakeoverContext, otherNodes: readonly string[], gotNameAtMs: number): RowWrite[] {
+function shutdownCleanup(context: TakeoverContext, otherNodes: readonly string[], gotNameAtMs: number): RowWrite[] {
   const { daemon, worker, runningDuplicates } = context;
   const { orders, members } = daemon.database;
   const { shutdown } = orders.of(worker);

@@ -29,8 +29,8 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
 }
 
 /**
- * If the user's `certificateDir` is inside this fleet's directory, returns the checkpoint store and key
- * file found there.
+ * Looks for the checkpoint store and its key next to the user's certificates. If those are in `prod/admin/`, then
+ * `prod/` may be this fleet's directory, with the store's URL in `fleet.json` and its key in `checkpoint-key.json`.
  */
 export async function storeOfIdentity(
   certificateDir: string | undefined,
@@ -41,7 +41,7 @@ export async function storeOfIdentity(
   const fleetFile = join(certificateDir, "../fleet.json");
   const keyFile = existsSync(key) ? key : undefined;
   const isAnyClusterDown = storesToTryByDownCluster(fleet).length > 0;
-  // The directory is needed only for its key, or to find the store of a cluster that is down.
+  // Running agents report their store themselves, so while all clusters are up, the directory can add only the key.
   const isDirectoryNeeded = keyFile !== undefined || isAnyClusterDown;
   if (!existsSync(fleetFile) || !isDirectoryNeeded) return undefined;
   const store = readStoreUrl(fleetFile);
@@ -50,8 +50,9 @@ export async function storeOfIdentity(
   // The user may manage several fleets. The directory belongs to this one if it names the same store.
   if (isSameStore(store, fleet.checkpoints)) return { store, keyFile };
   // While a cluster is down, the CLI may remember an outdated store, so listing the same agents is enough.
-  const isRecognisedByAgents = isAnyClusterDown && (await directoryOf(fleet, dirname(fleetFile))) !== undefined;
-  return isRecognisedByAgents ? { store, keyFile } : undefined;
+  if (!isAnyClusterDown) return undefined;
+  const listsSameAgents = (await directoryOf(fleet, dirname(fleetFile))) !== undefined;
+  return listsSameAgents ? { store, keyFile } : undefined;
 }
 
 /**

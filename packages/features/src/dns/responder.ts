@@ -15,6 +15,7 @@ import type { SentMeaning } from "./protocol.js";
 import type { Query } from "./query.js";
 import { Records } from "./records.js";
 import { answersAt, CODE, type Reply, roomFor, type Transport } from "./reply.js";
+import { nextTurn, ROTATED_TYPES } from "./rotation.js";
 import { CLASS, decodeName, encodeAddress, TYPE } from "./wire.js";
 import { addressIn, type DnsConfig, Zone } from "./zone.js";
 
@@ -39,8 +40,9 @@ interface ExistingName {
   readonly zone: Zone;
 }
 
-/** A cached name. It exists, is `absent` or `unknown`, or is `unsupported` because only Consul can resolve it. */
-type CachedName = ExistingName | Exclude<SentMeaning, { kind: "exists" }>;
+/** A name that is `absent` or `unknown`, or is `unsupported` because only Consul can resolve it. */
+type NotFound = Exclude<SentMeaning, { kind: "exists" }>;
+type CachedName = ExistingName | NotFound;
 
 /** The main thread's result for a name that a query has waited for: a cache entry, or `WAIT_FAILED`. */
 export type NameAnswer = Answered<CachedName>;
@@ -48,15 +50,9 @@ export type NameAnswer = Answered<CachedName>;
 /**
  * Returned instead of a reply if the query has to wait. The server calls it like this:
  *
- *   wait((awaited) => responder.respond(query, arrival, awaited));
+ *   wait((fromMainThread) => responder.respond(query, arrival, fromMainThread));
  */
-type Wait = (retry: (awaited?: NameAnswer) => void) => void;
-
-/**
- * Each of these types has its own rotation counter for each transport. Clients query A and AAAA in pairs, and retry
- * over TCP after truncation, so a shared counter would keep skipping the same machines.
- */
-const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.ANY];
+type Wait = (retry: (fromMainThread?: NameAnswer) => void) => void;
 
 export class Responder {
   readonly names: KnownNames<CachedName>;
@@ -86,20 +82,20 @@ export class Responder {
     this.#machineHostNames.close();
   }
 
-  /** On a retry, `awaited` may bring the main thread's result. Without it, the name is looked up in the cache. */
-  respond(query: Query, arrival: Arrival, awaited?: NameAnswer): Reply | Wait {
+  /** `fromMainThread` is passed only when a query that has waited for its name is retried. */
+  respond(query: Query, arrival: Arrival, fromMainThread?: NameAnswer): Reply | Wait {
     if (query.edns !== undefined && query.edns.version > 0) return { code: CODE.BADVERS };
     const isInternetClass = query.class === CLASS.IN || query.class === CLASS.ANY;
     if (this.#options.isOff() || !isInternetClass) return { code: CODE.REFUSED };
-    if (awaited === WAIT_FAILED) return { code: CODE.SERVFAIL };
-    const entry = awaited ?? this.names.find(query);
-    if (entry === undefined) return this.#answerOther(query, arrival, "uncached");
+    if (fromMainThread === WAIT_FAILED) return { code: CODE.SERVFAIL };
+    const entry = fromMainThread ?? this.names.find(query);
+    if (entry === undefined) return this.#answerWithoutApp(query, arrival, "uncached");
     const cached: CachedName = entry.prepared;
-    if (cached.kind === "exists") return this.#answerExisting(query, arrival, cached, entry.rotationCounters);
-    return this.#answerOther(query, arrival, cached.kind);
+    if (cached.kind === "exists") return this.#answerWithMachines(query, arrival, cached, entry.rotationCounters);
+    return this.#answerWithoutApp(query, arrival, cached.kind);
   }
 
-  #answerExisting(
+  #answerWithMachines(
     query: Query,
     { transport, client }: Arrival,
     { records, zone }: ExistingName,
@@ -110,7 +106,7 @@ export class Responder {
     const { lookingUp: hostLookups } = records;
     if (hostLookups !== undefined) return (retry) => void hostLookups.then(() => retry());
     records.refresh(this.#options.nowMs);
-    const turn = this.#nextTurn(rotationCounters, typeIndex, transport);
+    const turn = nextTurn(rotationCounters, typeIndex, transport, this.#answers); // Picks the reply's first machine.
     const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
     if (query.type === TYPE.SRV) {
       const services = records.services();
@@ -124,16 +120,8 @@ export class Responder {
     return zone.negative(query, CODE.NOERROR);
   }
 
-  /** Advances the counter that picks a reply's first machine. The four types' UDP counters precede those for TCP. */
-  #nextTurn(counters: number[], typeIndex: number, transport: Transport): number {
-    const counterIndex = transport === "datagram" ? typeIndex : ROTATED_TYPES.length + typeIndex;
-    const turn = counters[counterIndex] ?? this.#answers.firstTurn();
-    counters[counterIndex] = turn + 1;
-    return turn;
-  }
-
-  /** Handles names that belong to no app, and names that are not cached yet. */
-  #answerOther(query: Query, arrival: Arrival, kind: CachedName["kind"] | "uncached"): Reply | Wait {
+  /** Answers a name that needs no app: a host name, a zone or an address. For any other name, `kind` decides. */
+  #answerWithoutApp(query: Query, arrival: Arrival, kind: NotFound["kind"] | "uncached"): Reply | Wait {
     const name = decodeName(query.name);
     const labelsByZone = this.#labelsByZone(query, name);
     const labels = labelsByZone.own ?? labelsByZone.consul;
@@ -151,6 +139,10 @@ export class Responder {
       // Ask the main thread, and wait for its result.
       return (retry) => this.names.ask({ name: query.name, lowerName: query.lowerName, labels: labelsByZone }, retry);
     }
+    return this.#answerNotFound(query, zone, kind);
+  }
+
+  #answerNotFound(query: Query, zone: Zone, kind: NotFound["kind"]): Reply {
     // A region that might have the app is unreachable.
     if (kind === "unknown") return { code: CODE.SERVFAIL };
     // SERVFAIL makes the resolver try its next server, which may be Consul.

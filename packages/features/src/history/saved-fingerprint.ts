@@ -7,18 +7,21 @@ import type { PreparedStatement } from "@patina/sqlite";
 
 type Prepare = (sql: string) => PreparedStatement;
 
-/** Saves the fingerprint for the agent's current run. A missing one is saved as "", which matches no replica. */
+/**
+ * Replaces the table's only row. A missing fingerprint is read back as "", which matches no replica. Two things are
+ * saved with it, because an earlier release may also have used the journal:
+ *
+ * - The number of the agent's current run, because such a release writes the journal without updating the fingerprint.
+ * - The host's boot id, because such a release never syncs the file. A power cut could lose rows but keep this one.
+ */
 export function saveFingerprint(prepare: Prepare, bootId: string, fingerprint: string | undefined): void {
   const saved = bootId + (fingerprint ?? "");
   prepare("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(saved);
 }
 
-/** Returns undefined if no saved fingerprint can be trusted. */
+/** Returns the fingerprint only if the agent's latest run saved it, and the host has not rebooted since. */
 export function readFingerprint(prepare: Prepare, bootId: string): string | undefined {
-  // Earlier releases write to the journal without updating the fingerprint, so the latest run must have saved it.
   const sql = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
   const saved = prepare(sql).pluck().get() as string | undefined;
-  // They also never sync the file, so a power cut could lose rows but keep the fingerprint. It is therefore trusted
-  // only until the host reboots.
   return saved?.startsWith(bootId) === true ? saved.slice(bootId.length) : undefined;
 }

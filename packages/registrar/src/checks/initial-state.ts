@@ -19,12 +19,15 @@ export interface CheckHistory {
 }
 
 export function initialState(check: Check, { existedAtStart, replaced }: CheckHistory): InitialState {
-  const inheritsResult = replaced?.hasResult === true;
-  return {
-    ...(replaced?.result ?? { status: check.initial ?? "critical", output: "" }),
-    // A "final" result sets the status regardless of the check's thresholds.
-    isNextFinal: existedAtStart || (!inheritsResult && check.isFirstResultFinal),
-    retries: existedAtStart ? Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1) : 0,
-    leftMs: check.intervalMs,
-  };
+  const statusAndOutput = replaced?.result ?? { status: check.initial ?? ("critical" as const), output: "" };
+  const leftMs = check.intervalMs; // A TTL check has its whole interval left before it expires.
+
+  // After a restart, the next result is "final": it sets the status regardless of the check's thresholds.
+  if (existedAtStart) {
+    const retries = Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1);
+    return { ...statusAndOutput, isNextFinal: true, retries, leftMs };
+  }
+  // A definition can make a check's very first result final too. An edited check may already have had that result.
+  const awaitsFirstResult = replaced?.hasResult !== true;
+  return { ...statusAndOutput, isNextFinal: awaitsFirstResult && check.isFirstResultFinal, retries: 0, leftMs };
 }

@@ -19,6 +19,7 @@ export class CatchUp {
   /** The first report of each peer, until all its versions are held here. */
   readonly #goals = new Map<NodeId, Holdings>();
   #isDone = false;
+  /** `isWaiting` is true while this agent is new to the cluster, and has not finished joining it. */
   readonly #joining: JoinState;
 
   constructor(database: DatabasePort, joining = JOINED) {
@@ -35,7 +36,7 @@ export class CatchUp {
     if (!this.#needsMoreReports()) return false;
     const theirs = fullHoldings();
     this.#isDone = this.#hasReachedEarlierGoals();
-    this.#setGoalOnce(peer, theirs);
+    this.#setGoalOnce(peer, theirs); // This goal is first checked when the next report arrives.
     // Free the memory, because each goal has an entry for every writer that the cluster has ever had.
     if (!this.#needsMoreReports()) this.#goals.clear();
     return this.#isDone;
@@ -63,8 +64,9 @@ export class CatchUp {
 
   #setGoalOnce(peer: NodeId, theirs: Holdings): void {
     if (this.#countedPeers.has(peer)) return;
-    const isPeerBehindOurStart = hasVersionsBeyond(this.#holdingsAtStart, theirs);
-    if (isPeerBehindOurStart) return;
+    // A peer that lacks versions which this member had at its start is behind itself, so wait for a later report.
+    const isPeerBehind = hasVersionsBeyond(this.#holdingsAtStart, theirs);
+    if (isPeerBehind) return;
     this.#countedPeers.add(peer);
     this.#goals.set(peer, theirs);
   }

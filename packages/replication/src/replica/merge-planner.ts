@@ -63,9 +63,10 @@ export class MergePlanner {
    * writers for which both hold the same.
    */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
-    this.#lostWriterRepair.noteWriter(peer, theirs);
-    this.#lostWriterRepair.noteOffer(theirs, now);
-    this.#merge.noteOrigins(theirs.size);
+    this.#lostWriterRepair.noteWriter(peer, theirs); // A version is lost if even its writer lacks it.
+    this.#lostWriterRepair.noteOffer(theirs, now); // The repair waits while a peer can still send such versions.
+    this.#merge.noteOrigins(theirs.size); // A merge's timeout grows with the number of writers.
+
     const missingCount = this.#recordAndCountMissing(theirs, now);
     const { snapshotFromVersions: normalLimit, snapshotAgainFromVersions: limitAfterMerge } = this.#config.gossip;
     if (missingCount <= normalLimit) this.#isCatchingUp = false;
@@ -150,7 +151,8 @@ export class MergePlanner {
     }
     // This replica was behind until now. Peers ignore the forked rows of such a replica, because it may have missed
     // deletions that they have since purged. Any fork must therefore be merged again.
-    if (this.#database.lineage.forks.size > 0) this.noteFork(peer);
+    const hasUnresolvedFork = this.#database.lineage.forks.size > 0;
+    if (hasUnresolvedFork) this.noteFork(peer);
     if (reason !== "lost-writer") return [];
     this.#lostWriterRepair.onMerged(merged, now);
     return this.#endRepairIfDone();
@@ -189,7 +191,8 @@ export class MergePlanner {
   #endRepairIfDone(): ReplicaEffect[] {
     const result = this.#lostWriterRepair.takeResult();
     if (result === undefined) return [];
-    const hasRowsWithoutVersions = this.#database.merges.giveUp(result.origins);
+    const { origins: lostWriters } = result;
+    const hasRowsWithoutVersions = this.#database.merges.giveUp(lostWriters);
     if (hasRowsWithoutVersions) this.#shouldAskPeersToMerge = true; // Peers can get those rows only by a merge.
     const repairFinished = event({ kind: "restituted", ...result });
     return [repairFinished];

@@ -59,25 +59,25 @@ export class Reports {
   }
 
   /**
-   * Reports the versions that were on disk at the last sync, once per sync and peer. A busy cluster needs this separate
-   * report, because two members never hold the same versions, and a `sum` with a different hash says nothing about
-   * them.
+   * Lists the versions that were on disk at the last fsync, unless the peer already has that list. A `sum` can replace
+   * this only if its hash equals the peer's own, which never happens in a busy cluster.
    */
   durable(to: NodeId): ReplicaEffect[] {
-    const lastDiskSync = this.#parts.tombstoneGc.durable;
-    if (lastDiskSync === undefined || this.#reportedRevisions.get(to) === lastDiskSync.revision) return [];
-    this.#reportedRevisions.set(to, lastDiskSync.revision);
+    const lastFsync = this.#parts.tombstoneGc.durable;
+    if (lastFsync === undefined || this.#reportedRevisions.get(to) === lastFsync.revision) return [];
+    this.#reportedRevisions.set(to, lastFsync.revision);
     // The report is flagged as a reply, so that the peer does not send a report in return.
-    return [this.#report(to, { isReply: true, isDurable: true }, lastDiskSync)];
+    return [this.#report(to, { isReply: true, isDurable: true }, lastFsync)];
   }
 
-  /** Repeats a `recent` report in full, for a peer that differs in the origins which that report left out. */
+  /** Responds to a peer that found a short (`recent`) report insufficient, and has sent back that report's flags. */
   repeatInFull(to: NodeId, { isReply, isDurable: wasShortReportDurable }: Report): ReplicaEffect[] {
-    const lastDiskSync = this.#parts.tombstoneGc.durable;
+    const lastFsync = this.#parts.tombstoneGc.durable;
     const current = this.#fullReport(to, { isReply, isDurable: this.#areCurrentVersionsDurable });
+    // A durable report needs a durable replacement. If `current` is not one, the last fsync is reported as well.
     const stillOwesDurableReport = wasShortReportDurable && !this.#areCurrentVersionsDurable;
-    if (stillOwesDurableReport && lastDiskSync !== undefined)
-      return [current, this.#fullReport(to, { isReply: true, isDurable: true }, lastDiskSync)];
+    if (stillOwesDurableReport && lastFsync !== undefined)
+      return [current, this.#fullReport(to, { isReply: true, isDurable: true }, lastFsync)];
     return [current];
   }
 
@@ -89,20 +89,20 @@ export class Reports {
   }
 
   /**
-   * Builds a short report if possible, and otherwise a full one. It describes `lastDiskSync` if that is given, and
+   * Builds a short report if possible, and otherwise a full one. It describes `lastFsync` if that is given, and
    * otherwise the current versions.
    */
-  #report(to: NodeId, flags: Report, lastDiskSync?: DurableHoldings): ReplicaEffect {
-    const recent = this.#recentOrigins.describe(lastDiskSync);
+  #report(to: NodeId, flags: Report, lastFsync?: DurableHoldings): ReplicaEffect {
+    const recent = this.#recentOrigins.describe(lastFsync);
     return recent === undefined
-      ? this.#fullReport(to, flags, lastDiskSync)
+      ? this.#fullReport(to, flags, lastFsync)
       : frameTo(to, { kind: "recent", ...recent, ...flags });
   }
 
-  #fullReport(to: NodeId, flags: Report, lastDiskSync?: DurableHoldings): ReplicaEffect {
+  #fullReport(to: NodeId, flags: Report, lastFsync?: DurableHoldings): ReplicaEffect {
     const { database, config } = this.#parts;
     // A peer accepts only `spansMax` gaps in an origin's versions, so any versions beyond them are left out.
-    const holdings = holdingsWithin(lastDiskSync?.holdings ?? database.holdings(), config.gossip.spansMax);
+    const holdings = holdingsWithin(lastFsync?.holdings ?? database.holdings(), config.gossip.spansMax);
     return frameTo(to, { kind: "holdings", holdings, ...flags });
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Finds out when machines' rows were recreated, for `patina salvage replay`. The JSON note about a machine's move
- * between regions can hold a copy of its row. If a restore loses the row, it is recreated from that copy.
+ * Finds out when machines' rows were recreated. If a restore loses the row of a machine that has moved between regions,
+ * the row is recreated from an old copy in the move's record (its note). It then has old values but a new timestamp.
+ * `patina salvage replay` normally spares newer rows, and needs these times to know that it may overwrite this one.
  */
 import type { MoveNote } from "@patina/endpoints";
 
@@ -15,7 +16,7 @@ export function recreationTimes(
   const times = new Map<string, number>();
   for (const [id, text] of noteById) {
     const { copied: beganMs } = JSON.parse(text) as MoveNote;
-    if (beganMs === undefined) continue;
+    if (beganMs === undefined) continue; // The row was never recreated.
     const writeDeadlineMs = beganMs + COPIED_WITHIN_MS;
     // The note is updated once more after the row is written, so the row cannot be newer than the note either.
     const noteUpdatedMs = noteTimeById.get(id) ?? 0;

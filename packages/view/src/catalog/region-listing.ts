@@ -5,18 +5,19 @@
  */
 import type { RegionLink } from "../sources/region-answers.js";
 
-export type RegionStatus =
-  /** The first load is in progress. */
+type State =
+  /** Listed. The first load is in progress. */
   | "loading"
-  /** The region stopped responding during the load, or was refused for its size within its first `keepMs`. */
-  | "unknown"
-  /** Every app has arrived. */
+  /** Listed. Every app has arrived. */
   | "known"
-  /** The link has failed and the data is older than `keepMs`, or the region was later refused for its size. */
+  /** Not listed. The first load has failed. */
+  | "unknown"
+  /** Listed. An `unknown` region responds again, and its apps appear while large ones still load. */
+  | "arriving"
+  /** Not listed. The region has been unreachable for too long, or has grown too large. */
   | "lost";
 
-/** An `unknown` region that responds again is `arriving`, so that its apps are listed while large ones still load. */
-type State = RegionStatus | "arriving";
+export type RegionStatus = Exclude<State, "arriving">;
 
 /**
  * The pause before retrying a region that was too large, and will probably send all its machines in vain again. It is a
@@ -27,6 +28,7 @@ const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as con
 export class RegionListing {
   readonly #link: RegionLink;
   readonly #addedMs: number;
+  /** How long an unreachable region's machines stay listed. */
   readonly #keepMs: number;
   /** Notifies the catalog, which calls `refuse` at once if the newly listed machines exceed its limit. */
   readonly #onListedChange: () => void;
@@ -35,7 +37,7 @@ export class RegionListing {
   #loadStartedAtMs: number | undefined;
   /** Set if the region was rejected for its size. It is not requested again before this time. */
   #retryAtMs: number | undefined;
-  #wasEverRefused = false;
+  #wasEverTooLarge = false;
 
   constructor(link: RegionLink, nowMs: number, keepMs: number, onListedChange: () => void) {
     this.#link = link;
@@ -94,7 +96,7 @@ export class RegionListing {
     const isResponding = this.#link.failure === undefined && !this.#link.isBehind;
     if (this.#state === "loading" && !isResponding) return this.#setState("unknown");
     // A region that was rejected for its size is not listed early, or it would appear and disappear with every retry.
-    if (this.#wasEverRefused) return;
+    if (this.#wasEverTooLarge) return;
     if (this.#state === "unknown" || this.#state === "arriving") this.#setState(isResponding ? "arriving" : "unknown");
   }
 
@@ -102,7 +104,7 @@ export class RegionListing {
   refuse(nowMs: number): void {
     const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
     const loadMs = nowMs - (this.#loadStartedAtMs ?? nowMs);
-    this.#wasEverRefused = true;
+    this.#wasEverTooLarge = true;
     this.#retryAtMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * loadMs));
     // A region cannot be lost during its first `keepMs` in the catalog.
     const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;

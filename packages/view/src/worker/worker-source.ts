@@ -91,20 +91,18 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * A worker is "cut off" if it reaches less than half of its region. This returns the fields with which such a worker
-   * marks its region in lookups. There are none for a worker that is not cut off.
+   * Decides how lookups mark the own region while this worker is "cut off", which means that it reaches less than half
+   * of that region. The result is added to the region's entry, so `{}` leaves it unmarked.
    */
   ownContact(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
     const routerSeesIntactRegion = this.borrowed.isCurrent;
-    if (routerSeesIntactRegion) {
-      // Usually only this host's gossip port is blocked, and its proxies can still use the region's machines.
-      const areAllPortsBlocked = own.reachesNoPeer?.() === true;
-      if (!areAllPortsBlocked) return {};
-    } else if (own.hasRollCall?.() === true) {
-      // The routers tell the worker which hosts are still running, so its endpoint lists remain valid.
-      return AS_MINORITY;
-    }
+    // Usually only this host's gossip port is blocked, and its proxies can still use the region's machines.
+    const isOnlyGossipBlocked = routerSeesIntactRegion && own.reachesNoPeer?.() !== true;
+    if (isOnlyGossipBlocked) return {};
+    // If the routers say which hosts still run, the endpoint lists remain valid, and are only marked as a minority's.
+    const routersListSurvivors = !routerSeesIntactRegion && own.hasRollCall?.() === true;
+    if (routersListSurvivors) return AS_MINORITY;
     // If no router is reachable either, it is more likely that the worker is isolated than that the region is lost.
     if (!hearsRouter) return {};
     // `lost` makes clients prefer other regions.
@@ -177,8 +175,7 @@ export class WorkerSource implements ViewSource {
     const entry = need === "own" ? undefined : this.link.mirror.get(app);
     const nowMs = clock.monotonicMs();
     const others = need === "own" ? NO_OTHERS : this.#otherRegions(entry, need, nowMs);
-    // A `liveAge` computes how far a connection to a router lags. It is set only for data that is arriving that way.
-    const hearsRouter = others.liveAge !== undefined;
+    const hearsRouter = others.liveAge !== undefined; // Only data that a router keeps updating has a `liveAge`.
     const local = this.own(app, need);
     const lostAtMs = hearsRouter ? this.#ownRegionLostAtMs : Infinity;
     const regions = this.#listRegions(local.here, others.regions, hearsRouter);

@@ -17,11 +17,8 @@ import type { Expression, Query } from "./tree.js";
 import { readTypeName } from "./type-names.js";
 
 const SYNONYMS: Readonly<Record<string, string>> = { "==": "=", "!=": "<>", regexp: "~", "~~": "like", "~~*": "ilike" };
-/**
- * The JSON operators, whose right side is called the key. In PostgreSQL they bind less tightly than arithmetic. Where
- * that could never be valid, they bind more tightly here, as in SQLite: `1 + meta ->> 'k'` is `1 + (meta ->> 'k')`.
- */
-const ARROW = /^->>?$/;
+/** The JSON operators `->` and `->>`, whose right side is called the key. */
+const JSON_ARROW = /^->>?$/;
 /** Reading at this level stops before any arithmetic operator, since a sign, as in `-x`, binds more tightly. */
 const ABOVE_ARITHMETIC = PRECEDENCE.sign;
 
@@ -51,7 +48,8 @@ export class ExpressionReader implements ExpressionParser {
       const isOperandOfArithmetic = levelMin > PRECEDENCE.additive;
       if (isOperandOfArithmetic) left = this.#extendWithJsonAccess(left);
       for (let level = nextOperatorLevel(this.cursor); level >= levelMin; level = nextOperatorLevel(this.cursor)) {
-        left = this.#readOperation(left, level + 1);
+        const isNegated = this.cursor.take("not");
+        left = isNegated ? not(this.#readAfterNot(left, level)) : this.#readOperation(left, level + 1);
       }
       return left;
     });
@@ -66,16 +64,19 @@ export class ExpressionReader implements ExpressionParser {
     return this.cursor.take(...words) ? this.read() : undefined;
   }
 
-  /** In `1 + meta ->> 'k'`, this extends the operand `meta` to `meta ->> 'k'`. */
+  /**
+   * PostgreSQL reads `1 + meta ->> 'k'` as `(1 + meta) ->> 'k'`, which can never be valid. Like SQLite, this extends
+   * the operand `meta` instead, and gives `1 + (meta ->> 'k')`.
+   */
   #extendWithJsonAccess(operand: Expression): Expression {
     // In `meta -> 'a' ->> 'b'`, the second arrow applies to `meta -> 'a'`, so the key 'a' must not take it.
     if (this.#isInJsonKey) return operand;
     let result = operand;
-    while (ARROW.test(this.cursor.word())) result = this.#readOperation(result, ABOVE_ARITHMETIC);
+    while (JSON_ARROW.test(this.cursor.word())) result = this.#readOperation(result, ABOVE_ARITHMETIC);
     return result;
   }
 
-  /** In `meta ->> 'k' * 2`, the key ends before the `*`, because text cannot be multiplied. */
+  /** The key in `list ->> 1 * 2` is `1 * 2`. In `meta ->> 'k' * 2` it is only 'k', as text cannot be multiplied. */
   #readJsonKey(rightLevel: number): Expression {
     const next = this.cursor.peek();
     const isTextKey = next?.kind === "string" && Number.isNaN(Number(next.value));
@@ -88,7 +89,6 @@ export class ExpressionReader implements ExpressionParser {
 
   /** Parses an operator and its right side. `rightLevel` is the lowest precedence that the right side may contain. */
   #readOperation(operand: Expression, rightLevel: number): Expression {
-    if (this.cursor.take("not")) return not(this.#readAfterNot(operand, rightLevel));
     const { value: word } = this.cursor.next();
     switch (word) {
       case "::":
@@ -126,12 +126,11 @@ export class ExpressionReader implements ExpressionParser {
   }
 
   /** After an operand, NOT is followed by NULL, or by an operator of its own level such as BETWEEN, IN or LIKE. */
-  #readAfterNot(operand: Expression, rightLevel: number): Expression {
+  #readAfterNot(operand: Expression, level: number): Expression {
     if (this.cursor.take("null")) return binary("is", operand, { kind: "null" });
-    const levelOfNot = rightLevel - 1; // `read` puts a right side one level above its operator.
-    const isNegatable = nextOperatorLevel(this.cursor) === levelOfNot && this.cursor.word() !== "not";
+    const isNegatable = nextOperatorLevel(this.cursor) === level && this.cursor.word() !== "not";
     if (!isNegatable) throw this.cursor.unexpected();
-    return this.#readOperation(operand, rightLevel);
+    return this.#readOperation(operand, level + 1);
   }
 
   #readBetween(operand: Expression, rightLevel: number): Expression {
@@ -161,7 +160,7 @@ export class ExpressionReader implements ExpressionParser {
     const operator = Object.hasOwn(SYNONYMS, word) ? (SYNONYMS[word] ?? word) : word;
     const quantifier = this.cursor.takeOne("any", "some", "all");
     if (quantifier !== undefined) return this.#readAnyOrAll(operand, operator, quantifier);
-    const right = ARROW.test(operator) ? this.#readJsonKey(rightLevel) : this.read(rightLevel);
+    const right = JSON_ARROW.test(operator) ? this.#readJsonKey(rightLevel) : this.read(rightLevel);
     if (operator !== "like" && operator !== "ilike") return binary(operator, operand, right);
     const escape: Expression = this.cursor.take("escape") ? this.read(rightLevel) : { kind: "string", text: "\\" };
     return call(`operator ${operator}`, operand, right, escape);

@@ -17,6 +17,10 @@ import { groupTermsOf } from "./groups.js";
 import { KeyedSql } from "./keyed-sql.js";
 import type { SelectParts, Tokens } from "./select-parts.js";
 
+/**
+ * The statements come in pairs: `rowsSql` reads result rows, and `matchesSql` reads the matches behind them. There is a
+ * pair for the whole query, one for a changed row of each source, and one for a single group.
+ */
 export interface KeyedPlan {
   /**
    * What is recomputed when a match changes:
@@ -63,7 +67,7 @@ export interface PlanContext {
 export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan | undefined {
   const { unit, groupBy } = chooseUnit(query, context);
   const hasLeftJoin = query.sources.some(({ isOptional }) => isOptional);
-  // The filters are the WHERE conditions that a combination of rows must meet to be tracked as a match.
+  // A match is tracked only if it passes `matchFilters`, which is normally the whole WHERE clause.
   const wholeWhere = query.WHERE.length === 0 ? [] : [query.WHERE];
   const matchFilters = hasLeftJoin ? filtersBeforeLeftJoins(query, context) : wholeWhere;
   if (matchFilters === undefined) return undefined;
@@ -71,6 +75,7 @@ export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan
   if (unit === "query" && matchFilters.length === 0) return undefined;
 
   const builder = new KeyedSql(query, groupBy, context.textOf);
+  // Matches need statements of their own only if the result rows do not show them all, as with GROUP BY or LIMIT.
   const isEachMatchAResultRow = unit === "row" && !hasLeftJoin;
   const selectMatches = (conditions: readonly string[]): string | undefined =>
     isEachMatchAResultRow ? undefined : builder.selectMatches(matchFilters, conditions);

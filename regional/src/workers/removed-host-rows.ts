@@ -1,0 +1,40 @@
+/**
+ * Deletes what a host has left in the database, as the last step of its automatic removal. Other hosts may have had
+ * the same worker name, and their rows and leases must stay. A host is identified by the node ids that it has used.
+ */
+import type { RowWrite } from "@patina/base";
+import { PATINA } from "@patina/daemon";
+import { absenceOf, removedNodes } from "@patina/endpoints";
+import type { HostAgent } from "../machines/host-agent.js";
+import type { Workers } from "../machines/workers.js";
+import type { AbsentWorkerHost } from "./absent-hosts.js";
+import { inTransactions, writeRows } from "./write-rows.js";
+
+/** Deletes the host's rows. Returns the deletions of its leases, which the caller commits with its own record. */
+export async function deleteHostRows(daemon: HostAgent, workers: Workers, host: AbsentWorkerHost): Promise<RowWrite[]> {
+  const { database, log, events } = daemon;
+  const { nodes, worker } = host;
+  const rowsOfName = database.workerRows.of(worker);
+  const adminRecords = database.orders.of(worker);
+  const isThisHost = (node: string): boolean => nodes.includes(node);
+  const hadRowsDeleted = (node: string): boolean => absenceOf(adminRecords, node)?.droppedIn !== undefined;
+  const isGone = (node: string): boolean =>
+    isThisHost(node) || removedNodes(adminRecords).includes(node) || hadRowsDeleted(node);
+  // If another worker wrote a row for `iad-2`, and two hosts have had that name, it may be meant for either. It is
+  // deleted only when both are gone.
+  const rows = rowsOfName.filter(
+    ({ claimants: possibleOwners }) => possibleOwners.some(isThisHost) && possibleOwners.every(isGone),
+  );
+
+  for (const batch of inTransactions(rows)) await writeRows(daemon, database.droppedRows.dropping(worker, batch));
+  if (rows.length > 0) {
+    log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
+    const detail = `${rows.length} rows; it stayed away`;
+    await events.done(PATINA, { action: "delete", subject: `rows of ${worker}` }, detail);
+  }
+
+  const isNameStillUsed = rows.length < rowsOfName.length || !workers.down.has(worker);
+  if (isNameStillUsed) return [];
+  const leases = database.registrars.of(worker);
+  return leases.map(({ source }) => database.registrars.forgetting(worker, source));
+}

@@ -4,14 +4,19 @@
  * Each writer (origin) numbers its transactions (versions). If the source holds versions 1-9 of an origin and the
  * target holds 1-6, the merge copies 7-9. The result cannot be uploaded as an incremental checkpoint.
  */
-import { heldVersions, type Hlc, holdsUpTo, NO_HOLDING, type PurgeRecord, Ranges } from "@patina/base";
+import { heldVersions, type Hlc, NO_HOLDING, Ranges } from "@patina/base";
 import { PLACEHOLDER_NODE_ID } from "./adopt-image.js";
 import { queryImage } from "./edit-image.js";
 import { readFacts } from "./files/image-facts.js";
 import { openImage, ROWS_AT_ONCE, withConnection, withDatabase } from "./image-access.js";
+import {
+  adoptPurgeRecord,
+  applyPurgedDeletions,
+  BATCH_BYTES,
+  originsWithMissedDeletions,
+  purgeRecordOf,
+} from "./purged-deletions.js";
 import type { ReplicatedDatabase } from "./replicated-database.js";
-
-const BATCH_BYTES = 1 << 20;
 
 /** Merges the other database into `path`, with the same result as replication between two agents. */
 export function mergeImages(path: string, otherPath: string): void {
@@ -20,6 +25,18 @@ export function mergeImages(path: string, otherPath: string): void {
   // rows would otherwise stay hidden.
   const { schema } = withConnection(otherPath, readFacts);
   openImage(path, PLACEHOLDER_NODE_ID, schema.sql).close();
+}
+
+/** Gives `target` all changes that only `source` has, including deletions whose tombstones `source` has purged. */
+function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
+  // A deletion is copied as a tombstone, but old tombstones are purged. If version 8 deleted a row and the source has
+  // purged that tombstone, copying version 8 deletes nothing, so such deletions need a step of their own.
+  const purgeRecord = purgeRecordOf(source);
+  const hasMissedPurgedDeletions = originsWithMissedDeletions(target, purgeRecord.heads).length > 0;
+  if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);
+  pullVersions(target, source, () => true);
+  if (hasMissedPurgedDeletions) adoptPurgeRecord(target, purgeRecord);
+  eraseDroppedData(target);
 }
 
 /**
@@ -31,70 +48,11 @@ export function mergeOrigins(path: string, otherPath: string, admits: (origin: s
   const admitted = new Set(rows.flatMap(([origin, hlc]) => (admits(origin, BigInt(hlc)) ? origin : [])));
   const pull = (target: ReplicatedDatabase, source: ReplicatedDatabase): void => {
     const latestPurgedVersions = source.deletions.forgotten();
-    for (const [origin, version] of latestPurgedVersions)
-      if (!holdsUpTo(target.holdings().get(origin) ?? NO_HOLDING, version)) admitted.delete(origin);
+    for (const origin of originsWithMissedDeletions(target, latestPurgedVersions)) admitted.delete(origin);
     pullVersions(target, source, (origin) => admitted.has(origin));
     eraseDroppedData(target);
   };
   withDatabase(path, (target) => withDatabase(otherPath, (source) => pull(target, source)));
-}
-
-/** Gives `target` all changes that only `source` has, including deletions whose tombstones `source` has purged. */
-function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
-  const targetHoldings = new Map(target.holdings());
-  const { deletions: sourceDeletions } = source;
-  const purgeRecord = {
-    heads: sourceDeletions.forgotten(), // Each origin's latest version with a purged tombstone.
-    horizon: sourceDeletions.horizon, // The latest timestamp of any purged tombstone.
-    settled: sourceDeletions.settled(), // The versions that the source held in full when it purged.
-  };
-  // If version 8 deleted a row and the source has since purged that tombstone, copying version 8 deletes nothing.
-  const hasMissedPurgedDeletions = [...purgeRecord.heads].some(
-    ([origin, version]) => !holdsUpTo(targetHoldings.get(origin) ?? NO_HOLDING, version),
-  );
-  if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);
-  pullVersions(target, source, () => true);
-  if (hasMissedPurgedDeletions) adoptPurgeRecord(target, purgeRecord);
-  eraseDroppedData(target);
-}
-
-/** Records that the target lacks the same tombstones as the source. */
-function adoptPurgeRecord(target: ReplicatedDatabase, purgeRecord: PurgeRecord): void {
-  const noFurtherVersions = new Map<string, Ranges>();
-  target.merges.finish(noFurtherVersions, purgeRecord);
-}
-
-/** Erases the data of dropped tables and columns, one batch at a time. */
-function eraseDroppedData(target: ReplicatedDatabase): void {
-  while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
-}
-
-/**
- * Removes the rows that the source has deleted but no longer has tombstones for. A row must have been deleted if the
- * source holds the version that wrote it, but lacks the row.
- */
-function applyPurgedDeletions(
-  target: ReplicatedDatabase,
-  source: ReplicatedDatabase,
-  { settled, horizon }: PurgeRecord,
-): void {
-  // First mark every row that the source still has.
-  let after: Uint8Array | undefined;
-  do {
-    const { changes, next } = source.snapshot(after, BATCH_BYTES);
-    target.merges.mark(changes);
-    after = next;
-  } while (after !== undefined);
-  // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged.
-  const versions = new Map(
-    [...source.holdings()].map(([origin, holding]) => {
-      const failedToApply = source.quarantinedIn(origin);
-      const heldAtPurge = Ranges.of(1, settled.get(origin) ?? 0);
-      return [origin, heldVersions(holding).subtract(failedToApply).intersect(heldAtPurge)];
-    }),
-  );
-  let isDone = false;
-  while (!isDone) isDone = target.merges.sweep(versions, horizon, ROWS_AT_ONCE).isDone;
 }
 
 /** Applies the versions (transactions) that `source` has and `target` lacks, for each wanted origin (writer). */
@@ -115,4 +73,9 @@ function pullVersions(
       missingVersions = missingVersions.subtract(empty).subtract(copiedVersions);
     }
   }
+}
+
+/** Erases the data of dropped tables and columns, one batch at a time. */
+function eraseDroppedData(target: ReplicatedDatabase): void {
+  while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
 }

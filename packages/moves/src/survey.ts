@@ -6,18 +6,9 @@
  * An id can be reused, so the notes may be about several machines. Each machine's latest note says where it is now.
  */
 import { homeOf, latestFirst, type RegionNote } from "@patina/endpoints";
-import { isRecentMove, isUnfinished, type MachineAt } from "./in-region.js";
-import {
-  type NotedAt,
-  isNoted,
-  isSameApp,
-  appOfNote,
-  storedNoteAt,
-  hasExpired,
-  visibleNoteAt,
-  isSameMachine,
-  isRowOf,
-} from "./lives.js";
+import type { MachineAt } from "./in-region.js";
+import { appOfNote, hasExpired, isNoted, isRowOf, isSameApp, isSameMachine, type NotedAt } from "./lives.js";
+import { isNeededByLookups } from "./needed-notes.js";
 
 export class Survey {
   /** One entry for each region that has answered: its name (`region`), and its `row` and `note` if it has them. */
@@ -73,26 +64,12 @@ export class Survey {
   isReserved(place: MachineAt, app: string | undefined): boolean {
     // A note expires a week after its move has finished, and then reserves nothing.
     const isOfOtherApp = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
-    if (this.#lostArrivalsInvolving(place).some(isOfOtherApp)) return true;
-    return isNoted(place) && isOfOtherApp(place) && this.#isNeededByLookups(place);
-  }
 
-  /** The moves from or to this region whose arrival must be repeated. A new note at either end would hide that. */
-  #lostArrivalsInvolving(place: MachineAt): NotedAt[] {
-    const sources = this.heads().filter((latest) => this.isArrivalLost(latest));
-    return sources.filter((source) => source === place || source.note.region === place.region);
-  }
+    // A move whose arrival was lost must be repeated, and a new note at either of its ends would hide that.
+    const movesToRepeat = this.heads().filter((latest) => this.isArrivalLost(latest));
+    const startsOrEndsHere = (source: NotedAt): boolean => source === place || source.note.region === place.region;
+    if (movesToRepeat.filter(startsOrEndsHere).some(isOfOtherApp)) return true;
 
-  #isNeededByLookups(place: NotedAt): boolean {
-    // During a move and for ten minutes afterwards, lookups need the note to decide which region's row counts.
-    if (isUnfinished(place.note)) return true;
-    const noteWithTime = storedNoteAt(place);
-    const regionClockMs = place.nowMs ?? Infinity; // If the region has not reported its time, the note counts as old.
-    if (isRecentMove(noteWithTime, regionClockMs)) return true;
-
-    // If a machine moves from iad to fra and on to syd, the later notes still name iad as its `origin`. Lookups see
-    // that field for a week after the first move, and need iad's note for as long.
-    const originSeenByLookups = (noted: NotedAt): string | undefined => visibleNoteAt(noted)?.origin;
-    return this.notes.some((noted) => originSeenByLookups(noted) === place.region);
+    return isNoted(place) && isOfOtherApp(place) && isNeededByLookups(place, this.notes);
   }
 }

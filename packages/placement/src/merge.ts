@@ -7,10 +7,10 @@
  * or as the index has it, with its age. The result is `absent` only if every region that could have the app responded.
  */
 import type { Now } from "@patina/base";
-import { placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
 import type { Ask, Plan } from "./lookup-plan.js";
-import type { Correction, InstanceRow, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
+import type { Correction, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
+import { hasHealthyMachine, reportedMachines } from "./reported-machines.js";
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
@@ -35,16 +35,11 @@ function collectRegions(
   const answersByRegion = firstByRegion(answers);
   const answerTo = ({ region }: Ask): RegionAnswer | undefined => answersByRegion.get(region);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
-  // The app may also have moved to a region whose index entries are unreliable.
-  const { fallback: unreliableAskable, unverified: unreliableUnaskable } = plan;
-  const hasUnreliable = unreliableAskable.length + unreliableUnaskable.length > 0;
-  const needsUnreliable = hasUnreliable && needsFallback(plan, answers);
-  const hasReportedApp = (ask: Ask): boolean => answerTo(ask)?.outcome === "here";
-  const fallback = needsUnreliable ? unreliableAskable : unreliableAskable.filter(hasReportedApp);
+  const fallback = fallbackRegions(plan, answers, answerTo);
 
   const contributions = [
     ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask), elapsedMs)),
-    ...fallback.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask) ?? notAsked(ask), elapsedMs)),
+    ...fallback.asks.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask) ?? notAsked(ask), elapsedMs)),
     // The index lists these regions too, but they have no known address, or exceed the limit on requests.
     ...plan.unasked.map(({ ask, note: whyNotAsked }) => contributionFromIndex(plan, ask, whyNotAsked, elapsedMs)),
   ];
@@ -52,39 +47,50 @@ function collectRegions(
   const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
   return {
     regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
-    missing: [...unanswered, ...plan.missing, ...(needsUnreliable ? unreliableUnaskable : [])],
+    missing: [...unanswered, ...plan.missing, ...fallback.unaskable],
   };
 }
 
 /**
- * Whether to consider the regions for which the index is unreliable. They matter only while no region in `asks` has a
- * healthy machine. As a result, one broken region does not make every list in the fleet incomplete, and yet no list is
- * empty and complete while the app may have moved to that region.
+ * Selects the fallback regions that count for this result. These are regions whose index entries are unreliable, for
+ * example because their heartbeat is overdue, so the app may have started there unnoticed.
+ */
+function fallbackRegions(
+  plan: Plan,
+  answers: readonly RegionAnswer[],
+  answerTo: (ask: Ask) => RegionAnswer | undefined,
+): { asks: readonly Ask[]; unaskable: Plan["missing"] } {
+  const { fallback: asks, unverified: unaskable } = plan;
+  if (asks.length + unaskable.length > 0 && needsFallback(plan, answers)) return { asks, unaskable };
+  // The fallback is not needed, but a region that has reported the app anyway is still shown.
+  return { asks: asks.filter((ask) => answerTo(ask)?.outcome === "here"), unaskable: [] };
+}
+
+/**
+ * The fallback regions are needed only until a healthy machine is found elsewhere. Always requiring them would let one
+ * broken region make every result incomplete. Never requiring them would hide an app that has moved there.
  */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
   return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
 
-/** The machines of the regions in `asks`. An unreachable region counts with its last known machines. */
-function reportedMachines(asks: Plan["asks"], answers: readonly RegionAnswer[]): RegionMachines[] {
-  return answers.flatMap((answer): RegionMachines[] => {
-    if (answer.outcome === "not-here") return [];
-    const state = answer.outcome === "unreachable" ? answer.last : answer;
-    const { region } = answer;
-    if (!state || !asks.some((ask) => ask.region === region)) return [];
-    return [{ ...state, region, instances: state.machines }];
-  });
+/** A fallback region counts as missing until it has been asked. */
+function notAsked({ region, grade }: Ask): RegionAnswer {
+  return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }
 
-function hasHealthyMachine(reported: RegionMachines[], endpointRules: Plan["endpointRules"]): boolean {
-  const isHealthy = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
-    region !== undefined && whyOut(region, row, endpointRules) === undefined;
-  // Unless machines are moving between regions, the search can stop at the first healthy row.
-  if (reported.every(({ moves }) => moves === undefined))
-    return reported.some((region) => region.instances.some((row) => isHealthy(region, row)));
-  // A moving machine can have a row in two regions. `placesOf` examines all rows, and picks the one that counts.
-  const byName = new Map(reported.map((it) => [it.region, it]));
-  return placesOf(reported).some(({ region, row }) => isHealthy(byName.get(region), row));
+function includesAwaitedWrite(answer: RegionAnswer): boolean {
+  return answer.outcome !== "unreachable" && answer.hasWaited === true;
+}
+
+function hasReportedMachines({ source }: PlacedRegion): boolean {
+  return source !== "index";
+}
+
+function firstByRegion(answers: readonly RegionAnswer[]): ReadonlyMap<string, RegionAnswer> {
+  const byRegion = new Map<string, RegionAnswer>();
+  for (const answer of answers) if (!byRegion.has(answer.region)) byRegion.set(answer.region, answer);
+  return byRegion;
 }
 
 /** Whether the region has sent all its machines, each with all its values. */
@@ -116,23 +122,4 @@ export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Cor
     const predatesRestore = answer.generation < ask.generation;
     return predatesRestore ? [] : [{ app: plan.app, region: ask.region, generation: answer.generation }];
   });
-}
-
-/** A fallback region counts as missing until it has been asked. */
-function notAsked({ region, grade }: Ask): RegionAnswer {
-  return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
-}
-
-function includesAwaitedWrite(answer: RegionAnswer): boolean {
-  return answer.outcome !== "unreachable" && answer.hasWaited === true;
-}
-
-function hasReportedMachines({ source }: PlacedRegion): boolean {
-  return source !== "index";
-}
-
-function firstByRegion(answers: readonly RegionAnswer[]): ReadonlyMap<string, RegionAnswer> {
-  const byRegion = new Map<string, RegionAnswer>();
-  for (const answer of answers) if (!byRegion.has(answer.region)) byRegion.set(answer.region, answer);
-  return byRegion;
 }

@@ -45,13 +45,13 @@ export function gatherAgentFacts(
     const recordedName = workerByNode.get(node);
     // This agent knows its own name even before the region has recorded it.
     const name = isSelf ? ownWorker : recordedName;
-    // A removed node keeps its name, but no longer represents the worker once a new host has taken that name.
-    const representedWorker = replaced.has(node) ? undefined : recordedName;
+    // A replaced node was removed, and a new host has taken its name, so it no longer represents any worker.
+    const worker = replaced.has(node) ? undefined : recordedName;
     // A restore has taken the node off the roster, but its host is expected back.
     const isAwaited = database.members.wasDropped(node) && !database.members.isNodeEvicted(node);
     return {
       node,
-      worker: representedWorker,
+      worker,
       state,
       // The region's record that the node left or died. Unlike the gossip state, it survives restarts.
       departure: departure && { how: departure.how, agoMs: wallMs - hlcToMs(departure.hlc) },
@@ -62,21 +62,21 @@ export function gatherAgentFacts(
       isEnlisted: roster.has(node),
       isRemoved: name !== undefined && removedNodes(database.orders.of(name)).includes(node),
       // An operator is moving the host to another region.
-      isInTransfer:
-        representedWorker !== undefined && isInTransfer(database.orders.of(representedWorker), node, wallMs),
+      isInTransfer: worker !== undefined && isInTransfer(database.orders.of(worker), node, wallMs),
       isUnnamed: isSelf && recordedName !== ownWorker,
       olderNodes: name !== undefined && isUpFor("work", state) ? olderNodesOf(daemon, node, name) : [],
     };
   });
-  // Each former name of a renamed node appears as a separate agent that is gone, so that its machines get no traffic.
-  const formerNameAgents = formerNames.map(({ node, worker }): AgentSeen => {
-    return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
-  });
   return {
-    agents: [...currentAgents, ...formerNameAgents],
+    agents: [...currentAgents, ...formerNames.map(agentForFormerName)],
     isSelfReplaced: replaced.has(nodeId) && workerByNode.get(nodeId) === ownWorker,
     memberCount: Math.max(roster.size, gossipStates.size),
   };
+}
+
+/** Each former name of a renamed node appears as a separate agent that is gone, so that its machines get no traffic. */
+function agentForFormerName({ node, worker }: AgentSelection["formerNames"][number]): AgentSeen {
+  return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
 }
 
 /**
@@ -92,16 +92,18 @@ function msSinceRestore({ database, nodeId }: AgentFactsSource, wallMs: number):
 /** The nodes of the hosts that got the worker name before `node`, except removed ones. */
 export function olderNodesOf(daemon: AgentFactsSource, node: string, worker: string): string[] {
   const { database } = daemon;
-  if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
-  const hosts = database.workerRows.hosts(worker);
-  const hostIndex = hosts.findIndex(({ nodes }) => nodes.includes(node));
-  const isRecorded = hostIndex !== -1;
-  // This agent may not have recorded its name yet. Its host is then the newest, unless it has only got a new disk.
-  const isOldHostWithNewDisk = !isRecorded && !isDistinctHost(daemon);
-  if (isOldHostWithNewDisk) return [];
-  const olderHosts = isRecorded ? hosts.slice(0, hostIndex) : hosts;
-  const removed = removedNodes(database.orders.of(worker));
-  return olderHosts.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));
+  const isOnlyNodeWithName = database.workers.nodesNamed(worker).every((it) => it === node);
+  if (isOnlyNodeWithName) return [];
+  const hostsOldestFirst = database.workerRows.hosts(worker);
+  const unremovedNodesOf = (hosts: typeof hostsOldestFirst): string[] => {
+    const removed = removedNodes(database.orders.of(worker));
+    return hosts.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));
+  };
+  const hostIndex = hostsOldestFirst.findIndex(({ nodes }) => nodes.includes(node));
+  if (hostIndex !== -1) return unremovedNodesOf(hostsOldestFirst.slice(0, hostIndex));
+
+  // The node is this agent, which has not recorded its name yet. Its host is the newest, unless it only has a new disk.
+  return isDistinctHost(daemon) ? unremovedNodesOf(hostsOldestFirst) : [];
 }
 
 /**

@@ -1,10 +1,9 @@
 /**
  * Chooses the key that signs or encrypts a fleet's checkpoints, for `patina fleet init` and `patina fleet move-store`.
- * The flags either generate a key or name a key file, whose content is called a key ring.
+ * A `KeyRing` is the content of a key file.
  *
- * The fleet directory saves a key in two stages, so that an interrupted command finds the same key when it is run
- * again. The key is first _prepared_ for one store. Once the directory names that store, the key is _adopted_, and
- * becomes the fleet's current key (`keys.present()`).
+ * A chosen key is first saved as _prepared_ for its store, so that an interrupted command finds it when it is run
+ * again. It becomes the fleet's current key only once the fleet's settings name that store.
  */
 import { AppError } from "@patina/base";
 import { type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
@@ -37,7 +36,26 @@ export function withKeyOptions(command: Command): Command {
 }
 
 /**
- * Returns the key that the flags select, if any. `before` has the settings and hosts of an existing fleet. Throws
+ * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
+ * requested mode.
+ */
+async function keyFromFlags(
+  { encrypt, sign, checkpointKey }: KeyFlags,
+  existing: KeyRing | undefined,
+): Promise<KeyRing | undefined> {
+  if (checkpointKey !== undefined) return readKeyRing(checkpointKey);
+  if (encrypt !== true && sign !== true) return undefined;
+  const mode = encrypt === true ? "encrypted" : "signed";
+  return existing?.mode === mode ? existing : newKeyRing(mode, newBytes);
+}
+
+/** Whether two rings are versions of one key file, or both absent. A rotation does not change the `names` field. */
+function isSameKey(a: KeyRing | undefined, b: KeyRing | undefined): boolean {
+  return a?.names === b?.names;
+}
+
+/**
+ * Chooses the key for `fleet init`, if any. `before` has the settings and hosts of an existing fleet. Throws
  * `sealing-mismatch` if the key would lock those hosts out of their store.
  */
 export async function keyForInit(
@@ -53,20 +71,22 @@ export async function keyForInit(
   if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
 
-  const hasHosts = before !== undefined && before.machines.length > 0;
-  const isStoreInUse = hasHosts && isSameStore(before.checkpoints, url);
+  const isStoreInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
   // If the directory has no key, `--checkpoint-key` is accepted, because hosts may have it in their local settings.
-  const mayHostsHaveKey = currentKey === undefined ? flags.checkpointKey !== undefined : isSameKey(currentKey, ring);
-  if (isStoreInUse && !mayHostsHaveKey) {
-    const which = currentKey === undefined ? "no" : "another";
-    throw new AppError("sealing-mismatch", `the fleet's hosts use ${url} with ${which} key`, {
-      hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
-    });
-  }
+  const mayBeHostsLocalKey = currentKey === undefined && flags.checkpointKey !== undefined;
+  const hostsMayHaveKey = mayBeHostsLocalKey || isSameKey(currentKey, ring);
+  if (isStoreInUse && !hostsMayHaveKey) throw hostsLockedOut(url, currentKey);
   return { store: openObjectStore(url).url, ring };
 }
 
-/** Adopts the key from `keyForInit`, after it has been prepared. */
+function hostsLockedOut(url: string, currentKey: KeyRing | undefined): AppError {
+  const which = currentKey === undefined ? "no" : "another";
+  return new AppError("sealing-mismatch", `the fleet's hosts use ${url} with ${which} key`, {
+    hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
+  });
+}
+
+/** Completes `fleet init`. Call it once the key from `keyForInit` is prepared, and the settings are written. */
 export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, flags: KeyFlags): void {
   const isReused = flags.checkpointKey === undefined && isSameKey(fleet.keys.present(), ring);
   if (isReused) note(`The fleet already has a key for ${ring.mode} checkpoints, so no new key was generated.`);
@@ -86,11 +106,13 @@ export async function prepareKeyForMove(
 ): Promise<KeyRing | undefined> {
   const preparedKey = keys.prepared(store);
   const isFirstRun = preparedKey === undefined && !isAlreadyCopied;
-  let ring: KeyRing | undefined;
-  if (isFirstRun) ring = (await keyFromFlags(flags, undefined)) ?? currentKey;
-  else ring = await keyForRepeatedMove(store, flags, preparedKey ?? currentKey);
-  // Prefer the current key file, which may have been rotated since an earlier run copied it.
-  if (flags.checkpointKey === undefined && isSameKey(ring, currentKey)) ring = currentKey;
+  const chosenKey = isFirstRun
+    ? ((await keyFromFlags(flags, undefined)) ?? currentKey)
+    : await keyForRepeatedMove(store, flags, preparedKey ?? currentKey);
+
+  // If the fleet keeps its key, use the current file, which may have been rotated since an earlier run copied it.
+  const keepsCurrentKey = flags.checkpointKey === undefined && isSameKey(chosenKey, currentKey);
+  const ring = keepsCurrentKey ? currentKey : chosenKey;
   if (ring !== undefined && !isAlreadyCopied) keys.prepare(store, ring);
   return ring;
 }
@@ -107,25 +129,6 @@ async function keyForRepeatedMove(
   throw new AppError("sealing-mismatch", `${store} has ${which} key already`, {
     hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
   });
-}
-
-/**
- * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
- * requested mode.
- */
-async function keyFromFlags(
-  { encrypt, sign, checkpointKey }: KeyFlags,
-  existing: KeyRing | undefined,
-): Promise<KeyRing | undefined> {
-  if (checkpointKey !== undefined) return readKeyRing(checkpointKey);
-  if (encrypt !== true && sign !== true) return undefined;
-  const mode = encrypt === true ? "encrypted" : "signed";
-  return existing?.mode === mode ? existing : newKeyRing(mode, newBytes);
-}
-
-/** Whether two rings are versions of one key file, or both absent. A rotation does not change the `names` field. */
-function isSameKey(a: KeyRing | undefined, b: KeyRing | undefined): boolean {
-  return a?.names === b?.names;
 }
 
 export function noteKeyBackup({ keys }: FleetDir): void {

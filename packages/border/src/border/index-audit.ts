@@ -4,27 +4,19 @@
  * new that it has not replicated here yet. A row whose timestamp (`highWater`) is older than the local data is
  * therefore corrected at once, and a newer row only after the change behind it has had time to arrive.
  */
-import { amongParts, type Hlc, hlcToMs, type IndexParts, isUpFor, type Now, partOf } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
+import { amongParts as inBuckets, type Hlc, type IndexParts, type Now, partOf as bucketOf } from "@patina/base";
 import type { IndexRow } from "../summary-messages.js";
 import type { Summary } from "../summary.js";
 import type { BorderConfig } from "./config.js";
 import type { IndexedRow } from "./messages.js";
-import { seesMost } from "./quorum.js";
+import { isWaitOver, type NewerRow, presenceLevel } from "./newer-rows.js";
 import type { RegionView } from "./region-view.js";
 
 /**
- * Publishers add single ticks to a timestamp in order to overwrite a row without having newer data. A row that is ahead
- * by at most this many ticks counts as such a correction, because a real change that has not arrived is hardly ever
- * that close.
+ * A correction overwrites a row by adding one tick to its timestamp. A row that is at most this many ticks ahead of the
+ * local data counts as an earlier correction, because a real change is hardly ever that close.
  */
 const CORRECTIONS_MAX = 64n;
-
-/** An index row that is newer than this agent's data, and when this agent first saw it. */
-interface NewerRow {
-  readonly highWater: Hlc;
-  readonly sinceMs: number;
-}
 
 export interface IndexAuditParts {
   readonly view: RegionView;
@@ -35,7 +27,7 @@ export interface IndexAuditParts {
   readonly config: BorderConfig;
 }
 
-/** An audit reads the index in rounds, each of which covers some "parts" (hash buckets of app names). */
+/** An audit reads the index in rounds, each of which covers some hash buckets of app names. */
 export interface Round {
   readonly parts: IndexParts;
   readonly isLast: boolean;
@@ -44,20 +36,19 @@ export interface Round {
 const SINGLE_ROUND: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
-  /** This class's dependencies. Everywhere else, "parts" are hash buckets. */
   readonly #parts: IndexAuditParts;
   /** Apps published since the index was requested: the index may show their old rows. */
   #justPublished = new Set<string>();
-  /** By app, so there is at most one entry per row of the index. */
+  /** The rows that are newer than the local data, and whose changes this agent is waiting for. At most one per app. */
   #newer = new Map<string, NewerRow>();
   /**
-   * Superfluous rows are collected until the last round, so that the limit on mass removals sees their full number. At
+   * Ghosts are collected until the last round, so that the limit on mass removals sees their full number. At
    * most `appsMax` are kept.
    */
   #ghosts: IndexRow[] = [];
 
-  constructor(parts: IndexAuditParts) {
-    this.#parts = parts;
+  constructor(dependencies: IndexAuditParts) {
+    this.#parts = dependencies;
   }
 
   /** Call it when this agent starts to publish. */
@@ -78,8 +69,8 @@ export class IndexAudit {
 
   /** Call it with the buckets whose checksums differ. All other rows are correct, so any wait for them ends. */
   onDiffering(buckets: IndexParts): void {
-    const differs = amongParts(buckets);
-    this.#newer = new Map([...this.#newer].filter(([app]) => differs(partOf(app))));
+    const differs = inBuckets(buckets);
+    this.#newer = new Map([...this.#newer].filter(([app]) => differs(bucketOf(app))));
   }
 
   /**
@@ -93,14 +84,16 @@ export class IndexAudit {
     { parts: buckets, isLast } = SINGLE_ROUND,
   ): IndexRow[] {
     const { summary } = this.#parts;
-    const isWanted = amongParts(buckets);
-    const isInRound = (app: string): boolean => isWanted(partOf(app));
+    const isWanted = inBuckets(buckets);
+    const isInRound = (app: string): boolean => isWanted(bucketOf(app));
     const skippedApps = new Set([...this.#justPublished, ...unreadable]);
+
     // Keep waiting for the newer rows of other buckets. `#compareRow` adds those of this round.
     const stillNewer = new Map([...this.#newer].filter(([app]) => !isInRound(app)));
     const rowsToCompare = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
     const compared = rowsToCompare.map((row) => this.#compareRow(row, stillNewer, now));
     this.#newer = stillNewer;
+
     // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
     const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
     return [...this.#deferGhostsToLastRound(compared, isLast), ...assumedCorrect];
@@ -138,30 +131,8 @@ export class IndexAudit {
     const newerRow = before?.highWater === indexTime ? before : { highWater: indexTime, sinceMs: now.monotonicMs };
     stillNewer.set(app, newerRow);
     const understatesApp = presenceLevel(localClass) > presenceLevel(indexClass);
-    const isWrong = this.#isWrong(newerRow, understatesApp, now);
+    const isWrong = isWaitOver(this.#parts, newerRow, understatesApp, now);
     return isWrong ? repairAnyway(row, indexTime) : repairIfOlder(row, indexTime, localTime);
-  }
-
-  /**
-   * Whether no change that could explain the row is going to arrive. `understatesApp` means that the row shows less
-   * than is running here, for example `standby` for an app that is serving.
-   */
-  #isWrong({ highWater, sinceMs }: NewerRow, understatesApp: boolean, now: Now): boolean {
-    const { view, config } = this.#parts;
-    const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
-    // The smaller side of a network partition may add apps, but must not remove those that only the larger side has.
-    // A ghost only costs routers one request, whereas a missing row hides an app.
-    if (!this.#hasCompleteData()) return understatesApp && hasWaited;
-    // There is no need to wait if this agent already has changes that are more than `settledMs` later than the row.
-    return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
-  }
-
-  /** True if no transaction is missing here, and most of the members are either alive or have stopped cleanly. */
-  #hasCompleteData(): boolean {
-    const { view } = this.#parts;
-    if (view.hasGaps()) return false;
-    const accountedFor = view.members().filter(({ state }) => isUpFor("completeness", state));
-    return seesMost(view.voters(), new Set([view.nodeId, ...accountedFor.map(({ nodeId }) => nodeId)]));
   }
 }
 
@@ -173,10 +144,4 @@ function repairIfOlder(row: IndexedRow, indexTime: Hlc, localTime: Hlc): IndexRo
 /** Forces the repair, by claiming that the local data is one tick later than the row. */
 function repairAnyway(row: IndexedRow, indexTime: Hlc): IndexRow {
   return repairIfOlder(row, indexTime, indexTime + 1n);
-}
-
-/** Ranks how much of an app is running: absent < standby < serving. */
-function presenceLevel(appClass: PlacementClass | undefined): number {
-  if (appClass === undefined) return 0;
-  return appClass === "standby" ? 1 : 2;
 }

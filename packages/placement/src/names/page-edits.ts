@@ -11,33 +11,73 @@ import { append, appendLength, type Bytes, emptyBytes, PageReader, reserve } fro
 
 /** Reads the entry whose predecessor changes. `restAt`, `valueAt` and `end` are then that entry's offsets. */
 const nextEntry = new PageReader();
-/** A scratch buffer for the bytes that an edit inserts. */
+/** A scratch buffer. Each edit builds its new bytes here, and then splices them into the page. */
 const patch = emptyBytes();
 
 /**
  * Inserts, replaces or removes the key's entry. `cursor` must just have searched this page for the key, with the result
- * `isFound`.
+ * `isFound`. The cursor then has the offset where the key belongs (`at`), and the number of bytes that the key shares
+ * with its two neighbours (`sharedBefore` and `sharedAfter`).
  */
 export function edit(page: Bytes, cursor: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
-  // The key belongs at the offset `at`, and shares this many bytes with the names before and after it.
-  const { at, sharedBefore, sharedAfter } = cursor;
+  if (value === undefined) {
+    if (isFound) remove(page, cursor, key);
+  } else if (isFound) replace(page, cursor, key, value);
+  else insert(page, cursor, key, value);
+}
+
+/** The entry's name stays the same, so the next entry is not affected. */
+function replace(page: Bytes, { at, end, sharedBefore }: PageReader, key: Bytes, value: Bytes): void {
+  startPatchWithEntry(sharedBefore, key, value);
+  replaceWithPatch(page, at, end);
+}
+
+function insert(page: Bytes, { at, sharedBefore, sharedAfter }: PageReader, key: Bytes, value: Bytes): void {
+  startPatchWithEntry(sharedBefore, key, value);
+  const isLast = at >= page.length;
+  if (isLast) return replaceWithPatch(page, at, at);
+  nextEntry.read(page.bytes, at);
+  const unchangedFrom = patchNextEntry(sharedAfter, key);
+  replaceWithPatch(page, at, unchangedFrom);
+}
+
+function remove(page: Bytes, { at, end, sharedBefore }: PageReader, key: Bytes): void {
   patch.length = 0;
-  if (value !== undefined) {
-    appendLengths(sharedBefore, key.length - sharedBefore, value.length);
-    append(patch, key.bytes, sharedBefore, key.length);
-    append(patch, value.bytes, 0, value.length);
-  }
-  let tailAt = isFound ? cursor.end : at; // Where the unchanged end of the page begins.
-  const isInsertion = !isFound && value !== undefined;
-  const isRemoval = isFound && value === undefined;
-  // An insertion or a removal gives the next entry a new predecessor, and so a new shared prefix.
-  if (tailAt < page.length && (isInsertion || isRemoval)) {
-    nextEntry.read(page.bytes, tailAt);
-    // After a removal, the two neighbours share only what both shared with the removed name.
-    const nextShared = isRemoval ? Math.min(sharedBefore, nextEntry.shared) : sharedAfter;
-    tailAt = patchNextEntry(nextShared, key);
-  }
-  replaceWithPatch(page, at, tailAt);
+  const isLast = end >= page.length;
+  if (isLast) return replaceWithPatch(page, at, end);
+  nextEntry.read(page.bytes, end);
+  // The two neighbours share only what both shared with the removed name.
+  const unchangedFrom = patchNextEntry(Math.min(sharedBefore, nextEntry.shared), key);
+  replaceWithPatch(page, at, unchangedFrom);
+}
+
+function startPatchWithEntry(shared: number, key: Bytes, value: Bytes): void {
+  patch.length = 0;
+  appendLengths(shared, key.length - shared, value.length);
+  append(patch, key.bytes, shared, key.length);
+  append(patch, value.bytes, 0, value.length);
+}
+
+/**
+ * Re-encodes the start of `nextEntry` for a new predecessor, with which it shares `shared` bytes. The new start
+ * goes into `patch`, and bytes that are no longer shared are taken from `name`. Returns the offset from which the
+ * entry's old bytes can be kept.
+ */
+function patchNextEntry(shared: number, name: Bytes): number {
+  const { restAt, valueAt, end, shared: oldShared } = nextEntry;
+  const nameLength = oldShared + (valueAt - restAt);
+  appendLengths(shared, nameLength - shared, end - valueAt);
+  // A longer prefix covers the first bytes of the old rest, so those are skipped.
+  if (shared >= oldShared) return restAt + (shared - oldShared);
+  // With a shorter prefix, the entry must store the bytes that it no longer shares, such as `sho` before `t`.
+  append(patch, name.bytes, shared, oldShared);
+  return restAt;
+}
+
+function appendLengths(shared: number, rest: number, value: number): void {
+  appendLength(patch, shared);
+  appendLength(patch, rest);
+  appendLength(patch, value);
 }
 
 /** Replaces the page's bytes from `start` up to `end` with `patch`. */
@@ -62,32 +102,12 @@ export function split(page: Bytes, first: Bytes): Bytes | undefined {
     const isSplitPoint = at >= page.length / 2 || nextEntry.end >= page.length;
     if (at === 0 || !isSplitPoint) continue;
     patch.length = 0;
-    const tailAt = patchNextEntry(0, first);
-    const bytes = new Uint8Array(patch.length + page.length - tailAt);
+    const unchangedFrom = patchNextEntry(0, first);
+    const bytes = new Uint8Array(patch.length + page.length - unchangedFrom);
     bytes.set(patch.bytes.subarray(0, patch.length));
-    bytes.set(page.bytes.subarray(tailAt, page.length), patch.length);
+    bytes.set(page.bytes.subarray(unchangedFrom, page.length), patch.length);
     page.length = at;
     return { bytes, length: bytes.length };
   }
   return undefined;
-}
-
-/**
- * Re-encodes the start of `nextEntry` for a new predecessor, with which it shares `shared` bytes. The new start
- * goes into `patch`, and bytes that are no longer shared are taken from `name`. Returns the offset from which the
- * entry's old bytes can be kept.
- */
-function patchNextEntry(shared: number, name: Bytes): number {
-  const { restAt, valueAt, end, shared: oldShared } = nextEntry;
-  const nameLength = oldShared + (valueAt - restAt);
-  appendLengths(shared, nameLength - shared, end - valueAt);
-  // A shorter prefix adds bytes to the start of the rest, and a longer prefix drops bytes from it.
-  append(patch, name.bytes, shared, Math.max(shared, oldShared));
-  return restAt + Math.max(0, shared - oldShared);
-}
-
-function appendLengths(shared: number, rest: number, value: number): void {
-  appendLength(patch, shared);
-  appendLength(patch, rest);
-  appendLength(patch, value);
 }

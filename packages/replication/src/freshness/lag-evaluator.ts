@@ -1,23 +1,18 @@
 /**
- * Works out, for `FreshnessMonitor`, which members are late and how fresh the replica is as a result.
+ * Lists the members whose writes are late in reaching this replica, and publishes how fresh the replica is as a result.
  *
- * The monitor asks members for the number of their latest transaction, in rounds of about a second. A member has given
- * a proof once it has responded and that transaction has arrived here. It is late while its proof is overdue. For
- * example, a member that is asked at 10 s and does not respond becomes late in the round at 12 s. The member's
- * `Watermark` tracks this, and has the time of the last proof (`currentAtMs`), if there was one.
- *
- * `evaluate` collects the members that are measured as late, adds those that peers have reported, lets `verdictOf`
- * decide whether the whole replica is stale, and publishes the result if it has changed.
+ * In rounds of about a second, `FreshnessMonitor` asks members for the number of their latest transaction. Once that
+ * transaction has arrived here, there is _proof_ that the replica was current for that member. A `Watermark` tracks one
+ * member's proofs, and has the time of the last one (`currentAtMs`).
  */
-import { isUpFor, type NodeId } from "@patina/base";
-import type { Member } from "@patina/membership";
-import { isUp } from "../peer-selection.js";
+import type { NodeId } from "@patina/base";
 import type { Effect } from "../protocol.js";
 import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
+import { isRefusingConnections, reachabilityOf } from "./reachability.js";
 import { FRESH, type Freshness, isSignificantChange, type LateMember, verdictOf } from "./verdict.js";
 import type { Watermark } from "./watermark.js";
 
-/** A member is late once its proof is this many rounds overdue, so in the second round after the request. */
+/** A member is late once its proof is this many rounds overdue, so at 12 s if it was asked at 10 s. */
 export const LATE_AFTER_ROUNDS = 1.5;
 /** How long a peer's report about a third member stays valid. Every peer is asked again within that time. */
 export const REPORT_LIFETIME_ROUNDS = 20;
@@ -52,12 +47,29 @@ export class LagEvaluator {
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
     const { watermarks, askable: directPeers, counted: otherVoters } = this.#members;
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#pruneAndListReportedLate(nowMs)];
+    // The whole replica is stale if most members are late, or if it has failed to fetch what a third member offers.
     const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#membersPerDirectPeer() });
     // Peers also report on their own replicas: that they are stale, or even stuck (failing to catch up).
     const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
     const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
     return this.publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
   }
+
+  /** In a large cluster, only the connected members are `askable`. With 20 of 100, each counts 2 * 100 / 20 times. */
+  #membersPerDirectPeer(): number {
+    const { peers, delivery } = this.#agent;
+    const isLargeCluster = delivery.isRelayed;
+    return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;
+  }
+
+  publish(freshness: Freshness): Effect[] {
+    if (!isSignificantChange(this.freshness, freshness)) return [];
+    const before = this.freshness;
+    this.freshness = freshness;
+    return [{ kind: "event", event: { kind: "freshness", freshness, before } }];
+  }
+
+  // The members that this agent measures itself.
 
   #measuredLateMembers(scope: "all" | "already-late", nowMs: number): LateMember[] {
     const late: LateMember[] = [];
@@ -66,23 +78,6 @@ export class LagEvaluator {
       if (this.#isLate(watermark, nowMs)) late.push(this.#describeLateMember(node, watermark, nowMs));
     }
     return late;
-  }
-
-  /** A peer's report is dropped when it expires, or when this agent begins to measure the member itself. */
-  #pruneAndListReportedLate(nowMs: number): LateMember[] {
-    const late: LateMember[] = [];
-    for (const [node, { currentAtMs, untilMs }] of this.#reportedLate) {
-      if (nowMs > untilMs || this.#members.watermarks.has(node)) this.#reportedLate.delete(node);
-      else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
-    }
-    return late;
-  }
-
-  /** In a large cluster, only the connected members are `askable`. With 20 of 100, each counts 2 * 100 / 20 times. */
-  #membersPerDirectPeer(): number {
-    const { peers, delivery } = this.#agent;
-    const isLargeCluster = delivery.isRelayed;
-    return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;
   }
 
   #isLate(watermark: Watermark, nowMs: number): boolean {
@@ -96,7 +91,7 @@ export class LagEvaluator {
     return {
       node,
       currentAtMs: watermark.currentAtMs ?? watermark.assumedMs, // An assumed time stands in until the first proof.
-      kind: this.#classify(node, watermark),
+      kind: reachabilityOf(this.#agent, node, watermark, this.#members.askable),
       isOffered: this.#couldHaveFetchedElsewhere(watermark, nowMs),
       isStalled: nowMs - lastProgressMs >= this.#agent.config.stalledAfterMs * this.slowdown,
     };
@@ -108,33 +103,27 @@ export class LagEvaluator {
     // Fetching may take half a round. A replica that is already stale gets no such grace, or it would count as current
     // the instant that a network partition heals.
     const isReplicaStale = this.freshness.staleSinceMs !== undefined;
-    const graceMs = isReplicaStale ? 0 : LATE_AFTER_ROUNDS * this.roundLengthMs - this.roundLengthMs;
+    const halfRoundMs = LATE_AFTER_ROUNDS * this.roundLengthMs - this.roundLengthMs;
+    const graceMs = isReplicaStale ? 0 : halfRoundMs;
     return nowMs - offeredSinceMs >= graceMs;
   }
 
-  /** A late member is unknown or has exited (`ended`), can be asked directly (`asked`), or is `silent`. */
-  #classify(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
-    const member = this.#findMember(node);
-    if (member === undefined) return "ended";
-    const isAlive = isUpFor("work", member.state);
-    const hasExited = !isAlive && hasEnded === true;
-    if (hasExited) return "ended";
-    const isDirectPeer = this.#members.askable.has(node);
-    const isAliveOrSuspected = isUp(member);
-    return isDirectPeer && isAliveOrSuspected ? "asked" : "silent";
+  /** Records in the watermark whether the member's process has exited, judging by refused connections. */
+  detectExit(node: NodeId, watermark: Watermark): void {
+    if (!isRefusingConnections(this.#agent, node, watermark)) {
+      watermark.hasEnded = undefined; // Undecided until the next refusal.
+      return;
+    }
+    const wasDecidedAtEarlierRefusal = watermark.hasEnded !== undefined;
+    if (wasDecidedAtEarlierRefusal) return;
+    // An exiting process closes its streams at once, so the refusal comes before the member is late. If it went silent
+    // first, it may still be running behind a firewall that rejects packets.
+    const hasEverGivenProof = watermark.currentAtMs !== undefined;
+    const wentSilentFirst = hasEverGivenProof && this.freshness.late.has(node);
+    watermark.hasEnded = !wentSilentFirst;
   }
 
-  #findMember(node: NodeId): Member | undefined {
-    const { peers } = this.#agent;
-    return peers.member(node) ?? peers.former().find(({ nodeId }) => nodeId === node);
-  }
-
-  publish(freshness: Freshness): Effect[] {
-    if (!isSignificantChange(this.freshness, freshness)) return [];
-    const before = this.freshness;
-    this.freshness = freshness;
-    return [{ kind: "event", event: { kind: "freshness", freshness, before } }];
-  }
+  // The members that peers report as late.
 
   /** Handles a peer's report of a late member. This agent checks for itself if it can, and otherwise believes it. */
   onReportedLate(node: NodeId, currentAtMs: number, nowMs: number): void {
@@ -143,22 +132,13 @@ export class LagEvaluator {
       this.#reportedLate.set(node, { currentAtMs, untilMs: nowMs + REPORT_LIFETIME_ROUNDS * this.roundLengthMs });
   }
 
-  /**
-   * Decides whether a refused connection means that the member's process has exited. An exiting process closes its
-   * streams immediately, so the refusal comes before the member is late. Behind a firewall that rejects packets, the
-   * streams go silent long before a new connection is refused, and the process may still be running.
-   */
-  detectExit(node: NodeId, watermark: Watermark): void {
-    const isProofOutstanding = watermark.outstandingSinceMs !== undefined;
-    const address = isProofOutstanding ? this.#findMember(node)?.address : undefined;
-    if (address === undefined || !this.#agent.streams.hasRefused(address)) {
-      watermark.hasEnded = undefined; // Without a refusal, the question is open again.
-      return;
+  /** A peer's report is dropped when it expires, or when this agent begins to measure the member itself. */
+  #pruneAndListReportedLate(nowMs: number): LateMember[] {
+    const late: LateMember[] = [];
+    for (const [node, { currentAtMs, untilMs }] of this.#reportedLate) {
+      if (nowMs > untilMs || this.#members.watermarks.has(node)) this.#reportedLate.delete(node);
+      else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
     }
-    const wasDecidedAtEarlierRefusal = watermark.hasEnded !== undefined;
-    if (wasDecidedAtEarlierRefusal) return;
-    const hasEverGivenProof = watermark.currentAtMs !== undefined;
-    const wentSilentBeforeRefusal = hasEverGivenProof && this.freshness.late.has(node);
-    watermark.hasEnded = !wentSilentBeforeRefusal;
+    return late;
   }
 }

@@ -19,8 +19,14 @@ import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 import { findMissedPurge, sweepableVersions } from "./sweep-scope.js";
 
-/** The value of `previous` in a piece that continues no other, and in the request for such a piece. */
-const NO_PIECE = 0;
+/**
+ * A numbered piece of a snapshot. The first piece also has the sender's full state: which versions it holds, and which
+ * tombstones it has purged. A later piece can omit that state, and name the `previous` piece instead.
+ */
+export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
+
+/** Used in place of a `previous` piece: a request then asks for the sender's full state, and a piece includes it. */
+const WITH_FULL_STATE = 0;
 
 /** The timer that makes `RemoteChanges` call `sweep` again. */
 const SWEEP_NEXT: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
@@ -32,15 +38,9 @@ interface Transfer {
   /** The monotonic time at which the requested piece, or the next step of the sweep, becomes overdue. */
   untilMs: number;
   retries: number;
-  /** The number of the last piece that was merged, or `NO_PIECE`. */
+  /** What the next request names: the number of the last merged piece, or `WITH_FULL_STATE`. */
   previous: number;
 }
-
-/**
- * A numbered piece of a snapshot. If `previous` is `NO_PIECE`, it comes with the sender's full state: its versions and
- * its purged tombstones. Otherwise it continues the piece with that number, whose state still applies.
- */
-export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
 export interface Merged extends Pick<Transfer, "peer" | "reason"> {
   /** The peer's state when the first piece was read. */
@@ -76,7 +76,7 @@ export class Merge {
   readonly #writer: PieceWriter;
   /** Undefined while no merge is running. */
   #transfer: Transfer | undefined;
-  /** Exists from the first piece on. It outlives an interrupted transfer, so that any peer can continue from it. */
+  /** How far the snapshot has been merged. It outlives an interrupted transfer, so that any peer can continue it. */
   #progress: MergeProgress | undefined;
   /** The most origins that a peer has reported. */
   #originCountMax = 0;
@@ -109,33 +109,20 @@ export class Merge {
     if (this.#transfer !== undefined) return [];
     // Only a catch-up merge may resume from the progress of an interrupted merge.
     if (!isCatchUp(reason)) this.#discardProgress();
-    this.#transfer = { peer, reason, untilMs: 0, retries: 0, previous: NO_PIECE };
+    this.#transfer = { peer, reason, untilMs: 0, retries: 0, previous: WITH_FULL_STATE };
     return [
       event({ kind: "merge", state: "begun", peer, reason, removed: 0 }),
       this.#requestPiece(this.#transfer, now),
     ];
   }
 
-  /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
-  dropInterrupted(): void {
-    if (this.#transfer === undefined && this.#progress !== undefined) this.#discardProgress();
-  }
-
-  /**
-   * Abandons the transfer from this peer, but keeps its progress. A sweep continues, as it no longer needs the peer.
-   */
-  forgetPeer(peer: NodeId): void {
-    if (this.#transfer?.peer === peer && !this.isSweeping) this.#transfer = undefined;
-  }
-
-  /** Requests an overdue piece again, or gives up on the peer. Also resumes a sweep that found the database busy. */
-  onRoundDue(now: Now): ReplicaEffect[] {
-    const transfer = this.#transfer;
-    if (transfer === undefined || transfer.untilMs > now.monotonicMs) return [];
-    if (this.isSweeping) return [SWEEP_NEXT];
-    if (transfer.retries++ < this.#config.mergeRetriesMax) return [this.#requestPiece(transfer, now)];
-    this.#transfer = undefined;
-    return [];
+  #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
+    const { peer: to, previous } = transfer;
+    const origins = Math.max(this.#originCountMax, this.#database.held.size);
+    const extraWaitMs = Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
+    transfer.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs + extraWaitMs;
+    const after = this.#progress?.cursor ?? NO_CURSOR;
+    return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
   }
 
   /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
@@ -143,9 +130,10 @@ export class Merge {
     const transfer = this.#transfer;
     if (transfer?.peer !== from || !this.#isAwaited(piece, transfer)) return { effects: [] };
     transfer.retries = 0;
-    transfer.previous = NO_PIECE; // If this piece fails, the next one must repeat the sender's full state.
-    const hasFullState = piece.previous === NO_PIECE;
-    // If the sender has purged more tombstones, the earlier pieces may have deleted rows, so start again.
+    transfer.previous = WITH_FULL_STATE; // This stays unless the piece is written successfully below.
+
+    const hasFullState = piece.previous === WITH_FULL_STATE;
+    // If the sender has purged more tombstones, rows from earlier pieces may have been deleted since. Start again.
     if (hasFullState && this.#progress?.isInvalidatedBy(senderPurge) === true) {
       this.#discardProgress();
       return { effects: [this.#requestPiece(transfer, now)] };
@@ -156,10 +144,17 @@ export class Merge {
 
     const effects = this.#writeRows(piece, transfer.reason, progress, now);
     const { next: nextCursor } = piece;
-    if (nextCursor.length === 0) return this.#afterLastPiece(transfer, progress, effects);
+    const isLastPiece = nextCursor.length === 0;
+    if (isLastPiece) return this.#afterLastPiece(transfer, progress, effects);
     progress.cursor = nextCursor;
     transfer.previous = piece.number;
     return { effects: [...effects, this.#requestPiece(transfer, now)] };
+  }
+
+  /** False for any piece but the one that was last requested, such as a second response to a repeated request. */
+  #isAwaited(piece: Piece, transfer: Transfer): boolean {
+    if (this.isSweeping || !isSameCursor(piece.after, this.#progress?.cursor ?? NO_CURSOR)) return false;
+    return piece.previous === WITH_FULL_STATE || piece.previous === transfer.previous;
   }
 
   #writeRows(piece: Piece, reason: MergeReason, progress: MergeProgress, now: Now): ReplicaEffect[] {
@@ -176,12 +171,6 @@ export class Merge {
     progress.missedPurge = findMissedPurge(this.#database, progress);
     if (progress.missedPurge === undefined) return this.#finish(transfer, progress, effects);
     return { effects: [...effects, SWEEP_NEXT] };
-  }
-
-  /** False for any piece but the one that was last requested, such as a second response to a repeated request. */
-  #isAwaited(piece: Piece, transfer: Transfer): boolean {
-    if (this.isSweeping || !isSameCursor(piece.after, this.#progress?.cursor ?? NO_CURSOR)) return false;
-    return piece.previous === NO_PIECE || piece.previous === transfer.previous;
   }
 
   /** Removes the next batch of rows that the snapshot lacks because the peer deleted them. Throws `store-failed`. */
@@ -213,17 +202,32 @@ export class Merge {
     };
   }
 
+  // Timeouts and interruptions.
+
+  /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
+  dropInterrupted(): void {
+    if (this.#transfer === undefined && this.#progress !== undefined) this.#discardProgress();
+  }
+
+  /**
+   * Abandons the transfer from this peer, but keeps its progress. A sweep continues, as it no longer needs the peer.
+   */
+  forgetPeer(peer: NodeId): void {
+    if (this.#transfer?.peer === peer && !this.isSweeping) this.#transfer = undefined;
+  }
+
+  /** Requests an overdue piece again, or gives up on the peer. Also resumes a sweep that found the database busy. */
+  onRoundDue(now: Now): ReplicaEffect[] {
+    const transfer = this.#transfer;
+    if (transfer === undefined || transfer.untilMs > now.monotonicMs) return [];
+    if (this.isSweeping) return [SWEEP_NEXT];
+    if (transfer.retries++ < this.#config.mergeRetriesMax) return [this.#requestPiece(transfer, now)];
+    this.#transfer = undefined;
+    return [];
+  }
+
   #discardProgress(): void {
     this.#progress = undefined;
     this.#database.merges.reset();
-  }
-
-  #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
-    const { peer: to, previous } = transfer;
-    const origins = Math.max(this.#originCountMax, this.#database.held.size);
-    const extraWaitMs = Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
-    transfer.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs + extraWaitMs;
-    const after = this.#progress?.cursor ?? NO_CURSOR;
-    return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
   }
 }

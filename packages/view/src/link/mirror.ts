@@ -1,7 +1,11 @@
 /**
- * Caches the apps to which this agent subscribes at another agent (the primary), and tracks how old each may be. One
- * app's state is called a "part". If the primary is lost, the parts stay in the cache and grow older, until the next
- * primary has sent them again. `Link` owns the connection, and calls the methods here.
+ * Caches the apps that another agent (the primary) pushes to this one. One app's state is called a "part". `Link` owns
+ * the connection, and calls the methods here, which come in four groups:
+ *
+ * 1. Subscribing, either to one app by name (`follow`) or to all apps (`followAll`).
+ * 2. Storing what the primary sends (`take`).
+ * 3. Failing over (`detach`, then `attach`). The parts stay cached, but are stale until the new primary sends them.
+ * 4. Saying how old the cached data may be (`ageMs`).
  */
 import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
 import { AppRetries } from "./app-retries.js";
@@ -17,7 +21,7 @@ export interface MirrorEntry<Part> {
   staleSinceMs: number | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
-  /** Replaces the mirror's `currentAtMs` while the agent reports a separate lag for this app. */
+  /** Set while the primary sends this app more slowly than the rest: the time up to which `part` is current. */
   lateSinceMs: number | undefined;
   /** False for an app that is here only because of a subscription to all apps. */
   isFollowed: boolean;
@@ -60,6 +64,7 @@ export class Mirror<Part> {
   #followsAllApps = false;
   /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
+  /** The number of machines in all cached parts. */
   machines = 0;
   /** The subscription to all apps has delivered every app at least once. */
   isWhole = false;
@@ -73,64 +78,12 @@ export class Mirror<Part> {
     return this.#followsAllApps || this.#entries.size > 0;
   }
 
-  /** Some apps still wait to be requested from the primary. */
-  get isResuming(): boolean {
-    return this.#resumption.hasQueuedApps;
-  }
-
-  /** The primary has sent every subscribed app. */
-  get hasResumed(): boolean {
-    return this.#resumption.interruptedAtMs === undefined;
-  }
-
-  /** The time up to which all apps except `lateApps` are current. */
-  get allCurrentAtMs(): number {
-    // After a switch of primary, the whole cache counts as old until only a few apps (stragglers) have yet to arrive.
-    if (this.#resumption.hasOnlyStragglers) return this.currentAtMs;
-    return this.#resumption.interruptedAtMs ?? this.currentAtMs;
-  }
-
-  /** The apps that are older than the rest: the stragglers, and those that the primary reports as late. */
-  lateApps(): (readonly [app: string, currentAtMs: number])[] {
-    const stragglers = this.#resumption.hasOnlyStragglers ? this.#resumption.inFlight : [];
-    return [...new Set([...this.#lags.lateApps, ...stragglers])].flatMap((app) => {
-      const entry = this.#entries.get(app);
-      return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
-    });
-  }
-
-  /**
-   * The time up to which an entry is current. Most entries share the mirror's time. An entry has its own if it no
-   * longer gets updates (stale), or gets them more slowly than the rest (late).
-   */
-  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<MirrorEntry<Part>>): number {
-    return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
-  }
-
-  /** Handles a ping's response. If a ping sent at 1000 ms reports a lag of 20 ms, the cache is current up to 980 ms. */
-  confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
-    const confirmedAtMs = sentMs - lagMs;
-    this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
-    this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
-    this.#lags.replaceLateApps(late, sentMs, this.#entries);
-  }
-
   get(app: string): Readonly<MirrorEntry<Part>> | undefined {
     return this.#entries.get(app);
   }
 
   apps(): Iterable<string> {
     return this.#entries.keys();
-  }
-
-  /** The most by which the entry can be out of date. */
-  ageMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
-    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
-  }
-
-  /** What to add to `ageMs` for this region. */
-  slowerMs(region: string): number {
-    return this.#lags.extraMsByRegion?.get(region) ?? 0;
   }
 
   onChanged(listener: (app: string) => void): void {
@@ -140,6 +93,8 @@ export class Mirror<Part> {
   notify(app: string): void {
     for (const listener of this.#listeners) listener(app);
   }
+
+  // 1. Subscribing.
 
   follows(app: string, wantsRows: boolean): boolean {
     const entry = this.#entries.get(app);
@@ -183,34 +138,34 @@ export class Mirror<Part> {
     for (const [app, entry] of this.#entries) this.#forgetUnlessWanted(app, entry);
   }
 
-  /** Starts requesting all subscribed apps from a new primary. */
-  attach(send: (request: LinkRequest) => void): void {
-    this.#sendToPrimary = send;
-    this.#resumption.start();
-    if (this.#followsAllApps) send({ all: true });
+  #add(app: string, nowMs: number): MirrorEntry<Part> {
+    const entry: MirrorEntry<Part> = {
+      part: undefined,
+      failure: undefined,
+      staleSinceMs: undefined,
+      lateSinceMs: undefined,
+      atMs: nowMs,
+      isFollowed: false,
+      rowsSinceMs: undefined,
+    };
+    this.#entries.set(app, entry);
+    return entry;
   }
 
-  /** Requests these apps ahead of their turn, if they have not arrived from the primary. */
-  prioritize(apps: readonly string[]): void {
-    for (const app of apps) {
-      const entry = this.#entries.get(app);
-      if (entry?.isFollowed !== true) continue;
-      if (isAwaitingNewPrimary(entry)) this.#resumption.requestEarly(app);
-    }
+  #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
+    if (entry.isFollowed) return;
+    const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
+    if (belongsInListOfAllApps) return;
+    this.#setPart(entry, undefined);
+    this.#entries.delete(app);
   }
 
-  /** Requests failed apps again once their pause is over. */
-  retry(nowMs: number): void {
-    this.#retries.requestDue(nowMs);
+  #sendFollow(app: string): void {
+    const wantsRows = this.#entries.get(app)?.rowsSinceMs !== undefined;
+    this.#sendToPrimary?.(wantsRows ? { follow: app, rows: true } : { follow: app });
   }
 
-  /** Call it when the link loses its primary. All parts are kept, and start to age. */
-  detach(): void {
-    this.#resumption.interrupt(this.currentAtMs);
-    this.#sendToPrimary = undefined;
-    for (const entry of this.#entries.values())
-      if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
-  }
+  // 2. Storing what the primary sends.
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
@@ -231,17 +186,6 @@ export class Mirror<Part> {
     this.notify(app);
   }
 
-  /**
-   * Accepts an update from the former primary, as long as the new one has not sent the app. The app's age keeps
-   * growing.
-   */
-  takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
-    const entry = this.#entries.get(app);
-    if (part === undefined || entry?.isFollowed !== true || entry.staleSinceMs === undefined) return;
-    this.#storeArrived(entry, part, nowMs);
-    this.notify(app);
-  }
-
   #storeArrived(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
     let merged: Part | undefined;
     if (entry.part) {
@@ -256,6 +200,69 @@ export class Mirror<Part> {
     entry.atMs = nowMs;
   }
 
+  #setPart(entry: MirrorEntry<Part>, part: Part | undefined): void {
+    this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(entry.part) ?? 0);
+    entry.part = part;
+  }
+
+  #sizeOf(part: Part | undefined): number | undefined {
+    return part === undefined ? undefined : this.#options.sizeOf(part);
+  }
+
+  /** Requests failed apps again once their pause is over. */
+  retry(nowMs: number): void {
+    this.#retries.requestDue(nowMs);
+  }
+
+  // 3. Failing over to a new primary.
+
+  /** Call it when the link loses its primary. All parts are kept, and start to age. */
+  detach(): void {
+    this.#resumption.interrupt(this.currentAtMs);
+    this.#sendToPrimary = undefined;
+    for (const entry of this.#entries.values())
+      if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
+  }
+
+  /** Starts requesting all subscribed apps from a new primary. */
+  attach(send: (request: LinkRequest) => void): void {
+    this.#sendToPrimary = send;
+    this.#resumption.start();
+    if (this.#followsAllApps) send({ all: true });
+  }
+
+  /** Requests these apps ahead of their turn, if they have not arrived from the primary. */
+  prioritize(apps: readonly string[]): void {
+    for (const app of apps) {
+      const entry = this.#entries.get(app);
+      if (entry?.isFollowed !== true) continue;
+      if (isAwaitingNewPrimary(entry)) this.#resumption.requestEarly(app);
+    }
+  }
+
+  /** Some apps still wait to be requested from the primary. */
+  get isResuming(): boolean {
+    return this.#resumption.hasQueuedApps;
+  }
+
+  /** The primary has sent every subscribed app. */
+  get hasResumed(): boolean {
+    return this.#resumption.interruptedAtMs === undefined;
+  }
+
+  /**
+   * Accepts an update from the former primary, as long as the new one has not sent the app. The app's age keeps
+   * growing.
+   */
+  takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
+    const entry = this.#entries.get(app);
+    if (part === undefined || entry?.isFollowed !== true) return;
+    const isStale = entry.staleSinceMs !== undefined;
+    if (!isStale) return;
+    this.#storeArrived(entry, part, nowMs);
+    this.notify(app);
+  }
+
   /** Handles the end of a load of all apps. Any app that the agent has not sent no longer exists. */
   takeWhole(): void {
     if (!this.#followsAllApps) return;
@@ -268,40 +275,48 @@ export class Mirror<Part> {
     }
   }
 
-  #add(app: string, nowMs: number): MirrorEntry<Part> {
-    const entry: MirrorEntry<Part> = {
-      part: undefined,
-      failure: undefined,
-      staleSinceMs: undefined,
-      lateSinceMs: undefined,
-      atMs: nowMs,
-      isFollowed: false,
-      rowsSinceMs: undefined,
-    };
-    this.#entries.set(app, entry);
-    return entry;
+  // 4. The age of the cached data.
+
+  /** Handles a ping's response. If a ping sent at 1000 ms reports a lag of 20 ms, the cache is current up to 980 ms. */
+  confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
+    const confirmedAtMs = sentMs - lagMs;
+    this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
+    this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
+    this.#lags.replaceLateApps(late, sentMs, this.#entries);
   }
 
-  #setPart(entry: MirrorEntry<Part>, part: Part | undefined): void {
-    this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(entry.part) ?? 0);
-    entry.part = part;
+  /**
+   * The time up to which an entry is current. Most entries share the mirror's time. An entry has its own if it no
+   * longer gets updates (stale), or gets them more slowly than the rest (late).
+   */
+  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<MirrorEntry<Part>>): number {
+    return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
   }
 
-  #sizeOf(part: Part | undefined): number | undefined {
-    return part === undefined ? undefined : this.#options.sizeOf(part);
+  /** The most by which the entry can be out of date. */
+  ageMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
+    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
   }
 
-  #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
-    if (entry.isFollowed) return;
-    const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
-    if (belongsInListOfAllApps) return;
-    this.#setPart(entry, undefined);
-    this.#entries.delete(app);
+  /** What to add to `ageMs` for a region whose changes the primary reports as slower than the rest. */
+  slowerMs(region: string): number {
+    return this.#lags.extraMsByRegion?.get(region) ?? 0;
   }
 
-  #sendFollow(app: string): void {
-    const wantsRows = this.#entries.get(app)?.rowsSinceMs !== undefined;
-    this.#sendToPrimary?.(wantsRows ? { follow: app, rows: true } : { follow: app });
+  /** The time up to which all apps except `lateApps` are current. */
+  get allCurrentAtMs(): number {
+    // After a switch of primary, the whole cache counts as old until only a few apps (stragglers) have yet to arrive.
+    if (this.#resumption.hasOnlyStragglers) return this.currentAtMs;
+    return this.#resumption.interruptedAtMs ?? this.currentAtMs;
+  }
+
+  /** The apps that are older than the rest: the stragglers, and those that the primary reports as late. */
+  lateApps(): (readonly [app: string, currentAtMs: number])[] {
+    const stragglers = this.#resumption.hasOnlyStragglers ? this.#resumption.inFlight : [];
+    return [...new Set([...this.#lags.lateApps, ...stragglers])].flatMap((app) => {
+      const entry = this.#entries.get(app);
+      return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
+    });
   }
 }
 

@@ -1,0 +1,37 @@
+/**
+ * Says whether a member whose writes are late can still be reached. `LagEvaluator` needs to know, because an
+ * unreachable member may still be writing behind a network partition, whereas one that has exited cannot be.
+ */
+import { isUpFor, type NodeId } from "@patina/base";
+import type { Member } from "@patina/membership";
+import { isUp } from "../peer-selection.js";
+import type { MeasuringAgent } from "./measured-members.js";
+import type { LateMember } from "./verdict.js";
+import type { Watermark } from "./watermark.js";
+
+/** A late member is unknown or has exited (`ended`), can be asked directly (`asked`), or is `silent`. */
+export function reachabilityOf(
+  agent: MeasuringAgent,
+  node: NodeId,
+  { hasEnded: wasExitDetected }: Watermark,
+  directPeers: ReadonlySet<NodeId>,
+): LateMember["kind"] {
+  const member = findMember(agent, node);
+  if (member === undefined) return "ended";
+  const isAlive = isUpFor("work", member.state);
+  if (!isAlive && wasExitDetected === true) return "ended";
+  const isAliveOrSuspected = isUp(member);
+  return directPeers.has(node) && isAliveOrSuspected ? "asked" : "silent";
+}
+
+/** Whether this agent is waiting for the member, and the member's host has refused a connection. */
+export function isRefusingConnections(agent: MeasuringAgent, node: NodeId, watermark: Watermark): boolean {
+  const isAwaited = watermark.outstandingSinceMs !== undefined;
+  if (!isAwaited) return false;
+  const address = findMember(agent, node)?.address;
+  return address !== undefined && agent.streams.hasRefused(address);
+}
+
+function findMember({ peers }: MeasuringAgent, node: NodeId): Member | undefined {
+  return peers.member(node) ?? peers.former().find(({ nodeId }) => nodeId === node);
+}

@@ -1,0 +1,104 @@
+/**
+ * Queues a worker's changed apps, and writes them to its cache file when `FollowedFile` asks. Each app's state (its
+ * `part`) is read from `link.mirror`, the in-memory copy of what the router has sent.
+ */
+import type { Database } from "@patina/sqlite";
+import { monotonicMs, systemNow } from "@patina/system";
+import type { FleetPart, WorkerSource } from "@patina/view";
+import { type FollowedTables, prepareStatements, type Statements, writeContact } from "./followed-tables.js";
+
+export class SaveQueue {
+  readonly #source: WorkerSource;
+  /** Writes the file's rows. Its `apps` are those that the file currently has. */
+  readonly #tables: FollowedTables;
+  readonly #unsaved = new Set<string>();
+  /** The monotonic time up to which the file has all of the router's changes. */
+  #savedContactMs = -Infinity;
+
+  constructor(source: WorkerSource, tables: FollowedTables) {
+    this.#source = source;
+    this.#tables = tables;
+  }
+
+  get size(): number {
+    return this.#unsaved.size;
+  }
+
+  get hasAnythingToSave(): boolean {
+    const lastContactMs = this.#source.link.mirror.currentAtMs;
+    const hasNewContact = this.#tables.apps.size > 0 && lastContactMs !== this.#savedContactMs;
+    return this.#unsaved.size > 0 || hasNewContact;
+  }
+
+  /** Queues a changed app, or returns false if the change does not affect the file. */
+  add(app: string): boolean {
+    const needsWriteOrRemoval = this.#tables.apps.has(app) || this.#partToSave(app) !== undefined;
+    if (needsWriteOrRemoval) this.#unsaved.add(app);
+    return needsWriteOrRemoval;
+  }
+
+  /**
+   * The app's state, or undefined if it is not worth saving. An app that runs nowhere is saved only if its `names` lead
+   * to other apps, as `shop` leads to `Shop` in DNS.
+   */
+  #partToSave(app: string): FleetPart | undefined {
+    const part = this.#source.link.mirror.get(app)?.part;
+    if (part === undefined) return undefined;
+    return part.regions.length > 0 || part.names !== undefined ? part : undefined;
+  }
+
+  /** Saves the queued apps and the time of the last contact with a router, in one transaction. */
+  saveTo(db: Database, untilMs: number): void {
+    // Monotonic times mean nothing to the next process, so the file has wall-clock times.
+    const now = systemNow();
+    const toWallMs = (ms: number): number => Math.max(0, now.wallMs - now.monotonicMs + ms);
+    const statements = prepareStatements(db);
+    const locations = [...this.#source.regions].map(([region, location]) => ({ region, location }));
+    db.transaction(() => {
+      this.#drainUntil(untilMs, (app) => this.#writeOrRemoveApp(app, statements, toWallMs));
+      // Advance the contact time only when all changes are saved, or an unsaved app would look current after a crash.
+      if (this.#unsaved.size === 0) this.#savedContactMs = this.#allAppsCurrentAtMs();
+      writeContact(db, toWallMs(this.#savedContactMs), locations);
+    })();
+  }
+
+  /** Stops at `untilMs`, but only after saving at least one app. */
+  #drainUntil(untilMs: number, save: (app: string) => void): void {
+    let hasSavedAny = false;
+    for (const app of this.#unsaved) {
+      if (hasSavedAny && monotonicMs() > untilMs) break;
+      this.#unsaved.delete(app);
+      save(app);
+      hasSavedAny = true;
+    }
+  }
+
+  #writeOrRemoveApp(app: string, statements: Statements, toWallMs: (ms: number) => number): void {
+    const { mirror } = this.#source.link;
+    const entry = mirror.get(app);
+    const part = this.#partToSave(app);
+    if (entry === undefined || part === undefined) return this.#tables.remove(statements, app);
+    const staleSinceMs = entry.staleSinceMs === undefined ? null : toWallMs(entry.staleSinceMs);
+    const state = { app, part, arrivedMs: toWallMs(entry.atMs), staleSinceMs };
+    const isSavedAsPatch = this.#tables.tryPatch(statements, state);
+    if (isSavedAsPatch) return;
+    const lastUpToDateMs = toWallMs(mirror.currentAtOf(entry));
+    this.#tables.writeInFull(statements, state, lastUpToDateMs);
+  }
+
+  /** The time up to which all of the router's changes have arrived, even for the apps whose updates are delayed. */
+  #allAppsCurrentAtMs(): number {
+    const { mirror } = this.#source.link;
+    const lastContactMs = mirror.currentAtMs;
+    const delayedAppsCurrentAtMs = mirror.lateApps().map(([, atMs]) => atMs);
+    return Math.min(lastContactMs, ...delayedAppsCurrentAtMs);
+  }
+
+  /** Call it when the file is discarded. */
+  requeueForEmptyFile(): void {
+    for (const app of this.#tables.apps.keys()) this.#unsaved.add(app);
+    // The next file starts empty, so queued removals are no longer needed.
+    for (const app of this.#unsaved) if (this.#partToSave(app) === undefined) this.#unsaved.delete(app);
+    this.#tables.apps.clear();
+  }
+}

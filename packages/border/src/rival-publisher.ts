@@ -24,7 +24,7 @@ const MARGIN_MS = 5000;
 /** An agent that has sent a heartbeat although it is not a live member here. */
 interface Candidate {
   readonly api: string;
-  /** A heartbeat after this time confirms that the agent is a rival. -Infinity if no more proof is needed. */
+  /** When it was first suspected. A heartbeat after this time confirms that it is a rival. */
   readonly sinceMs: number;
   /** The time of its last heartbeat. */
   beatMs: number;
@@ -41,17 +41,20 @@ export class RivalPublisher {
     this.#updatedMs = nowMs;
     if (this.#candidate !== undefined && liveMembers.has(this.#candidate.api)) this.#candidate = undefined;
 
-    // Alternating heartbeats prove a rival at once. The exception is an agent that was just here, because a publisher
-    // that restarts and then stops or crashes causes them too.
-    const alternatingAgents = alternatesWith === undefined ? [] : [alternatesWith, publisher];
-    const provenRival = alternatingAgents.find(
-      (api) => api !== undefined && !liveMembers.has(api) && !this.#wasHereRecently(api, nowMs),
-    );
-    if (provenRival !== undefined) {
-      this.#candidate = { api: provenRival, sinceMs: -Infinity, beatMs: nowMs };
-    } else if (publisher !== undefined && !liveMembers.has(publisher)) {
-      this.#recordOutsidersHeartbeat(publisher, nowMs - ageMs, nowMs);
+    const isOutsider = (api: string | undefined): api is string => api !== undefined && !liveMembers.has(api);
+
+    // If the router sees two agents taking turns, an outsider among them is a rival at once. The exception is one that
+    // was just here, because a publisher that restarts and then stops or crashes causes the same pattern.
+    if (alternatesWith !== undefined) {
+      const rival = [alternatesWith, publisher].filter(isOutsider).find((api) => !this.#wasHereRecently(api, nowMs));
+      if (rival !== undefined) return this.#confirmAtOnce(rival, nowMs);
     }
+    if (isOutsider(publisher)) this.#recordOutsidersHeartbeat(publisher, nowMs - ageMs, nowMs);
+  }
+
+  #confirmAtOnce(api: string, nowMs: number): void {
+    // Treat the agent as if it had always been suspected, so that this heartbeat already counts as the confirmation.
+    this.#candidate = { api, sinceMs: -Infinity, beatMs: nowMs };
   }
 
   /** One heartbeat only makes its sender a candidate, because it may have died since. A later one confirms it. */
@@ -63,9 +66,9 @@ export class RivalPublisher {
   /** The rival's URL, if there is a rival. */
   get confirmed(): string | undefined {
     if (this.#candidate === undefined) return undefined;
-    const { api, sinceMs, beatMs } = this.#candidate;
-    const hasPublishedAgain = beatMs > sinceMs + MARGIN_MS;
-    const isRecent = this.#updatedMs - beatMs < REMEMBERED_MS;
+    const { api, sinceMs: suspectedAtMs, beatMs: lastHeartbeatMs } = this.#candidate;
+    const hasPublishedAgain = lastHeartbeatMs > suspectedAtMs + MARGIN_MS;
+    const isRecent = this.#updatedMs - lastHeartbeatMs < REMEMBERED_MS;
     return hasPublishedAgain && isRecent ? api : undefined;
   }
 

@@ -10,8 +10,9 @@
  * `fra` clears `open` after `iad` has deleted its row. Within one move, `here` sorts as the latest note, then `gone`.
  */
 import type { MachineRow } from "./labels.js";
-import { homeOf, isOpenHere, isSameLife, latestFirst, originOf, type RegionNote } from "./move-notes.js";
+import { homeOf, isSameLife, latestFirst, originOf, type RegionNote } from "./move-notes.js";
 import type { DownWorkers, RegionMachines } from "./region-machines.js";
+import { hasRow, isLastSurvivingArrival } from "./surviving-arrival.js";
 
 export interface LocatedMachine {
   readonly region: string;
@@ -43,7 +44,7 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
   return machines;
 }
 
-/** Groups all regions' notes by machine id, with the latest note first. */
+/** Groups the notes by machine id, latest first. A `RegionNote` pairs a note with the region that has sent it. */
 function groupNotesById(regions: readonly RegionMachines[]): ReadonlyMap<string, readonly RegionNote[]> {
   const notes = new Map<string, RegionNote[]>();
   for (const { region, moves = {} } of regions)
@@ -63,39 +64,19 @@ function isCurrentRow(
   regions: readonly RegionMachines[],
 ): boolean {
   const rowNote = notes.find((it) => it.region === region);
-  if (rowNote === undefined) {
-    // A row that moves in always gets a note, so this one was created here. Check whether it has moved away since.
-    const latest = notes.find((it) => originOf(it) === region);
-    return latest === undefined || homeOf(latest) === region;
-  }
+  // A row that moves in always gets a note, so a row without one was created in this region.
+  if (rowNote === undefined) return isStillWhereCreated(region, notes);
   // An id can be reused, so `isSameLife` skips the notes about other machines that have had it.
   const latest = notes.find((it) => isSameLife(rowNote.note, it.note));
   if (latest === undefined || homeOf(latest) === region) return true;
-  // A later note places the machine elsewhere, which hides this row, with one exception.
+  // A later note places the machine elsewhere, which hides this row, unless a cancelled move has left no other.
   return isLastSurvivingArrival(rowNote, id, notes, regions);
 }
 
-/**
- * Two regions can both have an open `here` note, if one has not learnt that a move was cancelled, and that region lets
- * the app create the row again. If the regions with later notes have deleted their rows, this row must be listed, or
- * the machine would appear nowhere.
- */
-function isLastSurvivingArrival(
-  rowNote: RegionNote,
-  id: string,
-  notes: readonly RegionNote[],
-  regions: readonly RegionMachines[],
-): boolean {
-  if (!isOpenHere(rowNote)) return false;
-  const laterNotes = notes.slice(0, notes.indexOf(rowNote)).filter((it) => isSameLife(rowNote.note, it.note));
-  return laterNotes.every((later) => isDeletedArrival(later, id, regions));
-}
-
-/** Whether the note says that the machine has arrived in an open move, but the note's region no longer has the row. */
-function isDeletedArrival(regionNote: RegionNote, id: string, regions: readonly RegionMachines[]): boolean {
-  if (!isOpenHere(regionNote)) return false;
-  const response = regions.find(({ region }) => region === regionNote.region);
-  return !hasRow(response, id);
+function isStillWhereCreated(region: string, notes: readonly RegionNote[]): boolean {
+  const isAboutMachineCreatedHere = (it: RegionNote): boolean => originOf(it) === region;
+  const latest = notes.find(isAboutMachineCreatedHere);
+  return latest === undefined || homeOf(latest) === region;
 }
 
 /** Whether to list the copy in a note, because it is all that the reader knows of the machine in its new region. */
@@ -119,8 +100,4 @@ function isCopyNeeded(
   const lastMoveAtDestination = notes.find(({ region }) => region === destination.region)?.note.number ?? 0;
   if (lastMoveAtDestination >= moveNumber) return false;
   return !hasRow(destination, id);
-}
-
-function hasRow(response: RegionMachines | undefined, id: string): boolean {
-  return response?.instances.some((row) => String(row["id"]) === id) === true;
 }

@@ -8,30 +8,35 @@ import { shellWord } from "@patina/health";
 import type { MoveState, Region } from "./move-regions.js";
 import type { MovedMachine } from "./move-request.js";
 
+/** A region's record of the machine's last move. `region` is its other end, and `number` rises with each move. */
+type Note = NonNullable<MoveState["note"]>;
+
 /**
  * Detects that this move has cancelled an earlier one. Suppose that a move from iad to fra was interrupted, and the
  * operator has now moved the machine to a worker in iad. Then iad is `home`, and fra is the abandoned destination.
  *
  * `statesBefore` has what each region held before this command: the machine's row, and a `note` about its last move.
- * A note's `region` is the other end of that move, and each later move has a higher `number`.
  */
 export function findCancelledMove(statesBefore: readonly MoveState[], home: Region): MovedMachine["cancelled"] {
-  const stateIn = (name: string) => statesBefore.find(({ region }) => region === name);
-  const { row: homeRow = null, note: homeNote = null, worker = null } = stateIn(home.name) ?? {};
-  if (homeRow === null || homeNote === null) return undefined;
-  const abandonedDestination = homeNote.region;
-  const cancelledMove = { to: abandonedDestination, worker };
+  const homeState = statesBefore.find(({ region }) => region === home.name);
+  if (!homeState?.row || !homeState.note) return undefined;
+  const { note, worker } = homeState;
+  const wasUnfinished = wasStillLeaving(note, statesBefore) || wasHalfCancelled(home.name, note, statesBefore);
+  return wasUnfinished ? { to: note.region, worker: worker ?? null } : undefined;
+}
 
-  // Case 1: iad still said "leaving for fra", and no region knew of a later move.
-  const isLatestMove = statesBefore.every(({ note }) => (note?.number ?? 0) <= homeNote.number);
-  if (homeNote.state === "leaving" && isLatestMove) return cancelledMove;
+/** iad still said "leaving for fra", and no region knew of a later move. */
+function wasStillLeaving(homeNote: Note, states: readonly MoveState[]): boolean {
+  return homeNote.state === "leaving" && states.every(({ note }) => (note?.number ?? 0) <= homeNote.number);
+}
 
-  // Case 2: an attempt to cancel was interrupted too. fra still said "here, from iad", while iad had a newer note,
-  // which was marked as unfinished (`open`).
-  const destinationNote = stateIn(abandonedDestination)?.note;
-  const hadArrived = destinationNote?.state === "here" && destinationNote.region === home.name;
-  const wasBeingCancelled = hadArrived && homeNote.open === true && homeNote.number > destinationNote.number;
-  return wasBeingCancelled ? cancelledMove : undefined;
+/** An earlier attempt to cancel the move had updated iad's note, but was interrupted before it updated fra's. */
+function wasHalfCancelled(home: string, homeNote: Note, states: readonly MoveState[]): boolean {
+  const destinationNote = states.find(({ region }) => region === homeNote.region)?.note;
+  const stillClaimsMachine = destinationNote?.state === "here" && destinationNote.region === home;
+  if (!stillClaimsMachine) return false;
+  const isUnfinishedAtHome = homeNote.open === true;
+  return isUnfinishedAtHome && homeNote.number > destinationNote.number;
 }
 
 /** Returns the reasons why the machine gets no traffic on its new worker. A failed request only omits a warning. */

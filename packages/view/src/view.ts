@@ -9,10 +9,11 @@
  */
 import { AppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
-import { appNamed as chooseSpelling, type Location } from "@patina/placement";
+import type { Location } from "@patina/placement";
 import type { Cancel } from "./clock.js";
 import { Entries, type ViewOptions } from "./entries.js";
 import type { Need, AppSnapshot } from "./app-snapshot.js";
+import { resolveSpelling } from "./resolve-spelling.js";
 import { columnsOf, hasColumns } from "./wire/parts.js";
 
 export class View {
@@ -102,25 +103,7 @@ export class View {
    * returns undefined, wait for `settled` with the lower-case name.
    */
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
-    // To resolve `Web`, look up `web`. Its snapshot lists the apps with other spellings in `names.others`.
-    const lower = name.toLowerCase();
-    const { placement, names, isPending } = this.peek(lower, need);
-
-    // If that lookup is inconclusive, as when no router is reachable, `Web` itself may still be in the cache.
-    const isInconclusive = placement.result === "unknown";
-    if (isInconclusive && name !== lower && this.#isFollowedAndFound(name, need)) return name;
-
-    const hasLowerCaseApp = placement.regions.length > 0;
-    if (isPending) {
-      // A region that has yet to respond may have a better spelling, unless the exact one has already been found.
-      const hasExactSpelling = (name === lower && hasLowerCaseApp) || names?.others?.includes(name) === true;
-      if (!hasExactSpelling) return undefined;
-    }
-    return chooseSpelling(name, hasLowerCaseApp, names);
-  }
-
-  #isFollowedAndFound(app: string, need: Need): boolean {
-    return this.isFollowed(app) && this.peek(app, need).placement.regions.length > 0;
+    return resolveSpelling(this, name, need);
   }
 
   /**

@@ -38,27 +38,33 @@ export async function generationToBegin(
   return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
-/** The store keeps a spare copy of each generation's record, which is used if the original has been lost. */
+/**
+ * The store keeps each record twice, as an original and as a spare copy. The usual search covers only the originals and
+ * the checkpoints. If the copies' numbers show that it has missed a record, the original is lost, and the copy is read.
+ */
 async function findNewerGeneration(
   objects: ObjectStore,
   cluster: string,
   localGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [found, highestRecordNumber] = await Promise.all([
-    generationAfter(objects, cluster, localGeneration), // Searches the original records and the checkpoints.
-    recordedOrSpareGeneration(objects, cluster), // Also counts the spare copies.
+  const [fromOriginals, newestRecordNumber] = await Promise.all([
+    generationAfter(objects, cluster, localGeneration),
+    recordedOrSpareGeneration(objects, cluster), // Counts both originals and copies.
   ]);
-  const needsSpareCopy = highestRecordNumber > localGeneration && hasMissedRecord(found, highestRecordNumber);
-  if (!needsSpareCopy) return found;
-  const spareRecord = await latestGeneration(objects, cluster).catch(unlessDamage);
-  return spareRecord === undefined ? found : { generation: spareRecord.generation, opened: spareRecord };
+  if (newestRecordNumber <= localGeneration) return fromOriginals;
+  if (isUpToDate(fromOriginals, newestRecordNumber)) return fromOriginals;
+  return (await readFromSpareCopy(objects, cluster)) ?? fromOriginals;
 }
 
-/** If record 3 is lost, for example, the search finds nothing, an earlier generation, or 3 without its record. */
-function hasMissedRecord(found: CurrentGeneration | undefined, recordNumber: number): boolean {
-  if (found === undefined) return true;
-  if (found.generation > recordNumber) return false; // A later generation makes the record irrelevant.
-  return found.opened?.generation !== recordNumber;
+/** Whether the search has found the newest record, or the checkpoints of an even later generation. */
+function isUpToDate(found: CurrentGeneration | undefined, newestRecordNumber: number): boolean {
+  if (found === undefined) return false;
+  return found.opened?.generation === newestRecordNumber || found.generation > newestRecordNumber;
+}
+
+async function readFromSpareCopy(objects: ObjectStore, cluster: string): Promise<CurrentGeneration | undefined> {
+  const record = await latestGeneration(objects, cluster).catch(unlessDamage);
+  return record === undefined ? undefined : { generation: record.generation, opened: record };
 }
 
 /** A `catch` handler that treats a damaged object as absent, and rethrows every other error. */

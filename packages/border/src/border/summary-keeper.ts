@@ -1,11 +1,9 @@
 /**
- * Keeps the summary of a region's apps up to date, for `Border`. The summary has one row per app with its class
- * (serving or standby), and is what the region publishes to the global index. One agent of the region is the
- * publisher. Only that agent, and the few that are next in line to replace it, keep a summary.
+ * Keeps the summary of a region's apps up to date. The summary has one row per app with its class (serving or standby),
+ * and one agent of the region, the publisher, sends it to the global index.
  *
- * 1. An app becomes pending when its rows change. All apps do when the summary is new, or the schema redefines apps.
- * 2. Each `look` timer examines a batch of pending apps, and tells the summary about those whose class has changed.
- * 3. The rows that the summary then publishes or withdraws go into the outbox, which sends them to a router.
+ * An app whose rows change is queued as `pending`. `examineSomeApps` reads the classes of some pending apps, and
+ * `stepSummary` puts the resulting changes into the outbox, which sends them to the index.
  */
 import { appNameProblem, type Now } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -48,6 +46,54 @@ export class SummaryKeeper {
     this.#effects = effects;
   }
 
+  /** Examines a batch of apps when the `look` timer fires. `highWater` is the latest timestamp of an app's rows. */
+  examineSomeApps(now: Now): void {
+    if (this.#state === undefined) return;
+    const { pending, summary } = this.#state;
+    for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
+      if (cls === "unreadable") {
+        // The schema's definition of an app fails on this app's rows.
+        this.#effects.push({ kind: "unreadable", app });
+        continue;
+      }
+      // A vanished app is always passed on, because the summary may still list it as waiting for room in the index.
+      const hasVanished = cls === undefined;
+      const previousClass = summary.classOf(app);
+      if (hasVanished || cls !== previousClass)
+        this.stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
+    }
+  }
+
+  /** Passes an input to the summary, and queues the rows that it publishes or withdraws. */
+  stepSummary(input: SummaryInput, now: Now): void {
+    if (this.#state === undefined) return;
+    const { summary, indexAudit } = this.#state;
+    for (const effect of summary.handle(input, now)) {
+      switch (effect.kind) {
+        case "publish":
+        case "withdraw": {
+          const { app, highWater } = effect;
+          this.#exemptFromRunningAudit(indexAudit, app);
+          this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
+          break;
+        }
+        case "wake":
+          // Label the timer, so that `Border` passes it back to the summary when it fires.
+          this.#effects.push({ ...effect, timer: { kind: "summary", timer: effect.timer } });
+          break;
+        case "held":
+        case "repair":
+        case "refused":
+          this.#effects.push(effect); // These are only reports for the operator.
+      }
+    }
+  }
+
+  /** An audit that is reading the index right now may still see the app's old row, and must not try to repair it. */
+  #exemptFromRunningAudit(audit: PublisherState["indexAudit"], app: string): void {
+    if (this.#rounds.underWay !== undefined) audit.onPublished(app);
+  }
+
   get state(): PublisherState | undefined {
     return this.#state;
   }
@@ -81,58 +127,14 @@ export class SummaryKeeper {
     this.reviewDefinition(now);
   }
 
-  /** Schedules all apps for examination if the schema's definition of an app has changed. */
+  /** The schema defines which rows make up an app. If that definition has changed, all apps become pending. */
   reviewDefinition(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
     // The apps of the old definition must be examined too, because they may no longer exist.
     const publishedApps = summary.apps();
     const appsOverRegionLimit = summary.overflow.apps();
-    const hasMarkedAllPending = pending.review(publishedApps, appsOverRegionLimit);
-    if (hasMarkedAllPending) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
-  }
-
-  /** Examines one batch of pending apps. `highWater` is the latest timestamp of an app's rows. */
-  examineSomeApps(now: Now): void {
-    if (this.#state === undefined) return;
-    const { pending, summary } = this.#state;
-    for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
-      if (cls === "unreadable") {
-        // The schema's definition of an app fails on this app's rows.
-        this.#effects.push({ kind: "unreadable", app });
-        continue;
-      }
-      // A vanished app is always passed on, because the summary may still list it among those over the region's limit.
-      const hasVanished = cls === undefined;
-      if (hasVanished || cls !== summary.classOf(app))
-        this.stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
-    }
-  }
-
-  /** Passes an input to the summary, and queues the rows that it publishes or withdraws. */
-  stepSummary(input: SummaryInput, now: Now): void {
-    if (this.#state === undefined) return;
-    const { summary, indexAudit } = this.#state;
-    for (const effect of summary.handle(input, now)) {
-      switch (effect.kind) {
-        case "publish":
-        case "withdraw": {
-          const { app, highWater } = effect;
-          // An audit that is reading the index right now may still see the old row, and must not try to repair it.
-          const isAuditInFlight = this.#rounds.underWay !== undefined;
-          if (isAuditInFlight) indexAudit.onPublished(app);
-          this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
-          break;
-        }
-        case "wake":
-          // Label the timer, so that `Border` passes it back to the summary when it fires.
-          this.#effects.push({ ...effect, timer: { kind: "summary", timer: effect.timer } });
-          break;
-        case "held":
-        case "repair":
-        case "refused":
-          this.#effects.push(effect); // These are only reports for the operator.
-      }
-    }
+    const hasDefinitionChanged = pending.review(publishedApps, appsOverRegionLimit);
+    if (hasDefinitionChanged) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
   }
 }

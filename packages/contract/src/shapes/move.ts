@@ -11,18 +11,17 @@ import { NEWER, row } from "./values.js";
 
 export const MOVED_TABLE = "machines";
 
-/**
- * One step of `patina move`. The command first reads the region's `moveState`. It then sends the new `note`, together
- * with what it has read: the old note's version (`seen`), and the row (`read`). Each is null if the region had none.
- */
+/** One step of `patina move`. The command reads the region's `moveState` first, and builds the step from it. */
 export const moveStep = lazy(() => {
   const machineFields = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
   const noteStepFields = {
     ...machineFields,
     note: z.strictObject(moveNoteFields()),
+    // The version of the old note, or null if there was none. The step fails if the note has changed since.
     seen: z.string().nullable(),
     // The app to record in the note. Earlier releases send neither `app` nor `read`.
     app: z.string().optional(),
+    // The row as the command has read it, or null if there was none. The step fails if the row has changed since.
     read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
   };
   return z.discriminatedUnion("kind", [
@@ -45,11 +44,14 @@ export const moveState = named("MoveState", () =>
     worker: z.string().nullable(),
     note: moveNote().nullable(),
     seen: z.string().nullable().describe("The note's version, for the next step."),
+    // The row's app, and when the row was written.
     app: z.string().optional(),
     written_at: z.number().optional(),
+    // The same two facts for the note.
     note_app: z.string().optional(),
     noted_at: z.number().optional(),
     now: z.number().optional().describe(`The region's clock. ${NEWER}`),
+    // The names of the table's columns that hold a row's worker and its app.
     worker_column: z.string().optional(),
     app_column: z.string().optional(),
   }),

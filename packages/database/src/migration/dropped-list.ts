@@ -1,9 +1,6 @@
 /**
  * Prepares a schema version's `dropped` column, the comma-separated list of all tables and columns dropped so far.
- *
- * Each new drop also gets a row of its own, its _record_ (see `drop-records.ts`). Drops made by older releases have
- * none. The list marks a drop that has a record by repeating its name, which older releases ignore. For example, if an
- * older release dropped `a`, and `b` is being dropped now, the caller requests "a,b", and "a,b,b" is stored.
+ * Each drop also has a row of its own, its _record_, unless an older release made the drop.
  */
 
 /** Maps each name that the previous schema version lists as dropped to whether its drop has a record. */
@@ -19,9 +16,21 @@ interface DroppedList {
 export function prepareDroppedList(requestedList: string, earlierDrops: EarlierDrops): DroppedList {
   const requested = requestedList.split(",").filter((name) => name !== "");
   const allDrops = [...new Set(requested)];
-  // A name that was dropped, reused and is now dropped again appears in both halves of the request.
-  const isDroppedAgain = (name: string): boolean => requested.indexOf(name) < requested.lastIndexOf(name);
-  const newDrops = allDrops.filter((name) => !earlierDrops.has(name) || isDroppedAgain(name));
+  const newDrops = allDrops.filter((name) => isDroppedNow(name, requested, earlierDrops));
   const dropsWithRecord = allDrops.filter((name) => earlierDrops.get(name) === true || newDrops.includes(name));
-  return { newDrops, storedList: [...allDrops, ...dropsWithRecord].join(",") };
+  return { newDrops, storedList: encodeList(allDrops, dropsWithRecord) };
+}
+
+function isDroppedNow(name: string, requested: readonly string[], earlierDrops: EarlierDrops): boolean {
+  if (!earlierDrops.has(name)) return true;
+  // A name can be dropped, reused and dropped again. The request then has it both as an earlier and as a new drop.
+  return requested.indexOf(name) !== requested.lastIndexOf(name);
+}
+
+/**
+ * The stored format is two lists in a row: all drops, and then those with a record. If `a` and `b` are dropped, and
+ * only `b` has a record, that gives "a,b,b". Older releases can still read this, because they ignore repeated names.
+ */
+function encodeList(allDrops: readonly string[], dropsWithRecord: readonly string[]): string {
+  return [...allDrops, ...dropsWithRecord].join(",");
 }

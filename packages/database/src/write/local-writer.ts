@@ -10,7 +10,7 @@
  * For example, an UPDATE that matches three rows but alters only one yields a change with that one row. A write that
  * alters nothing succeeds without a version.
  */
-import { AppError, matchesApp, type Write, type WriteOutcome } from "@patina/base";
+import { AppError, type Write, type WriteOutcome } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { CapturedWrites } from "./captured-writes.js";
 import type { DatabaseLimits } from "../sqlite/limits.js";
@@ -19,12 +19,12 @@ import { versionTag } from "./object.js";
 import type { ObjectWrites } from "./object-writes.js";
 import type { DroppedNames } from "../rows/dropped-names.js";
 import type { MoveNotes } from "../tables/moves.js";
-import type { Owners } from "../owners/ownership.js";
 import { changedRow, type PendingRow } from "../rows/pending-row.js";
 import type { TableRows } from "../rows/rows.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
 import type { Transactions } from "../sqlite/transactions.js";
 import type { WriteCounter } from "./write-counter.js";
+import { checkApps, claimForOther, claimOf } from "./row-permissions.js";
 import { checkLimits, withinLimits } from "./size-limits.js";
 import { VersionWriter, type VersionWriterParts } from "./version-writer.js";
 
@@ -74,7 +74,7 @@ export class LocalWriter {
       origins.indexOf(self, db);
       return writes.map((write) => this.#runInSavepoint(connection, write, wallMs));
     };
-    // An optimistic run first tries the whole group without savepoints. "FULL" syncs the commit to disk.
+    // An optimistic run first tries the whole group with the savepoints turned off. "FULL" syncs the commit to disk.
     return writes.every((write) => hardlyEverFails(write, limits))
       ? connection.transactions.runOptimistically("FULL", work)
       : connection.transactions.run("FULL", work);
@@ -108,7 +108,8 @@ export class LocalWriter {
   #writeObjects(connection: WriteConnection, db: Database, write: ObjectsWrite, wallMs: number): WriteOutcome {
     const { objects, limits } = this.#parts;
     const pending = withinLimits(objects.pending(write.rows, connection.rows), limits);
-    if (write.apps !== undefined) checkApps(pending, write.apps);
+    const { apps: appsAllowedByToken } = write;
+    if (appsAllowedByToken !== undefined) checkApps(pending, appsAllowedByToken);
     const outcome = this.#createVersion(db, pending, [pending.length], wallMs);
     if (!outcome.ok) return outcome;
     // A write of exactly one object also returns the object's version tag, for later conditional writes.
@@ -129,7 +130,7 @@ export class LocalWriter {
     return { ok: true, rowsAffected, change, rows: pending.map(changedRow) };
   }
 
-  /** Throws unless this worker may write the row. */
+  /** Throws unless this worker may write the row. A claim is a write that takes a row over from its owner. */
   #authorize(db: Database, row: PendingRow, wallMs: number): PendingRow {
     const { owners, moves, dropped } = this.#parts;
     const { rows: tableRows, key, values } = row;
@@ -143,13 +144,6 @@ export class LocalWriter {
   }
 }
 
-/** A claim is a write that takes a row over from its owner. */
-function claimOf(row: PendingRow, thisWorker: string): "none" | "for-this-worker" | "for-other-worker" {
-  if (row.isClaim !== true) return "none";
-  const newOwner = row.rows.ownerOf(row.values) ?? thisWorker;
-  return newOwner === thisWorker ? "for-this-worker" : "for-other-worker";
-}
-
 function isCreation({ before, state: after }: PendingRow): boolean {
   return before === undefined && after !== undefined;
 }
@@ -161,25 +155,4 @@ function isCreation({ before, state: after }: PendingRow): boolean {
 function hardlyEverFails(write: Write, { transactionRowsMax }: DatabaseLimits): boolean {
   if (write.kind !== "rows" || write.rows.length > transactionRowsMax) return false;
   return write.rows.every(({ condition }) => condition === undefined);
-}
-
-/** Enforces a token's restriction to certain apps. Each row must match both before and after the write. */
-function checkApps(pending: readonly PendingRow[], patterns: readonly string[]): void {
-  for (const { rows, key, values, before, appBefore } of pending) {
-    const isAllowedBefore = before === undefined || matchesApp(patterns, appBefore);
-    const isAllowedAfter = values === undefined || matchesApp(patterns, rows.appOf(key, values));
-    if (isAllowedBefore && isAllowedAfter) continue;
-    throw new AppError("right-missing", `a row of ${rows.table.name} does not belong to ${patterns.join(", ")}`, {
-      hint: "Nothing was written. Use a token whose --apps include the row's app.",
-      details: { right: "write" },
-    });
-  }
-}
-
-/** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
-function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
-  // The rules let a worker claim only for itself. So authorise that claim, and then put the real new owner back.
-  const valuesWithThisOwner = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
-  const authorizedClaim = owners.authorize(db, { ...row, values: valuesWithThisOwner });
-  return { ...authorizedClaim, values: row.values };
 }

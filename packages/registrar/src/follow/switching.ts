@@ -16,25 +16,32 @@ import { forgetState, StateFile, type StateLocation } from "../state-file.js";
  * `not-drained` if a switch would remove services that get traffic.
  */
 export async function chooseConsulSource(client: PatinaClient, place: StateLocation, follows: boolean): Promise<void> {
+  // This file exists if the last run used `--from-consul`.
   const marker = new StateFile<true>(place, "follows");
-  const hasFollowed = marker.read() === true;
-  // An earlier `--consul` is recognised by its saved registrations, and an earlier `--from-consul` by the marker.
-  const isSwitch = follows ? new Registrations(place).listing().services.length > 0 : hasFollowed;
-  if (isSwitch) {
-    const { rows } = await new OwnRows(client, place.worker, "consul").read();
-    const { out } = await client.call(API.getWorker, { path: { name: place.worker } });
-    const [oldFlag, newFlag] = follows ? ["--consul", "--from-consul"] : ["--from-consul", "--consul"];
-    // `out` says why the worker is out of traffic, for example because it is drained. It is null if the worker gets
-    // traffic.
-    if (out === null && [...rows.values()].some(({ state }) => state === "started"))
-      throw new AppError("not-drained", `${place.worker} has services from ${oldFlag}, which ${newFlag} would delete`, {
-        hint: `Run \`patina workers drain ${shellWord(place.worker)} --wait\` first, and let the services register again afterwards.`,
-      });
+  const wasMirroring = marker.read() === true;
+  if (follows) {
+    const hasOwnServices = new Registrations(place).listing().services.length > 0;
+    if (hasOwnServices) await assertNoTraffic(client, place.worker, "--consul", "--from-consul");
+    forgetRegistrations(place);
+    marker.write(true); // `write` skips an unchanged value, so the registrar can restart on a full disk.
+  } else if (wasMirroring) {
+    await assertNoTraffic(client, place.worker, "--from-consul", "--consul");
+    forgetRegistrations(place);
+    forgetState(place, ["follows"]);
   }
-  // Do this even if no service was registered, because the files can still hold the worker's own checks and maintenance
-  // mode.
-  if (follows || hasFollowed) forgetState(place, ["registered", "additions"]);
-  // An existing marker is not rewritten, so the registrar can restart on a full disk.
-  if (follows) marker.write(true);
-  else if (hasFollowed) forgetState(place, ["follows"]);
+}
+
+async function assertNoTraffic(client: PatinaClient, worker: string, oldFlag: string, newFlag: string): Promise<void> {
+  const { rows } = await new OwnRows(client, worker, "consul").read();
+  const { out: whyOutOfTraffic } = await client.call(API.getWorker, { path: { name: worker } });
+  const getsTraffic = whyOutOfTraffic === null && [...rows.values()].some(({ state }) => state === "started");
+  if (!getsTraffic) return;
+  throw new AppError("not-drained", `${worker} has services from ${oldFlag}, which ${newFlag} would delete`, {
+    hint: `Run \`patina workers drain ${shellWord(worker)} --wait\` first, and let the services register again afterwards.`,
+  });
+}
+
+/** Deletes the saved services, and the checks and maintenance modes (`additions`), which can exist without services. */
+function forgetRegistrations(place: StateLocation): void {
+  forgetState(place, ["registered", "additions"]);
 }

@@ -36,7 +36,7 @@ export class MeasuredMembers {
   /** For a member that has given no proof yet, the replica is assumed to be current up to this time. */
   assumedCurrentAtMs = 0;
   readonly #agent: MeasuringAgent;
-  readonly #outOfTurn = new Set<NodeId>();
+  readonly #queued = new Set<NodeId>();
   /** The position in `askable` at which the next round's requests begin. */
   #rotationIndex = 0;
 
@@ -46,18 +46,37 @@ export class MeasuredMembers {
 
   /** Recomputes the members at the start of a round. */
   update(freshness: Freshness, nowMs: number): void {
-    const { node: self, database, peers, delivery } = this.#agent;
-    this.returned.update(describeDepartedMembers(this.#agent, this.watermarks, freshness), nowMs);
-    const hasLeft = (node: NodeId): boolean => peers.member(node)?.state === "left";
-    const recordedAsPresent = database.members.voters();
-    const allMembers = new Set([...recordedAsPresent, ...this.returned.nodes, ...peers.up().keys()]);
-    this.counted = [...allMembers].filter((node) => node !== self && !hasLeft(node));
+    const { node: self, peers, delivery } = this.#agent;
+    const allMembers = this.#findAllMembers(freshness, nowMs);
+    this.counted = [...allMembers].filter((node) => node !== self && !this.#hasLeft(node));
     this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
+    this.#dropUnusedWatermarks(allMembers);
+  }
+
+  /** The database's list of members can be out of date, so this adds those that are known to be running. */
+  #findAllMembers(freshness: Freshness, nowMs: number): Set<NodeId> {
+    const { database, peers } = this.#agent;
+    const recordedAsGone = describeDepartedMembers(this.#agent, this.watermarks, freshness);
+    this.returned.update(recordedAsGone, nowMs);
+    const recordedAsPresent = database.members.voters();
+    return new Set([...recordedAsPresent, ...this.returned.nodes, ...peers.up().keys()]);
+  }
+
+  #dropUnusedWatermarks(allMembers: ReadonlySet<NodeId>): void {
     for (const node of this.watermarks.keys()) {
+      if (this.askable.has(node)) continue;
       // A member that is down keeps its watermark, because it may still be writing behind a network partition.
-      const isDown = allMembers.has(node) && !peers.up().has(node) && !hasLeft(node);
-      if (!this.askable.has(node) && !isDown) this.watermarks.delete(node);
+      const mayStillWrite = allMembers.has(node) && this.#isDown(node) && !this.#hasLeft(node);
+      if (!mayStillWrite) this.watermarks.delete(node);
     }
+  }
+
+  #isDown(node: NodeId): boolean {
+    return !this.#agent.peers.up().has(node);
+  }
+
+  #hasLeft(node: NodeId): boolean {
+    return this.#agent.peers.member(node)?.state === "left";
   }
 
   ensureWatermark(node: NodeId): Watermark {
@@ -70,9 +89,9 @@ export class MeasuredMembers {
     return this.counted.filter((node) => this.watermarks.get(node)?.outstandingSinceMs !== undefined);
   }
 
-  /** Has a member asked out of turn, for example because a peer asked about it or reported it late. */
+  /** Queues a member ahead of its turn, for example because a peer asked about it or reported it late. */
   askNextRound(node: NodeId): void {
-    this.#outOfTurn.add(node);
+    this.#queued.add(node);
   }
 
   /** Returns this round's members: those in `scope`, and those that owe a proof, are queued, or are down. */
@@ -80,11 +99,11 @@ export class MeasuredMembers {
     const inScope = scope === "all" ? this.askable : this.#nextInRotation();
     const membersToAsk = new Set([...owingProof, ...inScope]);
     for (const node of this.counted) {
-      const isQueued = this.askable.has(node) && this.#outOfTurn.has(node);
-      // A member that is down cannot receive a request, but still becomes late like any other.
-      if (isQueued || !this.#agent.peers.up().has(node)) membersToAsk.add(node);
+      const isQueued = this.askable.has(node) && this.#queued.has(node);
+      // A member that is down cannot receive the request. It is included so that its proof becomes overdue.
+      if (isQueued || this.#isDown(node)) membersToAsk.add(node);
     }
-    this.#outOfTurn.clear();
+    this.#queued.clear();
     return membersToAsk;
   }
 

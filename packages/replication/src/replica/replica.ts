@@ -9,13 +9,6 @@
  *
  * Each database writes under an id, its origin, and numbers its transactions as versions. A writer's latest version is
  * its head, and a member's holdings are its version vector: all the versions that it has.
- *
- * Two hazards explain most of the other components:
- *
- * - A host that starts from an old copy of its disk would reuse version numbers. After a restart, `StaleDiskCheck`
- *   therefore defers local writes until peers confirm that they have no later versions of this database.
- * - Records of deleted rows (tombstones) are eventually purged, by `TombstoneGc`. A member that was away for too long
- *   learns from `PurgeAnnouncements` that it has missed deletions, and must merge.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
@@ -61,15 +54,25 @@ interface KnownPeers {
 export class Replica {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
+  /** Holds received changes until they can be applied in order. */
   readonly #inbox: Inbox;
+  /** Pushes local changes to the other members. */
   readonly #spread: Spread;
+  /** Anti-entropy: compares versions with a peer in each round, and requests the missing ones. */
   readonly #reconciliation: Reconciliation;
   readonly #responder: RequestResponder;
+  /** Purges the records of deleted rows (tombstones). */
   readonly #tombstoneGc: TombstoneGc;
   readonly #eviction: Eviction;
+  /** What peers have purged. A member that was away for too long learns from this that it has missed deletions. */
   readonly #announcements: PurgeAnnouncements;
+  /** Reads all of a peer's rows, if fetching versions is not enough. The planner decides when. */
   readonly #merge: Merge;
   readonly #planner: MergePlanner;
+  /**
+   * A host that starts from an old copy of its disk would reuse version numbers. After a restart, this check therefore
+   * defers local writes until peers confirm that they have no later versions of this database.
+   */
   readonly #diskCheck: StaleDiskCheck;
   readonly #writes: LocalWrites;
   readonly #memberWrites: MemberWrites;
@@ -105,69 +108,6 @@ export class Replica {
       spread: this.#spread,
       reconciliation: this.#reconciliation,
     });
-  }
-
-  /** The size of the received changes that are waiting to be applied. */
-  get parkedBytes(): number {
-    return this.#inbox.parkedBytes;
-  }
-
-  /** Number of rounds since the start that found deletions which every member has. */
-  get stableRounds(): number {
-    return this.#tombstoneGc.rounds;
-  }
-
-  /** Whether writes are accepted although no peer has confirmed that this database is not an old copy. */
-  get isUnconfirmed(): boolean {
-    return this.#diskCheck.isUnconfirmed;
-  }
-
-  /** Whether the check that the disk is not an old copy is unfinished, or writes still wait for it. */
-  get defersWrites(): boolean {
-    return this.#diskCheck.isPending;
-  }
-
-  /** Whether an anti-entropy round at this time would sync the database to disk. */
-  syncsAt({ monotonicMs }: Now): boolean {
-    return !this.#database.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
-  }
-
-  goneForMs(node: NodeId, now: Now): number | undefined {
-    return this.#eviction.goneForMs(node, now);
-  }
-
-  /** The writer whose versions peers have been offering for too long without their arriving, if there is one. */
-  overdue(now: Now): Overdue | undefined {
-    return this.#planner.offers.overdue(now);
-  }
-
-  get hasManyTombstones(): boolean {
-    try {
-      return this.#database.deletions.areMany();
-    } catch (thrown) {
-      // The same round reads the database again, and reports the failure then.
-      if (thrown instanceof AppError) return false;
-      throw thrown;
-    }
-  }
-
-  /**
-   * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
-   * too.
-   */
-  set isRelayed(isOn: boolean) {
-    this.#spread.announcesHeads = isOn;
-    this.#reconciliation.reportsDurableAtOnce = isOn;
-  }
-
-  /** Whether changes are arriving so fast that they are applied in batches. */
-  get isBusy(): boolean {
-    return this.#remoteChanges.isBusy;
-  }
-
-  /** The nodes that have to confirm this database after a restart. */
-  nodesThatMustConfirm(): NodeId[] {
-    return this.#diskCheck.nodesThatMustConfirm();
   }
 
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
@@ -363,5 +303,68 @@ export class Replica {
     } catch (thrown) {
       return databaseErrorEffects(asAppError(thrown, "store-failed"));
     }
+  }
+
+  /** The size of the received changes that are waiting to be applied. */
+  get parkedBytes(): number {
+    return this.#inbox.parkedBytes;
+  }
+
+  /** Number of rounds since the start that found deletions which every member has. */
+  get stableRounds(): number {
+    return this.#tombstoneGc.rounds;
+  }
+
+  /** Whether writes are accepted although no peer has confirmed that this database is not an old copy. */
+  get isUnconfirmed(): boolean {
+    return this.#diskCheck.isUnconfirmed;
+  }
+
+  /** Whether the check that the disk is not an old copy is unfinished, or writes still wait for it. */
+  get defersWrites(): boolean {
+    return this.#diskCheck.isPending;
+  }
+
+  /** Whether an anti-entropy round at this time would sync the database to disk. */
+  syncsAt({ monotonicMs }: Now): boolean {
+    return !this.#database.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
+  }
+
+  goneForMs(node: NodeId, now: Now): number | undefined {
+    return this.#eviction.goneForMs(node, now);
+  }
+
+  /** The writer whose versions peers have been offering for too long without their arriving, if there is one. */
+  overdue(now: Now): Overdue | undefined {
+    return this.#planner.offers.overdue(now);
+  }
+
+  get hasManyTombstones(): boolean {
+    try {
+      return this.#database.deletions.areMany();
+    } catch (thrown) {
+      // The same round reads the database again, and reports the failure then.
+      if (thrown instanceof AppError) return false;
+      throw thrown;
+    }
+  }
+
+  /**
+   * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
+   * too.
+   */
+  set isRelayed(isOn: boolean) {
+    this.#spread.announcesHeads = isOn;
+    this.#reconciliation.reportsDurableAtOnce = isOn;
+  }
+
+  /** Whether changes are arriving so fast that they are applied in batches. */
+  get isBusy(): boolean {
+    return this.#remoteChanges.isBusy;
+  }
+
+  /** The nodes that have to confirm this database after a restart. */
+  nodesThatMustConfirm(): NodeId[] {
+    return this.#diskCheck.nodesThatMustConfirm();
   }
 }

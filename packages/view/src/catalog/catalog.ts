@@ -42,7 +42,7 @@ interface Region {
   /** Decides whether the region's machines are listed. */
   readonly listing: RegionListing;
   /** The number of machines of each listed app. */
-  readonly sizes: Map<string, number>;
+  readonly machineCounts: Map<string, number>;
   /** The apps that have more machines than an agent sends. */
   readonly truncatedApps: Set<string>;
 }
@@ -50,7 +50,7 @@ interface Region {
 interface App {
   readonly version: number;
   /** Computed when it is first read. */
-  machines?: readonly ListedMachine[];
+  cachedList?: readonly ListedMachine[];
 }
 
 const CHECK_EVERY_MS = 500;
@@ -83,7 +83,7 @@ export class Catalog {
     const region: Region = {
       reader: new RegionReader(name, link, borrowed, clock),
       listing: new RegionListing(link, clock.monotonicMs(), keepMs, () => this.#updateAllApps(region)),
-      sizes: new Map(),
+      machineCounts: new Map(),
       truncatedApps: new Set(),
     };
     this.#regions.set(name, region);
@@ -98,6 +98,61 @@ export class Catalog {
       if (isPresent()) this.#checkRegion(region);
     });
     link.followAll(true);
+  }
+
+  #checkRegions(): void {
+    for (const region of this.#regions.values()) this.#checkRegion(region);
+    this.#cancelCheck = this.#options.clock.after(CHECK_EVERY_MS, () => this.#checkRegions());
+  }
+
+  #checkRegion({ reader, listing, machineCounts }: Region): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    // The cached lists depend on `contact`: whether the region is live, unreachable or only just back.
+    const hasContactChanged = reader.contact !== reader.link.contact;
+    if (hasContactChanged) {
+      reader.contact = reader.link.contact;
+      for (const app of machineCounts.keys()) this.#publishChange(app, "present");
+    }
+    listing.update(nowMs);
+  }
+
+  /** Adds or removes all apps of a region that has just become listed or unlisted. */
+  #updateAllApps(region: Region): void {
+    const apps = region.listing.isListed ? region.reader.link.mirror.apps() : region.machineCounts.keys();
+    for (const app of [...apps]) this.#updateApp(region, app);
+  }
+
+  #updateApp(region: Region, app: string): void {
+    const { reader, listing, machineCounts, truncatedApps } = region;
+    const { clock, machinesMax } = this.#options;
+    const machines = listing.isListed ? reader.machines(app) : undefined;
+    if (machines === undefined) return this.#removeApp(region, app);
+    this.#totalMachines += machines.instances.length - (machineCounts.get(app) ?? 0);
+    machineCounts.set(app, machines.instances.length);
+    if (machines.leftOut === undefined) truncatedApps.delete(app);
+    else truncatedApps.add(app);
+    this.#publishChange(app, "present");
+    if (this.#totalMachines > machinesMax) listing.refuse(clock.monotonicMs());
+  }
+
+  #removeApp({ machineCounts, truncatedApps }: Region, app: string): void {
+    const size = machineCounts.get(app);
+    if (size === undefined) return;
+    this.#totalMachines -= size;
+    machineCounts.delete(app);
+    truncatedApps.delete(app);
+    const runsElsewhere = [...this.#regions.values()].some((other) => other.machineCounts.has(app));
+    this.#publishChange(app, runsElsewhere ? "present" : "gone");
+  }
+
+  /** Gives the app a new version, which discards its cached list, and notifies the listeners. */
+  #publishChange(app: string, presence: "present" | "gone"): void {
+    const isThere = presence === "present";
+    this.#version = Math.max(this.#version + 1, Math.floor(this.#options.clock.now().wallMs));
+    if (isThere !== this.#apps.has(app)) this.#names.set(app, isThere);
+    if (isThere) this.#apps.set(app, { version: this.#version });
+    else this.#apps.delete(app);
+    for (const name of new Set([app, app.toLowerCase()])) for (const onChanged of this.#listeners) onChanged(name);
   }
 
   /**
@@ -130,28 +185,26 @@ export class Catalog {
 
   /**
    * The app's machines, sorted by region and id because Traefik pairs two responses by position. With `region`, health
-   * is evaluated as if there were no other regions.
-   *
-   * `isAccepted` matters only if a worker's rows may be outdated ("unconfirmed"). That worker's machines lose their
-   * traffic only to machines that the caller accepts, such as those with a requested tag.
+   * is evaluated as if there were no other regions. `isAccepted` is the caller's filter, such as a requested tag.
    */
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     const appEntry = this.#apps.get(app);
     if (appEntry === undefined) return [];
     const isUnfiltered = region === undefined && isAccepted === undefined;
-    if (isUnfiltered && appEntry.machines !== undefined) return appEntry.machines;
-    const byRegion = [...this.#regions.values()].flatMap(({ sizes, reader }) =>
-      sizes.has(app) ? (reader.machines(app) ?? []) : [],
+    if (isUnfiltered && appEntry.cachedList !== undefined) return appEntry.cachedList;
+    const byRegion = [...this.#regions.values()].flatMap(({ machineCounts, reader }) =>
+      machineCounts.has(app) ? (reader.machines(app) ?? []) : [],
     );
     const list = (): ListedMachine[] =>
       listMachines(byRegion, this.#options.rules, region, isAccepted)
         .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
-    // Only the list that all callers share is cached.
-    const isSpecificToCaller = region !== undefined || (isAccepted !== undefined && hasUnconfirmed(byRegion));
-    if (isSpecificToCaller) return list();
-    appEntry.machines ??= list();
-    return appEntry.machines;
+    if (region !== undefined) return list();
+    // A machine whose row may be outdated ("unconfirmed") loses its traffic only to machines that the caller accepts.
+    if (isAccepted !== undefined && hasUnconfirmed(byRegion)) return list();
+    // In all other cases, every caller gets the same list, so it is cached.
+    appEntry.cachedList ??= list();
+    return appEntry.cachedList;
   }
 
   /** The address of a machine's worker. Undefined if it is the machine's own, or an earlier release sent the app. */
@@ -162,7 +215,7 @@ export class Catalog {
 
   /** Whether the region has sent this app, although it may still be loading others. */
   hasArrived(region: string, app: string | undefined): boolean {
-    return app !== undefined && this.#regions.get(region)?.sizes.has(app) === true;
+    return app !== undefined && this.#regions.get(region)?.machineCounts.has(app) === true;
   }
 
   /** Whether long values were omitted from the app's rows, in any region or in the given one. */
@@ -174,8 +227,8 @@ export class Catalog {
   /** How far out of date this app, or any app, may be. It is 0 while all its regions are current. */
   ageMs(app?: string): number {
     let oldestMs = 0;
-    for (const { reader, sizes } of this.#regions.values()) {
-      const isRelevant = app === undefined ? sizes.size > 0 : sizes.has(app);
+    for (const { reader, machineCounts } of this.#regions.values()) {
+      const isRelevant = app === undefined ? machineCounts.size > 0 : machineCounts.has(app);
       if (isRelevant) oldestMs = reader.ageMs(app, oldestMs); // Returns at least `oldestMs`.
     }
     return oldestMs;
@@ -207,61 +260,6 @@ export class Catalog {
 
   close(): void {
     this.#cancelCheck?.();
-  }
-
-  #checkRegions(): void {
-    for (const region of this.#regions.values()) this.#checkRegion(region);
-    this.#cancelCheck = this.#options.clock.after(CHECK_EVERY_MS, () => this.#checkRegions());
-  }
-
-  #checkRegion({ reader, listing, sizes }: Region): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    // `contact` says whether the region is live, unreachable or only just back. The cached lists were built with the
-    // reader's copy of that value, so they are invalid once the link reports a different one.
-    if (reader.contact !== reader.link.contact) {
-      reader.contact = reader.link.contact;
-      for (const app of sizes.keys()) this.#publishChange(app, "present");
-    }
-    listing.update(nowMs);
-  }
-
-  /** Adds or removes all apps of a region that has just become listed or unlisted. */
-  #updateAllApps(region: Region): void {
-    const apps = region.listing.isListed ? region.reader.link.mirror.apps() : region.sizes.keys();
-    for (const app of [...apps]) this.#updateApp(region, app);
-  }
-
-  #updateApp(region: Region, app: string): void {
-    const { reader, listing, sizes, truncatedApps } = region;
-    const { clock, machinesMax } = this.#options;
-    const machines = listing.isListed ? reader.machines(app) : undefined;
-    if (machines === undefined) return this.#removeApp(region, app);
-    this.#totalMachines += machines.instances.length - (sizes.get(app) ?? 0);
-    sizes.set(app, machines.instances.length);
-    if (machines.leftOut === undefined) truncatedApps.delete(app);
-    else truncatedApps.add(app);
-    this.#publishChange(app, "present");
-    if (this.#totalMachines > machinesMax) listing.refuse(clock.monotonicMs());
-  }
-
-  #removeApp({ sizes, truncatedApps }: Region, app: string): void {
-    const size = sizes.get(app);
-    if (size === undefined) return;
-    this.#totalMachines -= size;
-    sizes.delete(app);
-    truncatedApps.delete(app);
-    const runsElsewhere = [...this.#regions.values()].some((other) => other.sizes.has(app));
-    this.#publishChange(app, runsElsewhere ? "present" : "gone");
-  }
-
-  /** Gives the app a new version, which discards its cached list, and notifies the listeners. */
-  #publishChange(app: string, presence: "present" | "gone"): void {
-    const isThere = presence === "present";
-    this.#version = Math.max(this.#version + 1, Math.floor(this.#options.clock.now().wallMs));
-    if (isThere !== this.#apps.has(app)) this.#names.set(app, isThere);
-    if (isThere) this.#apps.set(app, { version: this.#version });
-    else this.#apps.delete(app);
-    for (const name of new Set([app, app.toLowerCase()])) for (const onChanged of this.#listeners) onChanged(name);
   }
 
   #whyMissing({ reader, listing }: Region): string {

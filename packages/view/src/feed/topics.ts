@@ -31,10 +31,6 @@ const LARGE_MACHINES = 5000;
 type WaitingSinceMs = number | undefined;
 const NO_CHANGE_WAITING = undefined;
 
-function hasInitialState(topic: Topic<TopicReader>): boolean {
-  return topic.isRead;
-}
-
 export class Topics {
   /** The subscribers that list all apps. They belong to no topic, and are told of every app's changes. */
   readonly listers = new Set<TopicReader>();
@@ -80,14 +76,16 @@ export class Topics {
   }
 
   leave(topic: Topic<TopicReader>, reader: TopicReader): void {
-    if (!topic.readers.delete(reader) || topic.readers.size > 0) return;
+    const wasLastSubscriber = topic.readers.delete(reader) && topic.readers.size === 0;
+    if (!wasLastSubscriber) return;
     const others = this.#byApp.get(topic.app)?.filter((it) => it !== topic) ?? [];
-    if (!others.some(({ isWithheld }) => isWithheld)) this.#waitingForSource.delete(topic.app);
+    const stillWaitsForSource = others.some(({ isWithheld }) => isWithheld);
+    if (!stillWaitsForSource) this.#waitingForSource.delete(topic.app);
     if (others.length === 0) this.#byApp.delete(topic.app);
     else this.#byApp.set(topic.app, others);
   }
 
-  /** Queues a change. It does not read the app, because the change may be only half applied. */
+  /** Step 1: queues a change. It does not read the app, because the change may be only half applied. */
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
     // On a router, an app's initial state arrives as a change, and must not wait for a pause.
@@ -123,7 +121,7 @@ export class Topics {
     this.#coolingDown.clear();
   }
 
-  /** Reads a changed app again, notifies its subscribers, and starts its cooldown if the work was costly. */
+  /** Step 2: reads a changed app again, and notifies its subscribers. */
   #passOnChange(app: string, sinceMs: number, timing: "on-time" | "late"): void {
     const isLate = timing === "late";
     const topics = this.#byApp.get(app) ?? [];
@@ -146,14 +144,18 @@ export class Topics {
     else if (!this.#waitingForSource.has(app)) this.#waitingForSource.set(app, sinceMs);
   }
 
+  /** Step 3: holds back the app's further changes, if this one was costly. */
   #startCooldown(app: string, topics: readonly Topic<TopicReader>[], workMs: number): void {
-    const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
-    const cooldownMs = Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
     const wasCoolingDown = this.#coolingDown.has(app);
-    if (!wasCoolingDown && cooldownMs < COOLDOWN_MIN_MS) return;
+    if (wasCoolingDown) {
+      // `flush` has passed on the waiting change early. The cooldown continues with its original timer.
+      this.#coolingDown.set(app, NO_CHANGE_WAITING);
+      return;
+    }
+    const cooldownMs = cooldownAfter(workMs, topics);
+    if (cooldownMs < COOLDOWN_MIN_MS) return;
     this.#coolingDown.set(app, NO_CHANGE_WAITING);
-    // If `flush` has interrupted a cooldown, its timer is still running.
-    if (!wasCoolingDown) this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));
+    this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));
   }
 
   #endCooldown(app: string): void {
@@ -161,4 +163,13 @@ export class Topics {
     this.#coolingDown.delete(app);
     if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, "late");
   }
+}
+
+function hasInitialState(topic: Topic<TopicReader>): boolean {
+  return topic.isRead;
+}
+
+function cooldownAfter(workMs: number, topics: readonly Topic<TopicReader>[]): number {
+  const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
+  return Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
 }

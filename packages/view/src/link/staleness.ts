@@ -10,13 +10,14 @@ import type { AgentStatus } from "../wire/messages.js";
  * region's apps.
  */
 const STEP_MIN_MS = 5000;
-/** A margin for slow requests, after which the same moment appears to be slightly earlier. */
+/**
+ * `sinceMs` is set this much earlier than reported. A slow request makes the same moment appear slightly earlier, and
+ * without the margin, that would count as a change.
+ */
 const JITTER_MS = 1000;
 
 export class Staleness {
-  /**
-   * Set while the replica may lack changes, to the time up to which it is complete. It survives a failure of the link.
-   */
+  /** The time since which the replica may lack changes, or undefined if it is current. It survives a link failure. */
   sinceMs: number | undefined;
 
   /** How far behind the replica is, or 0 if it is current. */
@@ -31,12 +32,14 @@ export class Staleness {
       this.sinceMs = undefined;
       return before !== undefined;
     }
-    const reported = sentMs - staleMs;
-    if (before !== undefined) {
-      const isSmallAdvance = reported >= before && reported - before <= STEP_MIN_MS + JITTER_MS;
-      if (isSmallAdvance) return false;
-    }
-    this.sinceMs = reported - JITTER_MS;
+    const reportedMs = sentMs - staleMs;
+    if (before !== undefined && isCloseEnough(before, reportedMs)) return false;
+    this.sinceMs = reportedMs - JITTER_MS;
     return true;
   }
+}
+
+/** For example, a report of 60 s is stored as 59 s. Further reports from 59 s to 65 s then change nothing. */
+function isCloseEnough(storedMs: number, reportedMs: number): boolean {
+  return reportedMs >= storedMs && reportedMs - storedMs <= STEP_MIN_MS + JITTER_MS;
 }

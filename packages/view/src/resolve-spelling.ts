@@ -1,0 +1,34 @@
+/**
+ * Finds the app that a name means if case is ignored. The exact spelling is preferred, then lower case, then any other.
+ */
+import { appNamed as chooseSpelling } from "@patina/placement";
+import type { AppSnapshot, Need } from "./app-snapshot.js";
+
+interface AppCache {
+  /** Returns what is known of the app now, and subscribes to it. `need` says how much detail is wanted. */
+  peek(app: string, need: Need): AppSnapshot;
+  isFollowed(app: string): boolean;
+}
+
+/** Returns undefined if the caller has to wait for a region's response. */
+export function resolveSpelling(cache: AppCache, name: string, need: Need): string | undefined {
+  // To resolve `Web`, look up `web`. Its snapshot lists the apps with other spellings in `names.others`.
+  const lower = name.toLowerCase();
+  const { placement, names, isPending } = cache.peek(lower, need);
+
+  // If that lookup is inconclusive, as when no router is reachable, `Web` itself may still be in the cache.
+  const isInconclusive = placement.result === "unknown";
+  if (isInconclusive && name !== lower && isCachedAndFound(cache, name, need)) return name;
+
+  const hasLowerCaseApp = placement.regions.length > 0;
+  if (isPending) {
+    // A region that has yet to respond may have a better spelling, unless the exact one has already been found.
+    const hasExactSpelling = (name === lower && hasLowerCaseApp) || names?.others?.includes(name) === true;
+    if (!hasExactSpelling) return undefined;
+  }
+  return chooseSpelling(name, hasLowerCaseApp, names);
+}
+
+function isCachedAndFound(cache: AppCache, app: string, need: Need): boolean {
+  return cache.isFollowed(app) && cache.peek(app, need).placement.regions.length > 0;
+}

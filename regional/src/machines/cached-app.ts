@@ -1,0 +1,60 @@
+/**
+ * One app's entry in `RowCache`: its rows, and the keys of those that have changed since they were read. An app that
+ * does not fit into its budget of bytes is "shortened", which means that its rows lack their long values.
+ */
+import type { ChangedRow } from "@patina/base";
+import { type AppRows, idOf } from "./app-rows.js";
+
+/** An app with fewer rows is not cached, and is read in full after each change. */
+const KEPT_ROWS_MIN = 33;
+/** A shortened app is retried with full rows at most this often, and only if it has changed or its budget has grown. */
+const TRY_WHOLE_EVERY_MS = 30_000;
+/** The factor by which a shortened app's budget must grow to justify a retry. */
+const BUDGET_GROWTH_FACTOR = 1.1;
+
+export class CachedApp {
+  readonly rows: AppRows;
+  readonly fullReadAtMs: number;
+  lastUsedAtMs: number;
+  #hasChangedSinceFullRead = false;
+  readonly #outdatedRows = new Map<string, Pick<ChangedRow, "table" | "key">>();
+
+  constructor(rows: AppRows, nowMs: number) {
+    this.rows = rows;
+    this.fullReadAtMs = nowMs;
+    this.lastUsedAtMs = nowMs;
+  }
+
+  /** A shortened app is kept even if it has few rows, so that it can be retried with full rows. */
+  get isWorthCaching(): boolean {
+    return this.rows.size >= KEPT_ROWS_MIN || this.rows.isShortened;
+  }
+
+  /** Reading row by row is about half as fast as reading in bulk, so it pays only for up to half of the rows. */
+  get isFasterToReadInFull(): boolean {
+    return this.#outdatedRows.size > KEPT_ROWS_MIN + this.rows.size / 2;
+  }
+
+  markOutdated({ table, key }: ChangedRow): void {
+    this.#hasChangedSinceFullRead = true;
+    this.#outdatedRows.set(idOf(table, key), { table, key });
+  }
+
+  /** Reads the outdated rows again. Returns false if the app has to be read in full instead. */
+  tryRefresh(budgetBytes: number): boolean {
+    for (const [id, { table, key }] of this.#outdatedRows) {
+      if (!this.rows.update(table, key, budgetBytes)) return false;
+      this.#outdatedRows.delete(id);
+    }
+    return true;
+  }
+
+  /** Whether a shortened app is worth another attempt with its full rows. */
+  mayFitNow(nowMs: number, budgetBytes: () => number): boolean {
+    if (nowMs - this.fullReadAtMs <= TRY_WHOLE_EVERY_MS) return false;
+    if (this.#hasChangedSinceFullRead) return true;
+    // `exceededBudget` is set if the app was shortened only because other apps had used up the budget.
+    const { exceededBudget } = this.rows;
+    return exceededBudget !== undefined && budgetBytes() > exceededBudget * BUDGET_GROWTH_FACTOR;
+  }
+}

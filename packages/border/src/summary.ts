@@ -8,8 +8,9 @@
  *
  * One agent of the region, the publisher, sends the rows. A few others run this silently, ready to take over.
  */
-import { amongParts, assert, type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
+import { assert, type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
 import { checkSummaryConfig, type SummaryConfig } from "./config.js";
+import { isNewerThanLocalData, rowsToRepublish } from "./index-repair.js";
 import { Overflow } from "./overflow.js";
 import { type PlacementClass, type Row, Rows } from "./rows.js";
 import { WithdrawnStamps } from "./withdrawn-stamps.js";
@@ -58,7 +59,7 @@ export class Summary {
       case "observed":
         this.#onObserved(input, now);
         break;
-      case "index":
+      case "index": // The region's rows have been read back from the index.
         if (this.#isPublishing) this.#audit(input.rows, input.parts, now);
         break;
       case "role":
@@ -67,7 +68,7 @@ export class Summary {
       case "wake":
         if (input.timer.atMs === this.#timerDueMs) this.#onWake(now);
         break;
-      case "confirm-withdrawals":
+      case "confirm-withdrawals": // An operator allows the removals that the brake is holding.
         this.#removals.resetBrake();
         this.#withdrawDue(now);
         // Reset again, so that the confirmed removals do not count against later ones.
@@ -137,7 +138,7 @@ export class Summary {
     const previousTimestamp = row.highWater;
     row.highWater = later(row.highWater, input.highWater);
     if (!row.isObserved) this.#onAppReturned(row, now);
-    if (row.class === input.class) return;
+    if (row.class === input.class) return; // The usual case, in which nothing is published.
     this.#rows.setClass(row, input.class);
     // The timestamp must increase even without newer data, as when the schema's definition of an app has changed.
     row.highWater = later(row.highWater, previousTimestamp + 1n);
@@ -189,29 +190,17 @@ export class Summary {
   /** Repairs the index, whose rows the publisher regularly reads back. The brake applies to these removals too. */
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
     const indexed = new Map(rows.map((row) => [row.app, row]));
-    const missing = this.#republishMissing(indexed, parts);
+    const wrongInIndex = rowsToRepublish(this.#rows.values(), indexed, parts);
+    for (const row of wrongInIndex) {
+      const latestLocalWrite = indexed.get(row.app)?.detailHighWater ?? 0n;
+      row.highWater = later(row.highWater, latestLocalWrite);
+      this.#emitPublish(row);
+    }
+    const missing = wrongInIndex.length;
     const ghosts = this.#queueGhostsForRemoval(indexed);
     this.#repaired += missing;
     if (missing + ghosts > 0) this.#effects.push({ kind: "repair", missing, ghosts });
     this.#withdrawIfAllowed(now);
-  }
-
-  /** Publishes and counts the rows that the index lacks or has wrong, within the hash buckets that were read. */
-  #republishMissing(indexed: ReadonlyMap<string, IndexRow>, parts: IndexParts | undefined): number {
-    const isPartRead = parts === undefined ? () => true : amongParts(parts);
-    let missing = 0;
-    for (const row of this.#rows.values()) {
-      if (!isPartRead(row.part)) continue;
-      const indexRow = indexed.get(row.app);
-      if (!needsRepair(indexRow, row.class)) continue;
-      const isAbsentFromIndex = indexRow?.class === undefined;
-      if (!row.isObserved && isAbsentFromIndex) continue; // The app is gone, and another agent has removed its row.
-      const latestLocalWrite = indexRow?.detailHighWater ?? 0n;
-      row.highWater = later(row.highWater, latestLocalWrite);
-      this.#emitPublish(row);
-      missing++;
-    }
-    return missing;
   }
 
   /** Adds and counts the rows that only the index has ("ghosts"), so that they can be withdrawn. */
@@ -219,8 +208,8 @@ export class Summary {
     let ghosts = 0;
     for (const indexRow of indexed.values()) {
       const { app, class: placement, detailHighWater: latestLocalWrite = 0n } = indexRow;
-      if (placement === undefined) continue; // The row has already been withdrawn.
-      if (this.#rows.has(app) || isNewerThanLocalData(indexRow)) continue;
+      // Skip a row that is already withdrawn, that belongs in the index, or that is too new for this agent to judge.
+      if (placement === undefined || this.#rows.has(app) || isNewerThanLocalData(indexRow)) continue;
       if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
       // Another publisher may have had room for an app that is in the overflow here. That app keeps its row, despite
       // the limit.
@@ -278,18 +267,6 @@ export class Summary {
     const afterMs = Math.max(0, atMs - now.monotonicMs);
     this.#effects.push({ kind: "wake", afterMs, timer: { kind: "due", atMs } });
   }
-}
-
-function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): boolean {
-  // An outdated row is from before the region's last restore, and is published again even if its class is right.
-  if (indexRow === undefined || indexRow.isOutdated === true) return true;
-  return indexRow.class !== expected && !isNewerThanLocalData(indexRow);
-}
-
-/** Such a row is left alone, because this agent may be cut off from its region. */
-function isNewerThanLocalData(indexRow: IndexRow): boolean {
-  const { highWater: timestampInIndex = 0n, detailHighWater: latestLocalWrite = 0n } = indexRow;
-  return timestampInIndex > latestLocalWrite;
 }
 
 function later(a: Hlc, b: Hlc): Hlc {

@@ -46,8 +46,8 @@ function contributionFromMachines(
   answer: Extract<RegionAnswer, { outcome: "here" }>,
   elapsedMs: number,
 ): Contribution {
-  const { region, machines, ageMs, isBehind = false } = answer;
-  if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, answer.lack ?? BEHIND, elapsedMs);
+  const { region, machines, ageMs, isBehind = false, lack: whyIncomplete } = answer;
+  if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, whyIncomplete ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
   const withAllMachines: PlacedRegion = {
     region,
@@ -59,9 +59,8 @@ function contributionFromMachines(
     ...failoverFields(ask, plan),
   };
   const placed = withAtMost(withAllMachines, plan.instancesMax, plan.endpointRules);
-  // `lack` is the region's own explanation of why it may have further machines.
-  const { lack: whyIncomplete } = answer;
   if (whyIncomplete === undefined) return { placed: withTruncationNote(placed) };
+  // The region may have further machines, so it is reported as missing too.
   return { placed: { ...placed, note: whyIncomplete }, missing: { region, reason: whyIncomplete } };
 }
 
@@ -70,7 +69,7 @@ function withTruncationNote(placed: PlacedRegion): PlacedRegion {
   const { instances, leftOut, shortened } = placed;
   if (leftOut !== undefined)
     return { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` };
-  if (shortened === true) return { note: SHORTENED, ...placed }; // An existing note takes precedence.
+  if (shortened === true) return { note: SHORTENED, ...placed }; // If `placed` already has a note, it keeps that one.
   return placed;
 }
 
@@ -148,20 +147,17 @@ function presentDetails({ hosts, moves, out, leftOut = 0, shortened, lateWorkers
   };
 }
 
-/**
- * The fields that can move traffic to other regions. `contact` is set if the region is lost or returning, and
- * `minority` if only a minority of its agents is left.
- */
+/** The fields that can move traffic to other regions. */
 function failoverFields(
   { contact, nearerThan, isMinority }: Ask,
   { endpointRules }: Plan,
 ): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
-  // `nearerThan` lists the farther regions that would take over this region's traffic. It is sent only if that can
-  // happen: the region is in trouble, or the operator lets traffic spill over from regions with few healthy machines.
-  const maySpill = contact !== undefined || isMinority === true || endpointRules.spills === true;
+  const isInTrouble = contact !== undefined || isMinority === true;
+  // With `spills`, the operator also lets traffic leave a region that merely has few healthy machines.
+  const mayLoseTraffic = isInTrouble || endpointRules.spills === true;
   return {
-    ...(contact && { contact }),
-    ...(isMinority && AS_MINORITY),
-    ...(maySpill && nearerThan && { nearerThan }),
+    ...(contact && { contact }), // The region is `lost`, or is only just `returning`.
+    ...(isMinority && AS_MINORITY), // Most of its agents are gone. Sets `minority`, and `contact` for older agents.
+    ...(mayLoseTraffic && nearerThan && { nearerThan }), // The farther regions that would take over its traffic.
   };
 }

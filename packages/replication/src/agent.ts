@@ -65,6 +65,7 @@ export class Agent {
   /** Measures how far the replica lags behind the other members. */
   readonly #freshnessMonitor: FreshnessMonitor;
   #isStreamUpdateDue = false;
+  /** Set once the agent has caught up with a peer, or has found that it is alone. */
   #hasSynced: boolean;
   /** The factor by which an overloaded host lengthens the intervals of its periodic work. */
   #slowdown = 1;
@@ -346,9 +347,8 @@ export class Agent {
   /** Commits the writes that were deferred after a restart, once peers confirm that the database is not an old copy. */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.defersWrites) return [];
-    return this.#routeReplicaEffects(
-      this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.nodesThatMustConfirm()), now),
-    );
+    const confirmingMembers = this.#peers.confirmingMembers(this.#replica.nodesThatMustConfirm());
+    return this.#routeReplicaEffects(this.#replica.releaseWrites(confirmingMembers, now));
   }
 
   /** Sets the timer that checks whether this agent is alone, unless it has already caught up. */
@@ -426,10 +426,10 @@ export class Agent {
   /** Handles the replica's report that it has caught up with a peer, and passes the event on if it counts. */
   #onSynced(syncedEvent: Effect): Effect[] {
     this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-    // If the routers know other agents of the region, the event counts, but `isJoining` keeps this agent unready.
-    const isHeldBackByRouters = this.#joining.clusterMayExist;
-    // Otherwise, an agent that is still joining may only have caught up with another empty one, which does not count.
-    if (this.isJoining && !isHeldBackByRouters) return [];
+    // Catching up with another empty agent does not count. But an agent may also still be joining because the routers
+    // know further agents of the region. The event then counts, and `isJoining` keeps this agent unready.
+    const mayHaveSyncedWithEmptyPeer = this.isJoining && !this.#joining.clusterMayExist;
+    if (mayHaveSyncedWithEmptyPeer) return [];
     this.#hasSynced = true;
     return [syncedEvent];
   }

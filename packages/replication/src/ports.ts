@@ -2,8 +2,8 @@
  * Declares `DatabasePort`, through which replication uses the database, followed by its parts. This package does no
  * I/O, so the `database` package implements them with SQLite. ops/guide/inside/replication.md describes the protocol.
  *
- * Each database writes under an id, its origin, and numbers its transactions as versions. `Heads` maps each origin to
- * one version, and an `Hlc` is a timestamp.
+ * Each database writes under an id, its origin, and numbers its transactions as versions. A replica "holds" the
+ * versions that it has received. `Heads` has one version per origin, as in `{ A: 9, B: 4 }`. An `Hlc` is a timestamp.
  */
 import type {
   ApplyOutcome,
@@ -60,8 +60,8 @@ export interface DatabasePort {
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[];
   /**
    * Applies the changes and records their versions as held, in one transaction. Throws `store-failed` if nothing was
-   * committed. `dependencies` lists the later versions that have overwritten rows of these changes, and
-   * `empties` are those whose rows have all been overwritten.
+   * committed. `empties` are versions that come without rows, because all their rows have been overwritten.
+   * `dependencies` is the sender's result of `dependencies()`.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;
   /** True while every `commit` and `apply` would fail, as on a full disk. */
@@ -195,7 +195,8 @@ export interface MergesPort {
   /** Records the versions as held and adopts the peer's record of purged tombstones, in one transaction. */
   finish(held: ReadonlyMap<OriginId, Ranges>, peerPurge: PurgeRecord | undefined): void;
   /**
-   * Stops waiting for the lost versions of these origins. Returns whether any rows remain whose versions are not held.
+   * Stops waiting for the missing versions of permanently lost origins: with 1-3 and 6-9, the gap 4-5 then counts as
+   * held. Returns whether the database still has rows from a merge that never reached `finish`.
    */
   giveUp(origins: readonly OriginId[]): boolean;
 }

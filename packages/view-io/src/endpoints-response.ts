@@ -3,15 +3,15 @@
  * `prepareResponse` selects the endpoints, and encodes everything up to the last field: `{"app":"shop",…,"ageMs":`.
  * For each request, `completeResponse` appends the list's _age_, the most by which it can be out of date.
  *
- * With `?max_age=5`, the list omits what is more than five seconds old: a whole region, or only its _late_ workers,
- * whose latest writes may be missing. What is omitted does not count towards the age. If the list is too old all the
- * same, the result is `unknown`.
+ * With `?max_age=5`, the list omits the regions and workers whose data is more than five seconds old. If the list is
+ * too old all the same, the result is `unknown`.
  */
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { DirectAnswer } from "@patina/api";
 import { type CallerList, callerList, type TooOld, type Viewpoint } from "@patina/placement";
 import type { AppSnapshot, View } from "@patina/view";
+import { type AgeScope, ageScopeOf } from "./list-age.js";
 import type { ListQuery } from "./list-question.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
 
@@ -22,18 +22,15 @@ export interface ListContext extends Omit<Viewpoint, "places"> {
   readonly view: View;
 }
 
-/** A cached response for one URL. */
-export interface PreparedResponse {
+/** A cached response for one URL. `AgeScope` says which regions and workers count towards its age. */
+export interface PreparedResponse extends AgeScope {
+  /** The state of the app from which the response was built. */
   readonly snapshot: AppSnapshot;
   readonly app: string;
   readonly result: CallerList["result"];
   readonly query: ListQuery;
   /** What the list omits because it is older than `max_age`. */
   readonly tooOld: readonly TooOld[];
-  /** The regions that count towards the list's age, or undefined for all. */
-  readonly regions: readonly string[] | undefined;
-  /** The regions in `tooOld`. Their age is measured without their late workers, which the list omits. */
-  readonly withoutLate: readonly string[];
   /** The text up to the age, which comes last. */
   readonly head: string;
   readonly headBytes: number;
@@ -61,31 +58,7 @@ export function prepareResponse(
     .update(JSON.stringify([complete, endpoints]))
     .digest("base64url");
   const texts = { head, headBytes: Buffer.byteLength(head), etag: `W/"${hash}"` };
-  return { snapshot, app, result, query, tooOld, ...regionsForAge(list, query, tooOld), ...texts };
-}
-
-/**
- * Chooses the regions that determine a list's age: those that contribute to it or, if it is empty or unknown, all that
- * were requested.
- */
-function regionsForAge(
-  { endpoints, regions: regionsOfApp }: CallerList,
-  { regions: requestedRegions, nearest }: ListQuery,
-  omissions: readonly TooOld[],
-): Pick<PreparedResponse, "regions" | "withoutLate"> {
-  if (endpoints === undefined || endpoints.length === 0) return { regions: requestedRegions, withoutLate: [] };
-  const withoutLate = regionNames(omissions);
-  // If the client wants the three nearest machines, and all are in iad, then only the age of iad matters.
-  if (nearest !== undefined) return { regions: [...new Set(regionNames(endpoints))], withoutLate };
-  if (omissions.length === 0) return { regions: requestedRegions, withoutLate };
-  // An omission that names no workers covers its whole region.
-  const omittedRegions = regionNames(omissions.filter(({ workers }) => workers === undefined));
-  const remainingRegions = regionNames(regionsOfApp).filter((name) => !omittedRegions.includes(name));
-  return { regions: remainingRegions, withoutLate };
-}
-
-function regionNames(items: readonly { readonly region: string }[]): string[] {
-  return items.map(({ region }) => region);
+  return { snapshot, app, result, query, tooOld, ...ageScopeOf(list, query, tooOld), ...texts };
 }
 
 /** Whether what `max_age` excluded has changed. A briefly slow link recovers without any change to the app. */
@@ -99,7 +72,7 @@ export function completeResponse(
   nowMs: number,
   clientEtags: string | undefined,
 ): DirectAnswer {
-  const ageMs = snapshot.ageMs(nowMs, regions, withoutLate);
+  const ageMs = snapshot.ageMs(nowMs, regions, withoutLate); // Omitted regions and late workers do not count.
   const age = String(ageMs);
   if (ageMs > query.maxAgeMs && result !== "unknown") {
     const missing = [{ region: "(some)", reason: `the list is ${age} ms old, which is more than max_age` }];

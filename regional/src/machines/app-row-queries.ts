@@ -1,6 +1,7 @@
 /**
- * The SQL with which `AppRows` reads one app's machines into memory. A "group" is either the started or the other rows
- * of one machine table. If the full rows are too large, they are read "shortened", without their long values.
+ * The SQL with which `AppRows` reads one app's machines into memory. Each machine table is read in groups: the started
+ * rows, and the others. A `Group` has the table's name, columns and primary key, and the condition (`where`) that
+ * selects its rows. If the full rows are too large, they are read "shortened", without their long values.
  */
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
 import { appCondition, type Group, STATE } from "./instances.js";
@@ -18,7 +19,8 @@ export type RowSource = Pick<ReplicatedDatabase, "apps" | "columns" | "read" | "
 /** Selects each row's columns, followed by its key. For example: `SELECT *, "id" FROM "machines" WHERE "app" = ?`. */
 export function selectAppRows(database: RowSource, group: Group, isShortened: boolean): string {
   const columns = isShortened ? group.columns.map((name) => shortenedColumn(group, name)).join() : "*";
-  return `SELECT ${columns}, ${group.key.map(quoteName).join()} ${appCondition(database, group.table)}`;
+  const fromTableWhereApp = appCondition(database, group.table);
+  return `SELECT ${columns}, ${group.key.map(quoteName).join()} ${fromTableWhereApp}`;
 }
 
 /** Shortening is cheap in SQL, because SQLite knows a value's length without reading the value. */
@@ -32,7 +34,8 @@ export function countNotDestroyed(database: RowSource, groups: readonly Group[],
   let count = 0;
   for (const { table, columns, where } of groups) {
     const stateFilter = columns.includes(STATE) ? AND_NOT_DESTROYED : "";
-    const sql = `SELECT count(*) ${appCondition(database, table)} AND ${where}${stateFilter}`;
+    const fromTableWhereApp = appCondition(database, table);
+    const sql = `SELECT count(*) ${fromTableWhereApp} AND ${where}${stateFilter}`;
     count += Number(database.read(sql, [app])[0]?.[0] ?? 0);
   }
   return count;

@@ -13,11 +13,8 @@
 import { messageOf } from "@patina/base";
 import {
   ChainSearch,
-  damagedCheckpoint,
-  manifestKey,
   type GenerationRecord,
   isDamage,
-  type Branches,
   type Chain,
   listCheckpoints,
   newestAt,
@@ -25,10 +22,9 @@ import {
   type Manifest,
   type ObjectStore,
   type CurrentGeneration,
-  readChain,
 } from "@patina/checkpoint";
-import { tipOf } from "./guarded-search.js";
-import { type BeginFrom, beginFrom } from "./prepare-data-dir.js";
+import { beginFromInitialCheckpoint, initialCheckpointFirst } from "./initial-checkpoint.js";
+import { beginFrom } from "./prepare-data-dir.js";
 import { refuseLoss } from "./refused-loss.js";
 import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
@@ -89,6 +85,7 @@ async function restoreBestCandidate(restore: Restore): Promise<Outcome> {
       tolerateDamageIfSeedRuns(restore, thrown),
     );
     try {
+      // `beginFrom` builds the database. Its guard throws if the rows reveal that a chain is from a revoked host.
       await beginFrom({ ...start, objects, ...initialCheckpointFirst(branches, opened), fence, guard: candidates });
       return "restored";
     } catch (thrown) {
@@ -120,37 +117,4 @@ async function tolerateDamageIfSeedRuns({ start, mayCopyFromSeeds }: Restore, th
   const canCopy = mayCopyFromSeeds && (await isAnyRunning(start.seeds ?? []));
   if (!canCopy) throw thrown;
   start.onDamaged?.(thrown.message);
-}
-
-/**
- * The first branch becomes the database, and the others are merged into it. If the generation's initial checkpoint is
- * one of the branches, it must be first, and come with the generation's record. Only then is the database set up to
- * reject the writes that the operator's restore has reverted.
- */
-function initialCheckpointFirst(
-  branches: Branches,
-  opened: GenerationRecord | undefined,
-): Pick<BeginFrom, "branches" | "opened"> {
-  const initial = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
-  if (opened === undefined || initial === undefined) return { branches };
-  return { branches: [initial, ...branches.filter((chain) => chain !== initial)], opened };
-}
-
-/**
- * Restores the generation's initial checkpoint. All members must start from the same state, so there is no fallback if
- * it is damaged.
- */
-async function beginFromInitialCheckpoint(
-  begin: Omit<BeginFrom, "branches"> & Pick<StartOptions, "cluster">,
-  id: string,
-): Promise<void> {
-  const { objects, cluster } = begin;
-  if ((await objects.head(manifestKey(cluster, id))) === undefined)
-    refuseLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
-  try {
-    await beginFrom({ ...begin, branches: [await readChain(objects, cluster, id)] });
-  } catch (thrown) {
-    if (!isDamage(thrown)) throw thrown;
-    refuseLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
-  }
 }

@@ -18,12 +18,15 @@ export async function postNotices(objects: ObjectStore, cluster: string, nodes: 
 }
 
 /**
- * Whether the store says that `node` is revoked. A notice that fails authentication may be forged, so it counts only if
- * the spare (see `spare.ts`) has a copy. Pass `spare` if it has already been read.
+ * Whether the store says that `node` is revoked. The "spare" is an object in which agents keep backup copies of the
+ * notices and other small records. Pass it if it has already been read.
  */
 export async function hasNotice(objects: ObjectStore, cluster: string, node: string, spare?: Spare): Promise<boolean> {
   const key = noticeKey(cluster, node);
   const text = await textAt(objects, key);
-  if (text !== undefined && text !== UNREADABLE_TEXT) return true;
-  return (spare ?? (await readSpare(objects, cluster))).copies.some((copy) => copy.key === key);
+  const hasAuthenticNotice = text !== undefined && text !== UNREADABLE_TEXT;
+  if (hasAuthenticNotice) return true;
+  // A missing notice may have expired from the bucket, and an unreadable one may be forged, so the copies decide.
+  const { copies } = spare ?? (await readSpare(objects, cluster));
+  return copies.some((copy) => copy.key === key);
 }

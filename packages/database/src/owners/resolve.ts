@@ -54,17 +54,19 @@ function areCompetingClaims(a: RowState, b: RowState): boolean {
 }
 
 /**
- * Whether the losing write was fenced. Only the latest hand-over timestamp is known, so the answer can be uncertain.
- * Another member's write counts as fenced only if that timestamp proves it. This member's own write counts as fenced
- * whenever it may have been, because a worker must not miss that it has lost a row.
+ * Whether another owner overruled the losing write without having seen it. If that is uncertain, the answer is yes only
+ * for our own writes, because a worker must not miss that it has lost a row.
  */
 function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   const ownerChanges = winner.stamp.epoch - loser.stamp.epoch;
+  // Within one epoch, an owner normally just overwrites its own write. But a rival may have claimed the row as we did.
   if (ownerChanges === 0) return isWrittenHere(loser, self) && isFromRival(winner, loser, self);
 
   const lastSeenByNewOwner = winner.cut;
   // A client may also raise the epoch by giving an explicit timestamp. No owner has then lost the row.
   if (lastSeenByNewOwner === undefined) return false;
+
+  // The row went from A to B, and B has recorded the last write that it had seen.
   if (ownerChanges === 1) return wasMissedByNextOwner(loser, lastSeenByNewOwner, self);
 
   // The row went from A to B to C. We know what C had seen, but not whether B had seen A's write. If we are A, assume

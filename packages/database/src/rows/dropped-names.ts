@@ -10,10 +10,8 @@
 import type { Hlc } from "@patina/base";
 import type { RowChange } from "./body-codec.js";
 import { decodeState, encodeState, type DecodedState, NO_TABLE, type Shape } from "./state-codec.js";
-import { isSameValue } from "../tables/affinity.js";
-import type { UnknownColumn } from "./unknown-columns.js";
 import type { PendingRow } from "./pending-row.js";
-import { changedColumns } from "./rows.js";
+import { eraseStaleValues, takeOutStaleValues } from "./stale-values.js";
 import type { Drop, Drops } from "../tables/schema-history.js";
 
 /** Splits a name of the form `table` or `table.column`. */
@@ -65,61 +63,24 @@ export class DroppedNames {
 
   /** Removes old values of dropped columns from a local write. The row's new timestamp would make them look current. */
   removeFrom(row: PendingRow): PendingRow {
-    const { rows, values, before: previousWrite, todo: plannedTableWrite } = row;
-    const { table } = rows;
-    if (values === undefined || !this.#columns.has(table.name)) return row;
+    const table = row.rows.table.name;
+    if (!this.#columns.has(table)) return row;
     // Values that the write carries over date from the previous write. If this key has none, assume the oldest time,
     // because an UPDATE of the primary key may have brought the values from another row.
-    const valuesWrittenAt = previousWrite?.hlc ?? 0n;
-    const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, valuesWrittenAt);
-    // A hidden column has left the schema, but is still in the SQLite table.
-    const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
-      return isHidden && hasStaleValue(name) ? defaultValue : (values[i] ?? null);
-    });
-    // A row can also have names and values that are stored outside the table, where no query sees them.
-    const unknownColumns = row.unknownColumns.filter(([name]) => !hasStaleValue(name));
-    const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
-    if (erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length) return row;
-    return {
-      ...row,
-      values: keptValues,
-      unknownColumns,
-      state: encodeState(table, keptValues, unknownColumns),
-      todo: alsoUpdating(plannedTableWrite, erasedColumns),
-    };
+    const valuesWrittenAt = row.before?.hlc ?? 0n;
+    return eraseStaleValues(row, (column) => this.isStale(table, column, valuesWrittenAt));
   }
 
-  /**
-   * Removes dropped columns from a replicated row, and returns the result both decoded and encoded. Values from between
-   * a column's drop and its re-adding are kept out of sight, as unknown columns.
-   */
+  /** Removes old values of dropped columns from a row that a peer has sent. `shape` lists the table's columns here. */
   strip({ table, hlc, state }: RowChange, shape: Shape, decoded: DecodedState | undefined): Stripped {
     if (decoded === undefined || !this.#columns.has(table)) return { decoded, state };
+    // First hide all stale values, by moving them to `unknownColumns`, which are stored where no query sees them.
     const { values, staleValues } = takeOutStaleValues(shape, decoded, (name) => this.isStale(table, name, hlc));
     const valuesOutsideTable = [...decoded.unknownColumns, ...staleValues].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    // Then erase those that were written before the drop.
     const unknownColumns = valuesOutsideTable.filter(([name]) => !this.isValueDropped(table, name, hlc));
     return { decoded: { values, unknownColumns }, state: encodeState(shape, values, unknownColumns) };
   }
-}
-
-/** Resets the stale columns to their defaults, and returns the values that they had separately. */
-function takeOutStaleValues(shape: Shape, decoded: DecodedState, isStale: (column: string) => boolean) {
-  const values = [...decoded.values];
-  const staleValues: UnknownColumn[] = [];
-  shape.values.forEach(({ name, defaultValue }, i) => {
-    const value = values[i] ?? null;
-    if (!isStale(name) || isSameValue(value, defaultValue)) return;
-    staleValues.push([name, value]);
-    values[i] = defaultValue;
-  });
-  return { values, staleValues };
-}
-
-/** Adds columns to what must still be written to the table. An insert writes all columns anyway. */
-function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): PendingRow["todo"] {
-  if (todo === "insert") return todo;
-  const plannedColumns = typeof todo === "object" ? todo.update : [];
-  return { update: [...new Set([...plannedColumns, ...columns])] };
 }
 
 /** Removes columns from an encoded row of a table that this agent lacks. All its values are unknown columns. */

@@ -1,7 +1,9 @@
 /**
  * Decides whether this host gets back a row that another member has deleted or overwritten. The host saved a copy of
- * the row when that change arrived. The copy is written back only if the change came from a removed host, or from the
- * automatic removal of a host. Any other change stands, such as a user's deletion.
+ * the row when that change arrived. Most changes stand, such as a user's deletion. The copy is written back only if:
+ *
+ * 1. A late write of a removed host has replaced the row.
+ * 2. The row was deleted by the automatic removal of a host, as when this host was unreachable for too long.
  *
  * `hlc` is a write's timestamp, and `origin` is its writer.
  */
@@ -28,22 +30,23 @@ export class RewritePolicy {
     this.#workerNames = names;
   }
 
-  /** Returns the write that brings the row back, `wait` if more changes must arrive first, or else `forget`. */
+  /**
+   * Returns the write that brings the row back, `wait` if more changes must arrive first, or else `forget`. Each of
+   * `drops` records one automatic removal, with the removed nodes and the hashes of the keys that it deleted.
+   */
   decide(saved: KeptRow, drops: readonly DropRecord[]): RowWrite | "wait" | "forget" {
-    const { table, key: keyBytes, hlc, origin } = saved;
+    const { table, key: keyBytes } = saved;
     const tableRows = this.#context.engine.rows.get(table);
     const key = decodeKey(keyBytes, keyBytes.length);
     // The row cannot be rewritten if its table is gone, or now has a different primary key.
     if (tableRows?.table.key.length !== key.length) return "forget";
 
     const tombstone = tableRows.tombstone(keyBytes);
-    // The copy may be from an earlier host with our worker's name. Its origin is null if it was taken from a
-    // database that a restore has replaced.
-    const isFromThisHost = origin !== null && this.#workerRows.isOwn({ hlc, origin });
+    const isFromThisHost = this.#wasWrittenByThisHost(saved);
     const currentRow = tableRows.read(key, keyBytes);
     const lastWrite = currentRow?.clock ?? tombstone;
 
-    // For example, machine m1 ran on iad-1, which was removed, and now runs here. Then iad-1's old write of m1 arrives.
+    // Case 1: machine m1 ran on iad-1, which was removed, and now runs here. Then iad-1's old write of m1 arrives.
     const wasReplacedByRemovedHost =
       isFromThisHost &&
       lastWrite !== undefined &&
@@ -54,6 +57,7 @@ export class RewritePolicy {
     }
     if (currentRow !== undefined) return "forget"; // Any other overwrite stands.
 
+    // Case 2: the row is deleted, and a removal is the cause.
     if (this.#wasDeletedByHostRemoval(saved, tombstone, drops, isFromThisHost)) {
       // `asOwner` writes the row back without counting as a change of owner.
       return { table, values: savedValues(tableRows, saved), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
@@ -64,7 +68,12 @@ export class RewritePolicy {
     return "forget";
   }
 
-  /** Each automatic removal leaves a record (`drop`) of the removed nodes, and of the hashes of the deleted keys. */
+  /** The saved row may instead be from an earlier host that had our worker's name. */
+  #wasWrittenByThisHost({ hlc, origin }: KeptRow): boolean {
+    if (origin === null) return false; // The copy was taken from a database that a restore has replaced.
+    return this.#workerRows.isOwn({ hlc, origin });
+  }
+
   #wasDeletedByHostRemoval(
     saved: KeptRow,
     tombstone: Clock | undefined,

@@ -10,7 +10,8 @@ import { LRUCache } from "lru-cache";
 import { type AddressSet, type Service, type ServiceSet, SRV_TARGET_AT, withSrvWeight } from "./records.js";
 import { CODE, fitting, type Reply } from "./reply.js";
 import { Rotation, select as interleave, stableOrder } from "./selection.js";
-import { recordsBySeats, srvWeights, pickRepresentatives } from "./weights.js";
+import { chooseWithShares } from "./srv-shares.js";
+import { srvWeights } from "./weights.js";
 import { type Bytes, pointerTo } from "./wire.js";
 
 /**
@@ -49,12 +50,15 @@ export class Answers {
    * Builds a response of A or AAAA records. These have no weights, and resolvers reorder them. To split traffic between
    * regions, each response therefore contains a single region, drawn at random in proportion to its seats.
    */
-  addresses({ byRegion, seats, count }: AddressSet, { turn, room }: ReplyLayout): Reply {
-    // Without `seats`, the regions do not split the traffic, and the response draws on all of them.
-    const rotations = seats === undefined ? byRegion : [must(byRegion[this.#drawRegion(seats)], "a region")];
-    const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
-    const selected = interleave(ordered, this.#recordsMax);
-    const eligibleCount = seats === undefined ? count : (rotations[0]?.size ?? 0);
+  addresses({ byRegion, seats, count }: AddressSet, layout: ReplyLayout): Reply {
+    if (seats === undefined) return this.#addressesFrom(byRegion, count, layout); // The traffic is not split.
+    const region = must(byRegion[this.#drawRegion(seats)], "a region");
+    return this.#addressesFrom([region], region.size, layout);
+  }
+
+  #addressesFrom(regions: AddressSet["byRegion"], eligibleCount: number, { turn, room }: ReplyLayout): Reply {
+    const rotated = regions.map((records) => records.take(this.#recordsMax, turn, this.#rng));
+    const selected = interleave(rotated, this.#recordsMax);
     if (selected.length < eligibleCount) this.#onLeftOut(eligibleCount - selected.length);
     const answers = fitting(selected, room, ({ length }) => length);
     return { code: CODE.NOERROR, answers, isTruncated: answers.length < selected.length };
@@ -99,47 +103,12 @@ export class Answers {
     return subset;
   }
 
-  /**
-   * Chooses records, and sets their SRV weights to reflect the regions' shares and the machines' weights. The regions
-   * are interleaved in the result, so that a truncated datagram contains some records of each.
-   */
-  #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
-    const recordCounts = this.#recordsPerRegion(ordered, seats);
-    const sharesByRegion = ordered.map((services, regionAt) => {
-      const recordCount = recordCounts[regionAt];
-      // Without a traffic split, a region's share is its number of records, so that the average record has 1.
-      const regionShare = seats?.[regionAt] ?? recordCount;
-      return divideShare(services, recordCount, regionShare);
-    });
-    const chosen = interleave(sharesByRegion, this.#recordsMax);
+  /** Chooses records, and sets their SRV weights to reflect the regions' shares and the machines' weights. */
+  #weighted(byRegion: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
+    const chosen = chooseWithShares(byRegion, seats, this.#recordsMax);
     const weights = srvWeights(chosen.map(({ share }) => share));
     return chosen.map(({ service }, at) => withSrvWeight(service, weights[at] ?? 1));
   }
-
-  /** Returns how many of the response's records each region gets. */
-  #recordsPerRegion(byRegion: readonly (readonly Service[])[], seats: readonly number[] | undefined): number[] {
-    if (seats !== undefined) {
-      // If there is room, each distinct weight gets a record, so that a canary with a low weight keeps its share.
-      const distinctWeights = byRegion.map((services) => new Set(services.map(({ weight }) => weight)).size);
-      return recordsBySeats(seats, this.#recordsMax, distinctWeights);
-    }
-    // Without a traffic split, the regions take turns, and a record's priority is the index of its region.
-    const interleaved = interleave(byRegion, this.#recordsMax);
-    return byRegion.map((_, regionAt) => interleaved.filter(({ priority }) => priority === regionAt).length);
-  }
-}
-
-/**
- * Picks a region's records, and divides the region's whole share of the traffic among them. For example, if two of ten
- * equal machines fit, and the region's share is 3, each of the two gets 1.5.
- */
-function divideShare(
-  services: readonly Service[],
-  recordCount = 0,
-  regionShare = 1,
-): { service: Service; share: number }[] {
-  const picked = pickRepresentatives(services, recordCount);
-  return picked.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));
 }
 
 /**

@@ -35,13 +35,10 @@ export class TopicMessages {
   readonly #app: string;
   readonly #format: AppFormat;
   readonly #clock: Clock;
-  /** These two caches last until the app changes. */
-  #presentState: Text | undefined;
-  #patchesToPresent: WeakMap<AppVersion, Text> | undefined;
-  /**
-   * This cache lasts for `PIECES_KEEP_MS`, even if the app changes. If 100 workers subscribe to a large, busy app in
-   * that time, they all get the same whole state, and then a patch to the present version.
-   */
+  #cachedWholeState: Text | undefined;
+  /** By the version that a subscriber has. */
+  #cachedPatches: WeakMap<AppVersion, Text> | undefined;
+  /** A whole state that is so costly to serialise that it is reused for a while, even if the app changes. */
   #recentLargeState: OutgoingUpdate | undefined;
 
   constructor(app: string, format: AppFormat, clock: Clock) {
@@ -52,23 +49,23 @@ export class TopicMessages {
 
   /** Call it when the app has a new version. */
   invalidate(): void {
-    this.#presentState = undefined;
-    this.#patchesToPresent = undefined;
+    this.#cachedWholeState = undefined;
+    this.#cachedPatches = undefined;
   }
 
   /** Stores the patch from the previous version, which the topic has already computed to detect the change. */
   storePatch(from: AppVersion, patch: PartPatch | undefined): void {
-    this.#patchesToPresent = new WeakMap([[from, this.#serialise({ patch })]]);
+    this.#cachedPatches = new WeakMap([[from, this.#serialise({ patch })]]);
   }
 
   /** Returns the patch from a subscriber's version to the present one, and caches it if there are other subscribers. */
   patch(from: AppVersion, present: AppVersion, subscriberCount: number): OutgoingUpdate {
-    const text = this.#patchesToPresent?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
+    const text = this.#cachedPatches?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
     if (subscriberCount > 1) {
-      this.#patchesToPresent ??= new WeakMap();
-      this.#patchesToPresent.set(from, text);
+      this.#cachedPatches ??= new WeakMap();
+      this.#cachedPatches.set(from, text);
     } else {
-      this.#patchesToPresent = undefined; // The only subscriber is now up to date, so nobody needs a cached patch.
+      this.#cachedPatches = undefined; // The only subscriber is now up to date, so nobody needs a cached patch.
     }
     return { text, version: present, isEarlier: false };
   }
@@ -76,12 +73,13 @@ export class TopicMessages {
   /** Returns the message with the whole state, and caches it if there are other subscribers. */
   wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
     const canBePatched = present.isBase;
+    // If 100 workers subscribe to a large, busy app within seconds, all get the same whole state, and then a patch.
     const shared = this.#recentLargeState;
     if (shared !== undefined && canBePatched) return { ...shared, isEarlier: shared.version !== present };
 
-    const { part, failure } = present.reply;
+    const { part, failure } = present.reply; // The app's state, or why it is unavailable.
     const fields = { part: part && inFormat(part, this.#format), failure, base: canBePatched ? true : undefined };
-    const text = this.#presentState ?? this.#serialise(fields);
+    const text = this.#cachedWholeState ?? this.#serialise(fields);
     const update = { text, version: present, isEarlier: false };
     if (subscriberCount > 1) this.#cacheWholeState(update);
     return update;
@@ -95,7 +93,7 @@ export class TopicMessages {
       this.#recentLargeState = update;
       this.#clock.after(PIECES_KEEP_MS, () => (this.#recentLargeState = undefined));
     } else {
-      this.#presentState = update.text;
+      this.#cachedWholeState = update.text;
     }
   }
 

@@ -37,6 +37,7 @@ type CacheEntry = Readonly<MirrorEntry<RegionPart>>;
 const AWAITED = "its first answer is on its way";
 
 export class CollectedRegions {
+  /** For each live or unreachable region: its machines, that it lacks the app, or why it cannot be reached. */
   readonly answers: RegionAnswer[] = [];
   readonly awaited = new Set<string>();
   /** For each live region, a function that computes the age of its data. */
@@ -61,7 +62,8 @@ export class CollectedRegions {
     const nowMs = clock.monotonicMs();
     if (entry === undefined) return; // The link is not subscribed to the app.
     // The state is stale if its changes have stopped arriving, or if it predates the region's last restore.
-    const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, entry.part);
+    const { part: appState } = entry;
+    const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, appState);
 
     const waitUntilMs = this.#waitUntilMs(link, entry, staleReason);
     if (nowMs < waitUntilMs) {
@@ -69,19 +71,19 @@ export class CollectedRegions {
       return this.expireBy(waitUntilMs);
     }
 
-    if (staleReason === undefined && entry.part !== undefined) {
-      this.#addLive(ask.region, link, entry, entry.part, nowMs);
+    if (staleReason === undefined && appState !== undefined) {
+      this.#addLive(ask.region, link, entry, appState, nowMs);
     } else {
       this.#addUnreachable(ask, link, staleReason ?? "no answer", nowMs);
     }
   }
 
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
-    // The answer says how far the region's agent is behind.
-    const agentDelays = agesOf(link, entry, nowMs);
+    const agentDelays = agesOf(link, entry, nowMs); // How far the responding agent is behind its own region.
     const stateForCaller = partFor(this.#need, appState); // Flags incomplete rows if the caller needs whole ones.
-    this.answers.push(answerOf(region, stateForCaller, agentDelays));
-    // The link's own lag keeps changing, so it is computed later.
+    const machinesWithAge = answerOf(region, stateForCaller, agentDelays);
+    this.answers.push(machinesWithAge);
+    // How far this router is behind that agent keeps changing, so it is computed whenever the snapshot's age is read.
     const computeAge = regionAgeOf(link.mirror, entry, region);
     this.liveAges.push(computeAge);
   }
@@ -92,8 +94,9 @@ export class CollectedRegions {
     const answer = unreachable(ask, reason, link, retention);
     this.answers.push(answer);
     const lastKnownMachines = answer.outcome === "unreachable" ? answer.last : undefined;
-    // Rebuild the snapshot as soon as those machines expire.
-    if (lastKnownMachines) this.expireBy(keptUntilMs(ask, link, retention) + 1);
+    if (lastKnownMachines === undefined) return;
+    const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1;
+    this.expireBy(machinesExpireAtMs);
   }
 
   /** Until when the region counts as awaited. `NOT_AWAITED` is a time that has always passed. */

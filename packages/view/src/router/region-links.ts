@@ -21,6 +21,7 @@ import { Link } from "../link/link.js";
 import type { Connect, RegionPart } from "../wire/messages.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
+import { RegionLocations } from "./region-locations.js";
 import { type Unheard, UnheardRegions } from "./unheard-regions.js";
 
 /** The index in memory: each app's regions (`fib`), each region's last heartbeat, and whether all of it is loaded. */
@@ -45,9 +46,8 @@ export interface RegionLinksOptions {
 
 interface Linked {
   readonly link: RegionLink;
-  /** A fingerprint of the region's last restore, agents and freshness. When it changes, the link is tested at once. */
+  /** What the last `reconcile` saw of the region. */
   agentsFingerprint: string;
-  /** A fingerprint of what ranks the region among the others. When it changes, the region's apps are rebuilt. */
   rankFingerprint: string;
 }
 
@@ -69,9 +69,7 @@ export class RegionLinks {
    * is in `all` as soon as that is suspected, and also in `overdue` once its next heartbeat should have arrived.
    */
   unheard: Unheard = { all: [], overdue: [] };
-  /** A fingerprint of the regions and their locations. */
-  #locationsFingerprint = "";
-  #locations: ReadonlyMap<string, Location | undefined> = new Map();
+  readonly #locations = new RegionLocations();
   #cancelCheck: Cancel | undefined;
   /** Increases whenever a lookup may have to choose or order regions differently, without a change to the app. */
   planVersion = 0;
@@ -100,10 +98,7 @@ export class RegionLinks {
 
   /** The same object until a region comes, goes or moves. */
   get locations(): ReadonlyMap<string, Location | undefined> {
-    const { regions } = this.#options.map();
-    // Lookups use a newly loaded map at once, so they need its regions before the next `reconcile`.
-    if (regions.size !== this.#locations.size) this.#locations = new Map(locationsOf(regions));
-    return this.#locations;
+    return this.#locations.get(this.#options.map().regions);
   }
 
   all(): Map<string, RegionLink> {
@@ -155,7 +150,10 @@ export class RegionLinks {
       reliability.push(region, view.regions.has(region), hasAllApps);
     }
     this.#notifyIfReliabilityChanged(reliability.join());
-    this.#updateLocations(view);
+
+    // Each app's regions are ordered by distance, so any change of the locations affects all apps.
+    const haveLocationsChanged = this.#locations.update(view.regions);
+    if (haveLocationsChanged) for (const { link } of this.#linked.values()) this.#invalidateApps(link);
   }
 
   close(): void {
@@ -167,21 +165,16 @@ export class RegionLinks {
   #updateLink(linked: Linked, heartbeat: LastHeartbeat, grade: HeartbeatGrade): void {
     const { link } = linked;
     startGracePeriodIfRestored(link, heartbeat);
+
+    // Test the link at once if the region was restored, has other agents, or its heartbeats have stopped or resumed.
     const agentsFingerprint = JSON.stringify([heartbeat?.generation, heartbeat?.apis, grade === "fresh"]);
     if (agentsFingerprint !== linked.agentsFingerprint && heartbeat !== undefined) ping(link);
+
+    // Rebuild the region's apps if it may now rank differently among the regions.
     const rankFingerprint = JSON.stringify([heartbeat?.generation, grade, rttRank(link.rttMs)]);
     if (rankFingerprint !== linked.rankFingerprint) this.#invalidateApps(link);
     linked.agentsFingerprint = agentsFingerprint;
     linked.rankFingerprint = rankFingerprint;
-  }
-
-  /** If a region has come, gone or moved, all apps are rebuilt, because their regions are ordered by distance. */
-  #updateLocations(view: RouterView): void {
-    const locations = locationsOf(view.regions);
-    if (JSON.stringify(locations) === this.#locationsFingerprint) return;
-    this.#locationsFingerprint = JSON.stringify(locations);
-    this.#locations = new Map(locations);
-    for (const { link } of this.#linked.values()) this.#invalidateApps(link);
   }
 
   /**
@@ -258,8 +251,4 @@ function startGracePeriodIfRestored(link: RegionLink, heartbeat: LastHeartbeat):
 /** Tests the link with a request that names no app. */
 function ping(link: RegionLink): void {
   link.ask(undefined, () => undefined);
-}
-
-function locationsOf(regions: RouterView["regions"]): (readonly [string, Location | undefined])[] {
-  return [...regions].map(([region, { location }]) => [region, location] as const);
 }

@@ -1,31 +1,42 @@
 /**
  * A worker that is cut off from the rest of its region has a stale replica, so it reads its region's apps through a
- * router instead. That `relayed` state is wrong about the worker itself: the region thinks that the worker is down, and
- * lacks the machines that it has written since.
+ * router instead. That `relayed` state is wrong about the worker itself, which the region can no longer hear.
  *
- * This file corrects those two things from the worker's `own` replica. Everything else is taken from the relayed state,
- * so drains, removals and other workers' claims apply although the worker's replica lacks them.
+ * This file corrects it from the worker's `own` replica. Everything else is taken from the relayed state, so drains,
+ * removals and other workers' claims apply although the worker's replica lacks them. In both states, `out` has the
+ * reasons for which machines are out of service.
  */
 import type { RegionPart } from "../wire/messages.js";
 import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
 
 /** Returns `relayed` itself if the worker has nothing to add. */
 export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
-  const withWrites = withOwnWrites(relayed, knowledge);
-  const withWorker = withThisWorkerUp(withWrites, knowledge);
-  return withThisWorkerConfirmed(withWorker, knowledge);
+  const { worker, own } = knowledge;
+  let state = withOwnWrites(relayed, knowledge); // Adds what the worker has written since it was cut off.
+  if (worker === undefined) return state;
+  if (isListedAsDown(state, worker) && !isTakenOutOfService(state, worker, own)) {
+    state = withThisWorkerUp(state, worker);
+    state = withOwnLeases(state, worker, own);
+  }
+  return withThisWorkerConfirmed(state, worker);
 }
 
-/** Removes this worker from those that are down, unless either side knows of an exclusion, such as a drain. */
-function withThisWorkerUp(relayed: RegionPart, { worker, own }: LocalKnowledge): RegionPart {
-  // `hosts` lists the workers that are down under the column that names them, as in `{ worker: { "iad-2": "dead" } }`.
-  // `out` has the other reasons for which machines are hidden.
-  const { hosts = {}, out = {} } = relayed;
-  if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return relayed;
-  const isExcluded = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
-  if (out.drained === true || isExcluded(relayed) || isExcluded(own)) return relayed;
+/** `hosts` lists the workers that are down under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
+function isListedAsDown({ hosts = {} }: RegionPart, worker: string): boolean {
+  return Object.values(hosts).some((down) => Object.hasOwn(down, worker));
+}
+
+/** A worker that was drained or removed, for example, stays down if either side knows of that. */
+function isTakenOutOfService(relayed: RegionPart, worker: string, own: RegionPart | undefined): boolean {
+  const isWholeRegionDrained = relayed.out?.drained === true;
+  const excludesWorker = (state: RegionPart | undefined): boolean => Object.hasOwn(state?.out?.workers ?? {}, worker);
+  return isWholeRegionDrained || excludesWorker(relayed) || excludesWorker(own);
+}
+
+function withThisWorkerUp(relayed: RegionPart, worker: string): RegionPart {
+  const { hosts = {} } = relayed;
   const otherDownWorkers = Object.entries(hosts).map(([column, down]) => [column, withoutKey(down, worker)] as const);
-  return withOwnLeases({ ...relayed, hosts: Object.fromEntries(otherDownWorkers) }, worker, own);
+  return { ...relayed, hosts: Object.fromEntries(otherDownWorkers) };
 }
 
 /**
@@ -46,9 +57,9 @@ function withOwnLeases(relayed: RegionPart, worker: string, own: RegionPart | un
  * The region lists a worker as unconfirmed if it may lack that worker's latest writes. `withOwnWrites` has added this
  * worker's writes, so it is taken off that list.
  */
-function withThisWorkerConfirmed(relayed: RegionPart, { worker }: LocalKnowledge): RegionPart {
+function withThisWorkerConfirmed(relayed: RegionPart, worker: string): RegionPart {
   const { unconfirmed = {}, ...out } = relayed.out ?? {};
-  if (worker === undefined || !Object.hasOwn(unconfirmed, worker)) return relayed;
+  if (!Object.hasOwn(unconfirmed, worker)) return relayed;
   const others = Object.entries(unconfirmed).filter(([name]) => name !== worker);
   return { ...relayed, out: others.length === 0 ? out : { ...out, unconfirmed: Object.fromEntries(others) } };
 }

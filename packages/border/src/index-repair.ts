@@ -1,0 +1,38 @@
+/**
+ * Finds the apps that a region must publish again, by comparing the rows that the global index should have with those
+ * that were read back from it. A row's `class` is `serving` or `standby`, and is undefined if the row was withdrawn.
+ */
+import { amongParts, type IndexParts } from "@patina/base";
+import type { PlacementClass, Row } from "./rows.js";
+import type { IndexRow } from "./summary-messages.js";
+
+/** The index is divided into hash buckets ("parts"). If `partsRead` is given, only those buckets are compared. */
+export function rowsToRepublish(
+  expected: Iterable<Row>,
+  indexed: ReadonlyMap<string, IndexRow>,
+  partsRead: IndexParts | undefined,
+): Row[] {
+  const isPartRead = partsRead === undefined ? () => true : amongParts(partsRead);
+  const wrongRows: Row[] = [];
+  for (const row of expected) {
+    if (!isPartRead(row.part)) continue;
+    const indexRow = indexed.get(row.app);
+    if (!needsRepair(indexRow, row.class)) continue;
+    const isAbsentFromIndex = indexRow?.class === undefined;
+    if (!row.isObserved && isAbsentFromIndex) continue; // The app is gone, and another agent has removed its row.
+    wrongRows.push(row);
+  }
+  return wrongRows;
+}
+
+function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): boolean {
+  // An outdated row is from before the region's last restore, and is published again even if its class is right.
+  if (indexRow === undefined || indexRow.isOutdated === true) return true;
+  return indexRow.class !== expected && !isNewerThanLocalData(indexRow);
+}
+
+/** Such a row is left alone, because this agent may be cut off from its region. */
+export function isNewerThanLocalData(indexRow: IndexRow): boolean {
+  const { highWater: timestampInIndex = 0n, detailHighWater: latestLocalWrite = 0n } = indexRow;
+  return timestampInIndex > latestLocalWrite;
+}

@@ -1,0 +1,54 @@
+/**
+ * Takes stale values out of a row. A value is stale if it was written for a column that `patina schema drop` has
+ * erased. `DroppedNames` decides which values those are.
+ */
+import { isSameValue } from "../tables/affinity.js";
+import type { PendingRow } from "./pending-row.js";
+import { changedColumns } from "./rows.js";
+import { type DecodedState, encodeState, type Shape } from "./state-codec.js";
+import type { UnknownColumn } from "./unknown-columns.js";
+
+/** Resets the stale columns to their defaults, and returns the values that they had separately. */
+export function takeOutStaleValues(shape: Shape, decoded: DecodedState, isStale: (column: string) => boolean) {
+  const values = [...decoded.values];
+  const staleValues: UnknownColumn[] = [];
+  shape.values.forEach(({ name, defaultValue }, i) => {
+    const value = values[i] ?? null;
+    if (!isStale(name) || isSameValue(value, defaultValue)) return;
+    staleValues.push([name, value]);
+    values[i] = defaultValue;
+  });
+  return { values, staleValues };
+}
+
+/** Erases the stale values from a row that a local write is about to store. */
+export function eraseStaleValues(row: PendingRow, isStale: (column: string) => boolean): PendingRow {
+  const { values } = row;
+  if (values === undefined) return row; // The write is a deletion.
+  const { table } = row.rows;
+
+  // A stale value can be in a hidden column, which has left the schema but is still in the SQLite table.
+  const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
+    return isHidden && isStale(name) ? defaultValue : (values[i] ?? null);
+  });
+  const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
+  // It can also be among the values that are stored outside the table, because no column here fits them.
+  const unknownColumns = row.unknownColumns.filter(([name]) => !isStale(name));
+
+  const isUnchanged = erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length;
+  if (isUnchanged) return row;
+  return {
+    ...row,
+    values: keptValues,
+    unknownColumns,
+    state: encodeState(table, keptValues, unknownColumns),
+    todo: alsoUpdating(row.todo, erasedColumns),
+  };
+}
+
+/** Adds columns to what must still be written to the table. An insert writes all columns anyway. */
+function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): PendingRow["todo"] {
+  if (todo === "insert") return todo;
+  const plannedColumns = typeof todo === "object" ? todo.update : [];
+  return { update: [...new Set([...plannedColumns, ...columns])] };
+}

@@ -83,31 +83,20 @@ export class CheckpointService {
     this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
     // Every write through `objects` first checks that the store belongs to this fleet.
     const objects = guardWrites(options.objects, async () => this.ownership.permit());
-    const others = (): string[] => aliveIn(driver.members());
-    // The members' announcements of their newest checkpoints.
-    const notes = (): readonly CheckpointNote[] => database.checkpoints.list();
+    const livePeers = (): string[] => aliveIn(driver.members());
+    const peerCount = (): number => livePeers().length;
+    const announcedCheckpoints = (): readonly CheckpointNote[] => database.checkpoints.list();
     this.#options = { ...options, objects };
-    this.#shared = { objects, cluster: database.cluster, self: nodeId, others, notes };
+    this.#shared = { objects, cluster: database.cluster, self: nodeId, others: livePeers, notes: announcedCheckpoints };
 
-    // Some components get callbacks that use a component created further down: the writer uses `status` and
-    // `lostWrites`, and the API uses `upkeep`. Those callbacks run only once a checkpoint or a drill is requested.
+    // Some callbacks use a component that is created further down. They run only for a checkpoint or a drill.
     this.#deltaThread = new DeltaThread(databasePath);
     this.clock = new StoreClock(objects, () => systemNow().wallMs);
     this.#writer = this.#createWriter();
-    this.shutOut = new ShutOutWatch({ ...this.#options, onFailed, isAlone: () => others().length === 0 });
-    this.status = new CheckpointStatus({
-      database,
-      clock: this.clock,
-      digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
-      onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
-    });
+    this.shutOut = new ShutOutWatch({ ...this.#options, onFailed, isAlone: () => peerCount() === 0 });
+    this.status = this.#createStatus();
     this.#drillRunner = new DrillRunner({ cluster, nodeDir, nodeId, livePath: databasePath }, location);
-    this.separateStore = new SeparateStoreWatch({
-      ...this.#shared,
-      others: () => others().length,
-      nowMs: () => this.clock.estimateMs(),
-      monotonicMs: () => systemNow().monotonicMs,
-    });
+    this.separateStore = this.#createSeparateStoreWatch(peerCount);
     this.checkpoints = this.#createApi();
     this.upkeep = this.#createUpkeep();
 
@@ -116,14 +105,7 @@ export class CheckpointService {
     void this.lostWrites.doWhatIsDue();
     this.#stopComparing = everySecondsWithoutOverlap(COMPARE_EVERY_SECONDS, async () => this.lostWrites.doWhatIsDue());
 
-    this.generations = new GenerationWatch({
-      ...this.#options,
-      cluster: database.cluster,
-      others: () => others().length,
-      checkOwnership: async () => this.ownership.ask(),
-      onSuperseded: options.onFatal,
-      onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
-    });
+    this.generations = this.#createRestoreWatch(peerCount);
     this.#dueCheckpoints = new DueCheckpoints({
       ...this.#shared,
       database,
@@ -171,6 +153,25 @@ export class CheckpointService {
     });
   }
 
+  #createStatus(): CheckpointStatus {
+    const { database, objects, log } = this.#options;
+    return new CheckpointStatus({
+      database,
+      clock: this.clock,
+      digestIn: async (id) => (await readManifest(objects, database.cluster.name, id)).digest,
+      onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
+    });
+  }
+
+  #createSeparateStoreWatch(peerCount: () => number): SeparateStoreWatch {
+    return new SeparateStoreWatch({
+      ...this.#shared,
+      others: peerCount,
+      nowMs: () => this.clock.estimateMs(),
+      monotonicMs: () => systemNow().monotonicMs,
+    });
+  }
+
   #createApi(): Checkpoints {
     return new Checkpoints({
       ...this.#shared,
@@ -213,6 +214,19 @@ export class CheckpointService {
       hasSynced: () => options.driver.agent.hasSynced,
       isEntitled: () => this.#mayUseStore,
       onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
+    });
+  }
+
+  /** A restore starts a new generation of the cluster, which is fatal for an agent of the old one. */
+  #createRestoreWatch(peerCount: () => number): GenerationWatch {
+    const { database, log, onFatal } = this.#options;
+    return new GenerationWatch({
+      ...this.#options,
+      cluster: database.cluster,
+      others: peerCount,
+      checkOwnership: async () => this.ownership.ask(),
+      onSuperseded: onFatal,
+      onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
     });
   }
 

@@ -21,8 +21,8 @@ export class RegistrarLeases {
   /** The last renewal of each source since this agent started. */
   readonly #lastRenewals = new Map<string, { readonly report: string; readonly tick: number }>();
   /**
-   * The scheduler leases found at startup. If this host was away for long, the region may have deleted its machine
-   * rows and leases. The returning agent writes the rows again, and remembers these names to write the leases too.
+   * The names of the schedulers' leases that were on disk at startup. If the region has deleted this host's rows during
+   * a long absence, these leases must be written again, together with the machines.
    */
   readonly #schedulersAtStart: Set<string>;
   #tick = AGENT_START_TICK;
@@ -60,7 +60,11 @@ export class RegistrarLeases {
    * renew before an expiry is written.
    */
   get mayWriteLapses(): boolean {
-    return this.#tick - this.#lastDiskFailureTick > LEASE_TICKS;
+    return this.#ticksSinceDiskFailure > LEASE_TICKS;
+  }
+
+  get #ticksSinceDiskFailure(): number {
+    return this.#tick - this.#lastDiskFailureTick;
   }
 
   /**
@@ -70,7 +74,8 @@ export class RegistrarLeases {
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const unstoredExpiries = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
     const expired = unstoredExpiries.map(({ source }) => source);
-    const leases = expiryMask(expired, stored, this.#tick - this.#lastDiskFailureTick);
+    // Each registrar has a bit. The schedulers share one, which is set only shortly after a disk failure.
+    const leases = expiryMask(expired, stored, this.#ticksSinceDiskFailure);
     return { leases, isPartial: this.#isAwaitingReconnection(stored) };
   }
 

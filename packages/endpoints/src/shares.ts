@@ -24,7 +24,7 @@ export interface SteeredRegion {
   readonly isUnheard: boolean;
   /** The index says that the region serves the app, but its machines are no longer known. */
   readonly isUncounted: boolean;
-  /** The regions that rank before this one although they are farther away. */
+  /** If a lost `fra` ranks after the more distant `iad`, then `fra` has `nearerThan: ["iad"]`. */
   readonly nearerThan: readonly string[];
   /** What the region reports as out of service. Only its list of long-unreachable workers is read here. */
   readonly out?: Out | undefined;
@@ -99,15 +99,10 @@ function withCapacity(region: SteeredRegion): CountedRegion {
 }
 
 function assignSeats(regions: readonly CountedRegion[], spills: boolean): Map<CountedRegion, Seats> {
-  const seatsByRegion = new Map<CountedRegion, Seats>();
   const [first, ...further] = regions.filter((region) => region.healthy > 0 && !isLost(region));
-  if (first === undefined) {
-    // No live region has a healthy machine, so the first region with any usable machine gets all traffic.
-    const lastResort = regions.find(({ usable }) => usable > 0);
-    if (lastResort !== undefined) seatsByRegion.set(lastResort, { seats: lastResort.usable, reason: "last-resort" });
-    return seatsByRegion;
-  }
+  if (first === undefined) return failOpen(regions);
 
+  const seatsByRegion = new Map<CountedRegion, Seats>();
   seatsByRegion.set(first, { seats: first.healthy, reason: "nearest" });
   let totalSeats = first.healthy;
   const { normalSize, reason } = normalCapacity(regions, first, spills);
@@ -122,16 +117,25 @@ function assignSeats(regions: readonly CountedRegion[], spills: boolean): Map<Co
   return seatsByRegion;
 }
 
+/** If no live region has a healthy machine, the first region with any usable machine gets all traffic. */
+function failOpen(regions: readonly CountedRegion[]): Map<CountedRegion, Seats> {
+  const seatsByRegion = new Map<CountedRegion, Seats>();
+  const lastResort = regions.find(({ usable }) => usable > 0);
+  if (lastResort !== undefined) seatsByRegion.set(lastResort, { seats: lastResort.usable, reason: "last-resort" });
+  return seatsByRegion;
+}
+
 function isLost({ contact }: SteeredRegion): boolean {
   return contact !== undefined;
 }
 
-/**
- * A region needs current data to take extra traffic, unless the first region has none either. While the global index
- * is down, no remote region has current data, and a tiny first region must not then get all of a lost region's traffic.
- */
+/** A region normally needs current data to take extra traffic. */
 function isFreshEnough(region: SteeredRegion, first: SteeredRegion): boolean {
-  return !region.isUnheard || first.isUnheard;
+  const hasCurrentData = !region.isUnheard;
+  if (hasCurrentData) return true;
+  // While the global index is down, no remote region has current data. The rule is therefore waived if the first region
+  // has none either, or a tiny first region would get all of a lost region's traffic.
+  return first.isUnheard;
 }
 
 /**

@@ -1,34 +1,47 @@
 /**
- * Plans the first two steps of a machine's move from iad to fra. First iad writes the note "leaving for fra". Then fra
- * creates the machine's row, with the note "here, from iad". Both notes get the same number, above all earlier ones.
+ * Plans the first two steps of moving a machine (an app's instance) between regions, say from iad to fra. Each step is
+ * a transaction in one region, and records the move's progress in a note beside the machine's row.
  *
- * `from` and `to` are the row and the note that each region has for the machine's id, and `survey` has those of all
- * regions. A region has room for only one row and one note per id. It is therefore `occupied` if a row is in the way,
- * or if its note is reserved, which means that another app's machine with this id still needs it.
+ * `from` and `to` hold the row and the note that each region has for the machine's id. `survey` covers all regions.
  */
+import type { MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
 import { hasUnexpiredNotedRow, isNoted, type NotedAt } from "./lives.js";
 import { firstNote, followingNote, step, stepAt, type Stepping } from "./steps.js";
 import type { Survey } from "./survey.js";
 
+/**
+ * A region has room for one row and one note per id. It is `occupied` if a row is in the way, or if its note is still
+ * reserved for another app's machine with the same id.
+ */
 type StepOrObstacle = Stepping | { readonly kind: "occupied"; readonly region: string };
 
+/** Step 1: iad notes "leaving for fra". */
 export function planLeaving(survey: Survey, from: MachineAt, to: MachineAt): StepOrObstacle {
   if (to.row !== undefined) return { kind: "occupied", region: to.region };
   const reserved = [from, to].find((place) => survey.isReserved(place, from.app));
   if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
-  // Notes identify a machine by the time of its first move (`life`), so a further move has to inherit that time.
-  const hasMovedRecently = isNoted(from) && hasUnexpiredNotedRow(from);
-  const note =
-    hasMovedRecently && from.note.life !== undefined
-      ? followingNote(from, survey.nextNumber, "leaving", to.region)
-      : firstNote(from, survey.nextNumber, "leaving", to.region);
-  return step({ ...stepAt(from, from.app, { toleratesUpdates: true }), kind: "leave", note });
+  const note = leavingNote(from, to.region, survey.nextNumber);
+  // The step stays valid even if the machine's worker updates the row before the step runs.
+  const atSource = stepAt(from, from.app, { toleratesUpdates: true });
+  return step({ ...atSource, kind: "leave", note });
 }
 
-/** The destination's note stays `open`, or unfinished, until the source has deleted the old row. */
+/**
+ * Ids can be reused, so a note identifies its machine by the time of the machine's first move. `firstNote` sets that
+ * time, and `followingNote` copies it from the existing note. `moveNumber` is above those of all earlier moves.
+ */
+function leavingNote(from: MachineAt, destination: string, moveNumber: number): MoveNote {
+  const hasMovedRecently = isNoted(from) && hasUnexpiredNotedRow(from);
+  const firstMoveMs = from.note?.life;
+  if (hasMovedRecently && firstMoveMs !== undefined) return followingNote(from, moveNumber, "leaving", destination);
+  return firstNote(from, moveNumber, "leaving", destination);
+}
+
+/** Step 2: fra creates the machine's row, and notes "here, from iad" under the same move number. */
 export function planArrival(survey: Survey, from: NotedAt, to: MachineAt): StepOrObstacle {
   if (to.row !== undefined || survey.isReserved(to, from.app)) return { kind: "occupied", region: to.region };
+  // The note stays `open`, or unfinished, until iad has deleted the old row.
   const note = { ...followingNote(from, from.note.number, "here", from.region), open: true } as const;
   return step({ ...stepAt(to, from.app), kind: "arrive", row: from.row ?? {}, note });
 }

@@ -27,21 +27,29 @@ export function judgeList(
   const requestedRegions = requestedRegionNames(question);
   const unreportedRegion = findUnreportedRegion(app, requestedRegions, agent);
   const omissions = findOmissions(app.placement, candidates, endpoints, question, agent);
-  const haveAllRegionsReported = unreportedRegion === "none";
-
-  // While no router (global index server) is reachable, it is always `possible` that a further region has the app.
-  // Proxies must still drop an app's last machine when it stops or is drained, if there is no known region to wait for.
-  const hasNoRegionToWaitFor = unreportedRegion === "possible" && app.expectsNoOtherRegion === true;
-  const canTrustEmptyList = haveAllRegionsReported || hasNoRegionToWaitFor;
-
-  // This ignores tags. If a database is serving but no machine has the tag `primary`, the list is empty rather than
-  // unknown, because clients must stop using the former primary, whatever an unreachable region may have.
-  const isServing = [...candidates].some(
-    ([region, machines]) => (requestedRegions?.includes(region) ?? true) && machines.some(isListable),
-  );
+  const isServing = hasServingMachine(candidates, requestedRegions);
+  const canTrustEmptyList = isDoneWaitingForRegions(app, unreportedRegion);
 
   const mayRunOnlyElsewhere = !isServing && !canTrustEmptyList;
   const mayHaveOmittedAllHealthy = omissions.length > 0 && !endpoints.some(({ health }) => health === "passing");
   const isUnknown = app.placement.result === "unknown" || mayRunOnlyElsewhere || mayHaveOmittedAllHealthy;
-  return { isUnknown, haveAllRegionsReported, omissions };
+  return { isUnknown, haveAllRegionsReported: unreportedRegion === "none", omissions };
+}
+
+/**
+ * This ignores tags. If a database is serving but no machine has the tag `primary`, the list is empty rather than
+ * unknown, because clients must stop using the former primary, whatever an unreachable region may have.
+ */
+function hasServingMachine(candidates: Candidates, requestedRegions: readonly string[] | undefined): boolean {
+  return [...candidates].some(
+    ([region, machines]) => (requestedRegions?.includes(region) ?? true) && machines.some(isListable),
+  );
+}
+
+function isDoneWaitingForRegions(app: KnownApp, unreportedRegion: "none" | "known" | "possible"): boolean {
+  if (unreportedRegion === "none") return true;
+  if (unreportedRegion === "known") return false;
+  // While the global index is unreachable, it is always possible that a further region has the app. Proxies must still
+  // drop the app's last machine when it stops or is drained, provided that no further region is expected.
+  return app.expectsNoOtherRegion === true;
 }

@@ -1,7 +1,7 @@
 /**
- * Decides whether the registrar marks a service as `started`, so that it gets traffic. The decision combines the state
- * that the service's source reports, maintenance mode, and the results of the health checks. For a stopped service it
- * also gives the reason, which `patina apps explain` shows.
+ * Decides whether the registrar marks a service as `started`, so that it gets traffic. Three things can prevent that:
+ * the source in which the service was discovered (such as Docker), maintenance mode, and the registrar's health checks.
+ * For a stopped service, the verdict also gives the reason, which `patina apps explain` shows.
  */
 import { isFailing } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
@@ -37,10 +37,10 @@ export interface Verdict {
 
 export function verdictOn(evidence: Evidence): Verdict {
   const { service, maintenance } = evidence;
+  // `failure` is the output of a failed check that the source runs itself, such as Docker's HEALTHCHECK.
   const { state = "started", failure } = service;
-  // `failure` is the output of a check that the source runs itself. Without one, a service that its source has not
-  // started needs no reason.
-  if (state !== "started" && failure === undefined) return { state };
+  const isSimplyNotStarted = state !== "started" && failure === undefined;
+  if (isSimplyNotStarted) return { state };
   if (maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
   if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
@@ -69,19 +69,17 @@ function verdictOnChecks({ checks, earlier: stateBeforeRestart, isOnlyPassing }:
   return { state: "started", warning };
 }
 
-/** Whether the service should be serving but is stopped, which gives its row the failing tag. */
-export function countsAsFailing(
-  { state, reason }: Verdict,
-  service: Pick<DiscoveredService, "state" | "isFailing">,
-): boolean {
+/** Tells a failed service, whose row gets the tag `patina.failing`, from one that runs or was stopped on purpose. */
+export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredService, "state" | "isFailing">): boolean {
   // Every reason except maintenance mode counts as a failure.
-  if (reason !== undefined) return isFailing(reason.cause);
-  if (state !== "stopped") return false;
+  if (verdict.reason !== undefined) return isFailing(verdict.reason.cause);
+  if (verdict.state !== "stopped") return false;
   // A source may know of a failure without giving a reason, as for a pod that is not ready.
-  if (service.isFailing !== undefined) return service.isFailing;
+  if (atSource.isFailing !== undefined) return atSource.isFailing;
   // If the source has started the service, it is stopped only because it awaits its first check. That counts as
   // failing, so that restarting the registrar changes no row.
-  return (service.state ?? "started") === "started";
+  const awaitsFirstCheck = (atSource.state ?? "started") === "started";
+  return awaitsFirstCheck;
 }
 
 /** Keeps the first output of each cause, so that the agent need not replicate a new text after each probe. */

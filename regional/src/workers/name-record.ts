@@ -1,7 +1,7 @@
 /**
  * Computes the writes with which an agent records its worker name, such as `iad-2`, in the region's replicated tables.
- * Several hosts may use one name in succession, so a new host also writes `tenure/NODE`, which says when it got the
- * name.
+ * One row maps the agent's node id to the name. Several hosts may use one name in succession, so a new host also writes
+ * a second row, its tenure, which says when it got the name.
  */
 import type { RowWrite } from "@patina/base";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -14,6 +14,7 @@ export function isUnknownToRegion(daemon: Inputs, worker: string): boolean {
   return !daemon.database.workers.all().has(daemon.nodeId) && !hasTenure(daemon, worker);
 }
 
+/** Returns an empty list if the name is not recorded, but must not be written yet. */
 export function nameWrites(
   daemon: Inputs,
   workers: Workers,
@@ -21,18 +22,25 @@ export function nameWrites(
   nowMs: number,
 ): RowWrite[] | "already-recorded" {
   const { database, nodeId } = daemon;
-  const writes = database.workers.naming(nodeId, worker);
-  if (writes.length === 0) return "already-recorded";
+  const nameRows = database.workers.naming(nodeId, worker); // Empty if the node has this name already.
+  if (nameRows.length === 0) return "already-recorded";
   // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
   if (!daemon.hasSynced) return [];
+  return needsNewTenure(daemon, workers, worker) ? [...nameRows, newTenureRow(daemon, worker, nowMs)] : nameRows;
+}
+
+function needsNewTenure(daemon: Inputs, workers: Workers, worker: string): boolean {
   // A restore from a backup can delete the row with the node's name, but keeps its tenure.
-  const lostNameInRestore = hasTenure(daemon, worker) && !database.workers.all().has(nodeId);
-  if (lostNameInRestore) return writes;
-  const isOldHostWithNewDisk = !workers.isDistinct;
-  if (isOldHostWithNewDisk) return writes;
-  const noTakeoversYet: number[] = [];
-  const tenureWrite = database.orders.ordering(worker, `tenure/${nodeId}` as const, nowMs, noTakeoversYet);
-  return [...writes, tenureWrite];
+  const lostNameInRestore = hasTenure(daemon, worker) && !daemon.database.workers.all().has(daemon.nodeId);
+  if (lostNameInRestore) return false;
+  // This is false for an earlier host with this name that has merely got a new disk.
+  return workers.isDistinct;
+}
+
+/** A tenure is one of a worker's administrative records, which the database calls `orders`. */
+function newTenureRow({ database, nodeId }: Inputs, worker: string, sinceMs: number): RowWrite {
+  const takeoverTimes: number[] = []; // The host has not yet taken the name over from another host.
+  return database.orders.ordering(worker, `tenure/${nodeId}` as const, sinceMs, takeoverTimes);
 }
 
 function hasTenure({ database, nodeId }: Inputs, worker: string): boolean {

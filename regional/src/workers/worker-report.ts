@@ -31,31 +31,31 @@ export function addWorkerReportRoute(app: Hono, parts: Parts): void {
     const worker = c.req.param("name");
     parts.workers.lifeCycle.assertKnown(worker);
     const { name: region } = parts.daemon.database.cluster;
-    return { region, worker, ...(await hostsOf(parts, worker)), ...machinesOf(parts, worker) };
+    return { region, worker, ...(await hostsAndFindings(parts, worker)), ...machinesOf(parts, worker) };
   });
 }
 
-async function hostsOf(
-  { daemon, workers: { workers } }: Parts,
+async function hostsAndFindings(
+  { daemon, workers: workerParts }: Parts,
   worker: string,
 ): Promise<Pick<Report, "hosts" | "reasons" | "findings">> {
+  const { workers } = workerParts;
   const apis = new Map(daemon.members().map(({ nodeId, meta }) => [nodeId, meta.api]));
   apis.set(daemon.nodeId, daemon.apiUrl);
   const [reachableNode] = workers.reachableNodesOf(worker);
   const agentStatus = await fetchAgentStatus(reachableNode && apis.get(reachableNode));
   const { monotonicMs } = daemon.now();
+  // Hosts that have since been renamed are left out.
   const agents = workers.agentsOf(worker).filter(({ isFormerName }) => isFormerName !== true);
   const hosts = agents.map(({ node, departure }) => {
     const absentMs = absenceMs(workers.absenceOf(node)?.sinceMs, departure?.agoMs, monotonicMs);
-    // `forMs` is how long the host has been up or absent.
-    const { forMs, version } =
-      node === reachableNode
-        ? { forMs: agentStatus.upMs, version: agentStatus.readiness?.version }
-        : { forMs: absentMs, version: undefined };
+    const isReachable = node === reachableNode;
+    const timeInStateMs = isReachable ? agentStatus.upMs : absentMs;
+    const version = isReachable ? agentStatus.readiness?.version : undefined;
     return {
       node,
       state: workers.stateOf(node),
-      forMs: forMs === undefined ? null : Math.round(forMs),
+      forMs: timeInStateMs === undefined ? null : Math.round(timeInStateMs),
       api: apis.get(node) ?? null,
       version: version ?? null,
     };
@@ -102,11 +102,11 @@ function machinesOf(
   const instances = found.map(({ row }) => row);
   // A machine's health also depends on its host, and on what is `out` of service. The region's name plays no part.
   const { hosts, out } = workers.availability.about(instances, workerColumns(database));
-  const region = { region: "", instances, hosts, ...(out && { out }) };
+  const healthContext = { region: "", instances, hosts, ...(out && { out }) };
   const machines = found.map(({ app, row }) => {
     const address = row[rules.addressColumn];
     // This is `passing`, the cause of a failure, or `idle` for a machine that is not meant to serve.
-    const standing = troubleOf(region, row, rules) ?? "idle";
+    const standing = troubleOf(healthContext, row, rules) ?? "idle";
     return { id: machineIdOf(row, rules), app, address: typeof address === "string" ? address : "", standing };
   });
   return { machines, leftOut };

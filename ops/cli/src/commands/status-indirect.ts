@@ -6,10 +6,10 @@
  *
  * A cluster's status has `figures`, which are its row in the table, and `facts`, from which findings are derived.
  */
-import type { AgentFacts, ClusterFacts } from "@patina/health";
 import { entryAgentOf, type Fleet, isLocalSocket } from "@patina/operator";
 import type { AgentState } from "./status-agents.js";
 import { type ClusterFigures, type ClusterStatus, gatherClusterStatus } from "./status-cluster.js";
+import { mergeFacts } from "./status-merged-facts.js";
 import type { IndirectReport } from "./status-reports.js";
 
 /** Builds a cluster's status from the agents that were reached, and fills the gaps from the indirect report. */
@@ -76,43 +76,4 @@ function checkpointFigures(direct: ClusterStatus, indirect: IndirectReport | und
   // Without the flag, an age of null would claim that the cluster has no checkpoint.
   const hasNobodyReported = ageMs === undefined && reached === 0;
   return hasNobodyReported ? { ...figures, checkpoint_unknown: true as const } : figures;
-}
-
-function mergeFacts(direct: ClusterFacts, indirect: ClusterFacts | undefined): ClusterFacts {
-  // An agent that cannot restore its backup at startup writes the reason, `waiting`, to the backup store. If either
-  // source has that reason, this host's own failure to read the store is not worth reporting.
-  const waiting = direct.waiting ?? indirect?.waiting;
-  return {
-    ...indirect,
-    ...direct,
-    agents: mergeWithoutDuplicates(direct.agents, indirect?.agents ?? []),
-    // This command has not probed every agent, so `agents` may leave out healthy ones.
-    isAllAsked: false,
-    backup: direct.backup ?? indirect?.backup,
-    waiting,
-    storeFailure: waiting === undefined ? direct.storeFailure : undefined,
-  };
-}
-
-/**
- * Combines the direct and indirect facts about agents. The entry agent appears in both, possibly under different names,
- * so problems that the indirect report already has are dropped from the direct facts.
- */
-function mergeWithoutDuplicates(direct: readonly AgentFacts[], indirect: readonly AgentFacts[]): AgentFacts[] {
-  const reportedTexts = new Set(
-    indirect.flatMap(({ reported = [], reasons = [] }) => [...reported.map(({ text }) => text), ...reasons]),
-  );
-  return [...direct.map((agent) => withoutKnownProblems(agent, reportedTexts)), ...indirect];
-}
-
-/** An agent's problems are its warnings (`reported`), and the `reasons` for which it is not ready. */
-function withoutKnownProblems(agent: AgentFacts, knownTexts: ReadonlySet<string>): AgentFacts {
-  const { state, reasons = [], reported: warnings = [] } = agent;
-  const isKnownAsUnready = state === "unready" && reasons.some((reason) => knownTexts.has(reason));
-  return {
-    ...agent,
-    // The agent is still unready. Calling this copy `running` keeps it from being reported a second time.
-    state: isKnownAsUnready ? "running" : state,
-    reported: warnings.filter(({ text }) => !knownTexts.has(text)),
-  };
 }

@@ -21,11 +21,12 @@ import { type Target, targetOf, targetsOf, valueIn } from "./object-targets.js";
 
 /**
  * A row's new values, and their encoded form (`state`). `todo` says what `LocalWriter` must still do in the table:
- * insert, update or delete the row, or only set its timestamp ("stamp").
+ * insert, update or delete the row, or only set its timestamp ("stamp"). `unknownColumns` preserves the row's values
+ * for columns that this agent's schema lacks.
  */
 type NewState = Pick<PendingRow, "state" | "values" | "unknownColumns" | "todo">;
 
-const NO_EXPLICIT_TIME = { hlc: undefined, hasLaterStamp: false } as const;
+const NO_EXPLICIT_TIME = { hlc: undefined, bringsLaterTime: false } as const;
 
 export class ObjectWrites {
   readonly #clock: HlcClock;
@@ -65,23 +66,23 @@ export class ObjectWrites {
     if (allWrites !== undefined || condition !== undefined) this.#checkConditions(allWrites ?? [write], current);
 
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
-    // A row that does not fit the schema is "unknown", and is kept outside its table.
-    const unknownRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
-    const existingRowStamp = current?.clock ?? unknownRow?.clock;
+    // A row that does not fit the table's definition is kept in a side table. A `clock` is a row's timestamp.
+    const sideTableRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
+    const existingRowStamp = current?.clock ?? sideTableRow?.clock;
     const lastChangeStamp = existingRowStamp ?? tombstone;
     const isOutdatedWrite = lastChangeStamp !== undefined && losesTo(write, lastChangeStamp);
     if (isOutdatedWrite) return undefined;
 
-    const { hlc, hasLaterStamp } = explicitTimeOf(write, lastChangeStamp);
+    const { hlc, bringsLaterTime } = explicitTimeOf(write, lastChangeStamp);
     // A later write without an explicit timestamp must still win against this one.
     if (hlc !== undefined) this.#clock.observe(hlc);
 
     // Deleting a missing row does nothing, unless the write has a new explicit timestamp. It then leaves a tombstone,
     // so that older writes which arrive later lose.
     const deletesMissingRow = deleted === true && existingRowStamp === undefined;
-    if (deletesMissingRow && !hasLaterStamp) return undefined;
+    if (deletesMissingRow && !bringsLaterTime) return undefined;
     // The row takes a later explicit timestamp even if its values stay the same, so that delayed older writes lose.
-    const needsNewTimestamp = hasLaterStamp || (current !== undefined && this.#needsStamp(rows, key, current));
+    const needsNewTimestamp = bringsLaterTime || (current !== undefined && this.#needsStamp(rows, key, current));
     const newState =
       deleted === true ? deletionOf(current) : this.#stageValues(target, current, existingRowStamp, needsNewTimestamp);
     if (newState === undefined) return undefined;
@@ -100,7 +101,7 @@ export class ObjectWrites {
       epoch: explicitStamp?.epoch ?? lastChangeStamp?.epoch ?? 0, // The epoch counts the row's changes of owner.
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
-      ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
+      ownerBefore: sideTableRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(sideTableRow),
       ...ownershipOverride(write),
     };
   }
@@ -116,16 +117,14 @@ export class ObjectWrites {
     }
   }
 
-  /**
-   * Returns the row's new state, or undefined if the values are unchanged and no new timestamp is needed. Values that
-   * SQLite may convert are written to the table at once, still under the old timestamp (`before`).
-   */
+  /** Returns the row's new state, or undefined if the values are unchanged and no new timestamp is needed. */
   #stageValues(
-    { write, rows, key, keyBytes }: Target,
+    target: Target,
     current: StoredRow | undefined,
-    before: HashedClock | undefined,
+    oldStamp: HashedClock | undefined,
     needsNewTimestamp: boolean,
   ): NewState | undefined {
+    const { write, rows } = target;
     const { table } = rows;
     const given = write.values;
     const newValues: SqlValue[] = [];
@@ -138,14 +137,26 @@ export class ObjectWrites {
       needsNoConversion &&= isStoredAsIs(value, affinity);
       newValues.push(value);
     }
-    if (needsNoConversion) return plannedState(table, current, newValues, needsNewTimestamp);
+    if (needsNoConversion) return stateWithoutWriting(table, current, newValues, needsNewTimestamp);
+    return this.#writeAndReadBack(target, newValues, oldStamp, needsNewTimestamp);
+  }
 
-    // SQLite may convert these values, such as 5 to '5' in a TEXT column, so the row must be written and read back.
-    rows.upsert(key, newValues, before ?? UNSTAMPED);
+  /**
+   * Finds the new state for values that SQLite may convert, such as 5 to '5' in a TEXT column. The row keeps its old
+   * timestamp until `LocalWriter` replaces it.
+   */
+  #writeAndReadBack(
+    { rows, key, keyBytes }: Target,
+    newValues: SqlValue[],
+    oldStamp: HashedClock | undefined,
+    needsNewTimestamp: boolean,
+  ): NewState | undefined {
+    const { table } = rows;
+    rows.upsert(key, newValues, oldStamp ?? UNSTAMPED);
     const { values, unknownColumns: storedUnknownColumns } = must(rows.read(key, keyBytes), "a row just written");
     const unknownColumns = unknownColumnsLeft(table, values, storedUnknownColumns);
     const state = encodeState(table, values, unknownColumns);
-    const isSame = before !== undefined && isUnchanged(this.#origins, rows.table, keyBytes, before, state);
+    const isSame = oldStamp !== undefined && isUnchanged(this.#origins, table, keyBytes, oldStamp, state);
     return isSame && !needsNewTimestamp ? undefined : { state, values, unknownColumns, todo: "stamp" };
   }
 }
@@ -154,16 +165,16 @@ export class ObjectWrites {
 function explicitTimeOf(
   write: RowWrite,
   lastChangeStamp: { readonly epoch: number; readonly hlc: Hlc } | undefined,
-): { readonly hlc: Hlc | undefined; readonly hasLaterStamp: boolean } {
+): { readonly hlc: Hlc | undefined; readonly bringsLaterTime: boolean } {
   if (write.stamp === undefined) return NO_EXPLICIT_TIME;
   // A client can correct a row by sending other values under the row's present timestamp. One extra tick makes the
   // correction win on every replica.
-  if (isRepair(write, lastChangeStamp)) return { hlc: write.stamp.hlc + 1n, hasLaterStamp: false };
-  return { hlc: write.stamp.hlc, hasLaterStamp: true };
+  if (isRepair(write, lastChangeStamp)) return { hlc: write.stamp.hlc + 1n, bringsLaterTime: false };
+  return { hlc: write.stamp.hlc, bringsLaterTime: true };
 }
 
 /** The new state for values that SQLite stores as they are. They can be compared without writing anything yet. */
-function plannedState(
+function stateWithoutWriting(
   table: Table,
   current: StoredRow | undefined,
   values: readonly SqlValue[],

@@ -80,13 +80,16 @@ export class NameResolution {
   /** If the agent's domain is under `consul`, such as `service.consul`, both schemes apply. The agent's comes first. */
   #readInBothDomains(own: readonly string[], consul: readonly string[]): Meaning {
     const agentMeaning = this.#readAgentDomain(own);
-    // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
-    // interpretation of the same name, as the app `db` with the tag `primary`.
-    const hasFoundNoApp =
-      agentMeaning === ABSENT || (agentMeaning === UNKNOWN && !this.dependencies.some(runsAnywhere));
-    if (!hasFoundNoApp) return agentMeaning;
+    if (!this.#allowsConsulFallback(agentMeaning)) return agentMeaning;
     const consulMeaning = this.#readConsul(consul);
     return consulMeaning === ABSENT || consulMeaning === UNSUPPORTED ? agentMeaning : consulMeaning;
+  }
+
+  #allowsConsulFallback(agentMeaning: Meaning): boolean {
+    if (agentMeaning === ABSENT) return true;
+    // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
+    // interpretation of the same name, as the app `db` with the tag `primary`.
+    return agentMeaning === UNKNOWN && !this.dependencies.some(runsAnywhere);
   }
 
   /** Resolves a name under `consul`. As in Consul, a service without machines does not exist. */
@@ -152,6 +155,7 @@ export class NameResolution {
     const need = this.#subscriptionNeed(scope, tags);
     const found = findAppIgnoringCase(view, name, need);
     if (found === undefined) return { kind: "pending", app: lower, need };
+    // DNS ignores case, so the result for the app `Shop` also depends on the state of the name `shop`.
     const { app, snapshot, lowerCaseSnapshot } = found;
     this.dependencies.push(...new Set([lowerCaseSnapshot, snapshot]));
     if (found.dependsOnCase) this.dependsOnCase = true;
@@ -167,15 +171,15 @@ export class NameResolution {
   }
 
   /**
-   * How much of the app the view must subscribe to: the endpoints in this worker's region (`own`), the endpoints in all
-   * regions (`endpoints`), or every column of every machine (`rows`).
+   * How much of the app the view must subscribe to. Usually that is its `endpoints` in all regions, or whole `rows` if
+   * the rules read further columns. An untagged name in this worker's region needs only the local endpoints (`own`).
    */
   #subscriptionNeed(scope: Scope, tags: readonly string[]): Need {
     const { view, rules, ownRegion } = this.#options;
     const usualNeed = view.needFor(rules);
-    if (usualNeed !== "endpoints" || tags.length > 0) return usualNeed;
     const isOwnRegion = typeof scope === "object" && scope.region === ownRegion;
-    return isOwnRegion ? "own" : usualNeed;
+    const needsOnlyLocalEndpoints = isOwnRegion && tags.length === 0 && usualNeed === "endpoints";
+    return needsOnlyLocalEndpoints ? "own" : usualNeed;
   }
 
   /**

@@ -3,6 +3,8 @@
  * are packed into pages outside the JavaScript heap (see `page.ts`), so the garbage collector sees one object per
  * hundred names. The table grows one page at a time, and never pauses to move everything. It compares whole names
  * rather than hashes, so it cannot mistake one name for another.
+ *
+ * An entry omits the prefix that it shares with its predecessor: after `shop`, `shot` is stored as `t`.
  */
 import { must } from "@patina/base";
 import { decodeName, encodeName } from "./name-bytes.js";
@@ -50,13 +52,9 @@ export class NameTable {
     const index = isAppend ? this.#pages.length - 1 : this.#findPageIndex(name);
     const page = this.#page(index);
 
-    // Move the cursor to the name's entry, or to where it would be inserted.
     encodeName(name, encodedName);
-    let isFound = false;
-    if (isAppend) {
-      encodeName(greatestName, encodedGreatestName);
-      cursor.toEnd(page, encodedGreatestName, encodedName);
-    } else {
+    const isFound = isAppend ? seekPastEnd(page, greatestName, encodedName) : cursor.seek(page, encodedName);
+    // The cursor is now at the name's entry, or at the place where it would be inserted. else {
       isFound = cursor.seek(page, encodedName);
     }
 
@@ -81,9 +79,8 @@ export class NameTable {
     const name = emptyBytes();
     encodeName(from, name);
     const first = this.#findPageIndex(from);
-    // An entry omits the prefix that it shares with its predecessor: after `shop`, `shot` is stored as `t`.
-    // `completeName` takes that prefix from `name`. This also works for the first entry, because a `from` that sorts
-    // between the two, such as `shore`, has the same prefix.
+    // `completeName` takes each entry's omitted prefix from `name`, which holds the previous name. At first it holds
+    // `from`, which works too: anything between `shop` and `shot`, such as `shore`, also begins with `sho`.
     cursor.seek(this.#page(first), name);
     let { at } = cursor;
     for (let index = first; index < this.#pages.length && names.length < count; index++) {
@@ -138,6 +135,12 @@ export class NameTable {
     this.#firstNames.splice(index + 1, 0, decodeName(encodedName));
     this.#pages.splice(index + 1, 0, second);
   }
+}
+
+/** Does what `cursor.seek` does, without a search, for a name after the page's last. Such a name is never found. */
+function seekPastEnd(page: Bytes, lastName: string, soughtName: Bytes): false {
+  encodeName(lastName, encodedGreatestName);
+  return cursor.toEnd(page, encodedGreatestName, soughtName);
 }
 
 /** Whether the sought name is the page's last entry, or would be inserted after that entry. */

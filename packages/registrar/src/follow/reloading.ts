@@ -8,10 +8,8 @@
  * `keep`, and then reads `snapshot`.
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
-import { LOST_AT_ONCE, type Items, type PollDifference, PossibleReload } from "./possible-reload.js";
-
-const serviceItem = (id: string): string => `service ${id}`;
-const checkItem = (id: string): string => `check ${id}`;
+import { checkItem, itemsOf, provesReload, serviceItem } from "./poll-items.js";
+import { type Items, type PollDifference, PossibleReload } from "./possible-reload.js";
 
 export interface ConsulSnapshot {
   /** All services, including Connect's proxies and gateways. */
@@ -31,12 +29,15 @@ export class SteadyView {
    * wait, and `isOver` after three consecutive polls without a sign of a reload.
    */
   readonly #waitByMissingItem = new Map<string, PossibleReload>();
-  /** New services, by id, that are held back because a reload may not have loaded their checks yet. */
-  readonly #withheldServices = new Map<string, PossibleReload>();
+  /**
+   * The services that first appeared while other items were missing. A reload may not have loaded their checks yet, so
+   * each stays out of the snapshot during its wait.
+   */
+  readonly #waitByNewService = new Map<string, PossibleReload>();
 
   /** Whether further polls may change the view, even if Consul's lists stay the same. */
   get hasPendingChanges(): boolean {
-    return this.#waitByMissingItem.size + this.#withheldServices.size > 0;
+    return this.#waitByMissingItem.size + this.#waitByNewService.size > 0;
   }
 
   /** The ids of the missing services whose wait is over. They stay in the view until `forget`. */
@@ -52,10 +53,7 @@ export class SteadyView {
   /** Updates the view with the result of one poll. */
   observe({ services, checks }: ConsulSnapshot): void {
     const presentBefore = this.#present;
-    const present = new Set([
-      ...services.map(({ ID }) => serviceItem(ID)),
-      ...checks.map((it) => checkItem(it.CheckID)),
-    ]);
+    const present = itemsOf(services, checks);
     const knownItems = [...[...this.#services.keys()].map(serviceItem), ...[...this.#checks.keys()].map(checkItem)];
     const missing = new Set(knownItems.filter((item) => !present.has(item)));
     const newlyMissing = [...missing].filter((item) => !this.#waitByMissingItem.has(item));
@@ -64,7 +62,7 @@ export class SteadyView {
       missing,
       lostCount: newlyMissing.length,
       hasGained: [...present].some((item) => !presentBefore.has(item)),
-      isCertainReload: this.#countReloadedChecks(presentBefore, present) >= LOST_AT_ONCE,
+      isCertainReload: provesReload(this.#checks.values(), presentBefore, present),
     };
     this.#advanceWaits(difference, present);
 
@@ -81,7 +79,7 @@ export class SteadyView {
   /** A new service is held back during this poll's wait. If nothing is missing, the same poll releases it. */
   #recordService(service: ListedService, wait: PossibleReload): void {
     const isNew = this.#services.get(service.ID) === undefined;
-    if (isNew) this.#withheldServices.set(service.ID, wait);
+    if (isNew) this.#waitByNewService.set(service.ID, wait);
     this.#services.set(service.ID, service);
   }
 
@@ -89,25 +87,15 @@ export class SteadyView {
   #advanceWaits(difference: PollDifference, present: Items): void {
     for (const item of present) this.#waitByMissingItem.delete(item);
     // Many items can share one wait, which must count this poll only once.
-    const waits = new Set([...this.#waitByMissingItem.values(), ...this.#withheldServices.values()]);
+    const waits = new Set([...this.#waitByMissingItem.values(), ...this.#waitByNewService.values()]);
     for (const wait of waits) wait.observe(difference, present);
-  }
-
-  /** Counts the checks that came or went while their service stayed. Many of these in one poll prove a reload. */
-  #countReloadedChecks(presentBefore: Items, present: Items): number {
-    return [...this.#checks.values()].filter(({ CheckID, ServiceID }) => {
-      const check = checkItem(CheckID);
-      const service = serviceItem(ServiceID);
-      const hasComeOrGone = presentBefore.has(check) !== present.has(check);
-      return hasComeOrGone && presentBefore.has(service) && present.has(service);
-    }).length;
   }
 
   /** Removes lost services, after Consul has confirmed that they are gone. */
   forget(ids: readonly string[]): void {
     for (const id of ids) {
       this.#services.delete(id);
-      this.#withheldServices.delete(id);
+      this.#waitByNewService.delete(id);
       this.#waitByMissingItem.delete(serviceItem(id));
     }
     this.#dropLostChecks();
@@ -126,7 +114,7 @@ export class SteadyView {
 
   snapshot(): ConsulSnapshot {
     const services = [...this.#services].flatMap(([id, it]) =>
-      it === undefined || this.#withheldServices.has(id) ? [] : it,
+      it === undefined || this.#waitByNewService.has(id) ? [] : it,
     );
     return { services, checks: [...this.#checks.values()] };
   }
@@ -146,9 +134,9 @@ export class SteadyView {
   /** Releases a new service once its wait is over, or none of the awaited items is missing any more. */
   #releaseNewServices(): void {
     const isMissing = (item: string): boolean => this.#waitByMissingItem.has(item);
-    for (const [id, wait] of this.#withheldServices) {
+    for (const [id, wait] of this.#waitByNewService) {
       const mayStillBeReloading = wait.waitsFor(isMissing);
-      if (!mayStillBeReloading) this.#withheldServices.delete(id);
+      if (!mayStillBeReloading) this.#waitByNewService.delete(id);
     }
   }
 }

@@ -27,9 +27,7 @@ interface ReportedLapse {
    * When the member was last down. Its report stays in effect while it is down, as its agent may only be restarting.
    */
   readonly downMs?: number;
-  /**
-   * The member's latest version when it first withdrew a lapse. The withdrawal applies once that version has arrived.
-   */
+  /** Set if the member has stopped reporting a lapse. The lapse ends here once this version has arrived. */
   readonly withdrawalVersion?: Version;
 }
 
@@ -68,11 +66,12 @@ export class Lapses {
       return;
     }
 
-    // A withdrawal waits until this replica has everything that the member wrote before it. Otherwise, it could
-    // overtake the row that marks a service as failed, and that service would get traffic.
+    // Suppose that the member's disk recovers. It marks a service as failed in version 7, and then withdraws the lapse.
+    // The lapse must stay in effect until version 7 has arrived here, or the failed service would get traffic.
     const withdrawalVersion = previous.withdrawalVersion ?? latest;
     const receivedUpTo = held.get(withdrawalVersion.origin)?.head ?? 0;
-    if (receivedUpTo < withdrawalVersion.head) {
+    const isMissingEarlierWrites = receivedUpTo < withdrawalVersion.head;
+    if (isMissingEarlierWrites) {
       this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawalVersion });
       return;
     }

@@ -12,7 +12,7 @@ import type { PurgeAnnouncement } from "./purge-announcements.js";
 export class MergeProgress {
   /** The cursor from which to request the next piece. */
   cursor: Uint8Array = NO_CURSOR;
-  /** The sender's state at the first piece. It is kept for the merge's result. */
+  /** For the merge's result: the versions that the first piece's sender held, and those that its rows depended on. */
   readonly first: Pick<SnapshotPiece, "holdings" | "dependencies">;
   /** The versions that the senders of all pieces held. */
   coveredVersions: ReadonlyMap<OriginId, Ranges>;
@@ -42,16 +42,17 @@ export class MergeProgress {
   }
 
   /**
-   * Whether the sender has purged more tombstones since the earlier pieces. The merge must then restart, because those
-   * pieces may contain rows that have since been deleted, and no later piece would bring their tombstones.
+   * Whether the merge must restart, because the sender has purged more tombstones. Suppose that the first piece brought
+   * a row, which the sender then deleted. With its tombstone purged, this replica would never learn of the deletion.
    */
   isInvalidatedBy(purge: PurgeAnnouncement | undefined): boolean {
     if (purge === undefined) return false;
     if (this.senderPurge === undefined) return true;
+    // `settled` has the version that the sender had reached for each writer when it purged. If any of those has risen,
+    // this is a later purge.
     const versionsAtKnownPurge = this.senderPurge.settled ?? new Map<OriginId, number>();
     const versionsAtLatestPurge = purge.settled ?? new Map<OriginId, number>();
-    const hasPurgedNothingNew = coversHeads(versionsAtKnownPurge, versionsAtLatestPurge);
-    return !hasPurgedNothingNew;
+    return !coversHeads(versionsAtKnownPurge, versionsAtLatestPurge);
   }
 
   /**

@@ -28,16 +28,16 @@ export async function wantedTable(
     rows: wantedRows(db, table, recreationTimeById),
     actions: ACTIONS, // A replay may insert, update and delete rows.
     mayHandOver: true, // It may also change a row's owner.
+    // The saved row of a machine that has since moved away is left out, or two regions would list the machine.
     isLaterMove: (id, noteJson) => hasMovedAway(JSON.parse(noteJson) as MoveNote, thisRegion, () => savedAtMsOf(id)),
   };
 }
 
-/** The saved row of a machine that has since moved away is left out, or two regions would list the machine. */
+/** When `m1` moves from iad to fra, iad's note about it becomes `{ state: "gone", region: "fra" }`. */
 function hasMovedAway(note: MoveNote, thisRegion: string, readSavedAtMs: () => number | undefined): boolean {
   const { state, region, life: firstMoveMs = 0 } = note;
   if (state === "gone") return true;
-  // A note normally names the move's other region. If it names this one, the machine has moved away and been deleted,
-  // and its id was released for a new machine.
+  // If `m1` is then deleted, and its id is released for a new machine, iad's note names iad itself instead.
   const isIdReleased = region === thisRegion;
   if (!isIdReleased) return false;
   // A row that was saved before the move belongs to the old machine.
@@ -55,12 +55,20 @@ function* wantedRows(
     const values = toValues(json);
     const key = table.key.map((name) => values[name] ?? null);
     const machineId = String(key[0]);
-    // A saved row overwrites only writes that are no newer than itself, with one exception. Suppose that a machine
-    // moves here at 10:00, and is updated at 11:00. At 12:00, a restore loses its row, which is recreated from a copy
-    // made during the move. That row only looks newer than the saved row of 11:00, so it is overwritten too.
-    const overwriteUntilMs = Math.max(Date.parse(at), recreationTimeById.get(machineId) ?? 0);
+    const overwriteUntilMs = latestWriteToOverwrite(Date.parse(at), recreationTimeById.get(machineId));
     // `epoch` grows when the row changes owner. A later owner's writes are kept, whatever their timestamps.
     const bounds = { until: endOfMs(overwriteUntilMs), epoch };
     yield { key, values: deleted ? undefined : values, bounds };
   }
+}
+
+/**
+ * A saved row overwrites only writes that are no newer than itself, unless the row was recreated from an old copy:
+ *
+ *   10:00  A machine moves here, and the move keeps a copy of its row.
+ *   11:00  The row is updated. This is the state that gets saved.
+ *   12:00  A restore loses the row, which is recreated from the copy. It only looks newer, so it is overwritten too.
+ */
+function latestWriteToOverwrite(savedRowMs: number, recreatedMs = 0): number {
+  return Math.max(savedRowMs, recreatedMs);
 }

@@ -35,24 +35,26 @@ export class FeedReader {
     this.#responder = new Responder(context, this.#outbox, this.#formats);
   }
 
+  /** A request's key says what it is. For example, `follow` subscribes, and `drop` unsubscribes. */
   handle(request: LinkRequest): void {
     if (this.#isClosed) return;
     const { subscriptions } = this.#outbox;
-    if ("ask" in request) this.#ask(request);
+    if ("ask" in request) this.#waitAndAnswer(request);
     else if ("follow" in request) subscriptions.follow(request.follow, request.rows === true ? "rows" : "records");
     else if ("drop" in request) subscriptions.drop(request.drop);
     else if ("all" in request) this.#followAll(request.all);
     else if ("got" in request) this.#acknowledge(request.got);
-    else if ("columns" in request) this.#enablePatches(request.columns);
+    else if ("columns" in request) this.#setColumns(request.columns);
     else this.#formats.apply(request); // The remaining requests filter by region, such as `{ without: "iad" }`.
   }
 
   /**
-   * Disconnects a subscriber to all apps. It may hold apps that this agent no longer lists, and only a full reload
-   * reveals which.
+   * Called when any app may have changed, as when this agent has caught up with its region. A subscriber to all apps
+   * may now hold some that are gone. Only a full reload reveals which, so it is disconnected.
    */
   changedAll(): void {
-    if (this.#outbox.subscriptions.isListing) this.#disconnect();
+    const subscribesToAllApps = this.#outbox.subscriptions.isListing;
+    if (subscribesToAllApps) this.#disconnect();
   }
 
   close(): void {
@@ -67,8 +69,11 @@ export class FeedReader {
     this.#context.output.end();
   }
 
-  /** Handles the `columns` request, by which a subscriber shows that it understands patches and acknowledgements. */
-  #enablePatches(columns: readonly string[]): void {
+  /**
+   * A subscriber that names its columns also understands patches, and acknowledges what it receives. It therefore gets
+   * a send window for flow control. Only the first such request counts.
+   */
+  #setColumns(columns: readonly string[]): void {
     const { pacedOutput } = this.#outbox;
     if (pacedOutput.window !== undefined) return;
     this.#formats.apply({ columns });
@@ -84,17 +89,23 @@ export class FeedReader {
   /** Starts or cancels a subscription to all apps. */
   #followAll(isAll: boolean): void {
     const load = ++this.#loadNumber;
+    const isStillWanted = (): boolean => load === this.#loadNumber;
     this.#outbox.followAll(isAll);
     if (!isAll) return;
-    // Recently changed apps go first, because a subscriber that has switched from another agent lacks only those.
-    this.#context.options.source.apps?.()?.then(
-      (apps) => (load === this.#loadNumber ? this.#outbox.load([...this.#context.recent.apps(), ...apps]) : undefined),
-      () => (load === this.#loadNumber ? this.#disconnect() : undefined),
+    const allApps = this.#context.options.source.apps?.();
+    allApps?.then(
+      (apps) => {
+        // Recently changed apps go first, because a subscriber that has switched from another agent lacks only those.
+        if (isStillWanted()) this.#outbox.load([...this.#context.recent.apps(), ...apps]);
+      },
+      () => {
+        if (isStillWanted()) this.#disconnect();
+      },
     );
   }
 
   /** Answers a request. If `wait` names a write, it first waits for that write to reach this agent. */
-  #ask(question: Question): void {
+  #waitAndAnswer(question: Question): void {
     const { wait, wait_ms: withinMs = 0 } = question;
     const waiting = wait === undefined ? undefined : this.#context.options.source.wait?.(wait, withinMs);
     if (waiting === undefined) return this.#answer(question, {});

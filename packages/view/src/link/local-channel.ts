@@ -8,28 +8,36 @@ import type { Feed } from "../feed/feed.js";
 import type { Connect, WireReply } from "../wire/messages.js";
 
 export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
-  return (_api, events) => {
+  return (_api, subscriber) => {
     let isOpen = true;
-    const waiting: (() => void)[] = [];
-    // Neither end expects to be called back in the middle of its own work.
-    const later = (run: () => void): void => {
-      if (waiting.push(run) > 1) return;
-      clock.after(0, () => {
-        for (const each of waiting.splice(0)) if (isOpen) each();
-      });
+    const queue: (() => void)[] = [];
+    const deliverQueued = (): void => {
+      for (const deliver of queue.splice(0)) if (isOpen) deliver();
     };
-    const reader = feed.open({
-      send: (line) => later(() => events.onReply(JSON.parse(line) as WireReply<Part>)),
-      take: (reply) => later(() => events.onReply(reply as WireReply<Part>)),
+    // Messages are delivered later, because neither end expects to be called back in the middle of its own work.
+    const enqueue = (deliver: () => void): void => {
+      queue.push(deliver);
+      if (queue.length === 1) clock.after(0, deliverQueued);
+    };
+
+    // From the feed to the subscriber. The feed calls `send` with a line of JSON, and `take` with a state as an object.
+    const feedEnd = feed.open({
+      send: (line) => enqueue(() => subscriber.onReply(JSON.parse(line) as WireReply<Part>)),
+      take: (reply) => enqueue(() => subscriber.onReply(reply as WireReply<Part>)),
       isFull: () => false,
-      end: () => later(() => events.onClosed("its agent ended the connection")),
+      end: () => enqueue(() => subscriber.onClosed("its agent ended the connection")),
     });
+
+    // From the subscriber to the feed.
     return {
-      // Drop the `columns` request, which would enable patches. They are useless when states are passed as objects.
-      send: (request) => ("columns" in request ? undefined : later(() => reader.handle(request))),
+      send: (request) => {
+        // Patches, which carry only a state's changes, are useless when states are passed as objects.
+        const enablesPatches = "columns" in request;
+        if (!enablesPatches) enqueue(() => feedEnd.handle(request));
+      },
       close: () => {
         isOpen = false;
-        reader.close();
+        feedEnd.close();
       },
     };
   };

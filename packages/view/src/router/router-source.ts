@@ -8,7 +8,6 @@ import {
   type Correction,
   correctionsOf,
   mergeRegions,
-  needsFallback,
   type Plan,
   planResolve,
   relatedNames,
@@ -19,6 +18,7 @@ import {
 import type { Composed, Need, ViewSource } from "../app-snapshot.js";
 import { ageAt } from "../sources/ages.js";
 import { CollectedRegions, type CollectOptions } from "./collected-regions.js";
+import { FallbackRegions } from "./fallback-regions.js";
 import type { RegionLinks } from "./region-links.js";
 import { RegionalSubscriptions } from "./regional-subscriptions.js";
 
@@ -38,11 +38,7 @@ const UNASKED_AGAIN_MS = 1000;
 export class RouterSource implements ViewSource {
   readonly #options: RouterSourceOptions;
   readonly #subscriptions: RegionalSubscriptions;
-  /**
-   * The apps without a healthy machine. Only they use fallback regions, which depend on where the index may be outdated
-   * (its reliability). In a large fleet, that changes with almost every heartbeat, too often to rebuild every app.
-   */
-  readonly #appsNeedingFallback = new Set<string>();
+  readonly #fallback = new FallbackRegions();
   readonly #listeners = new Set<(app: string | undefined) => void>();
   /** The regions whose heartbeats were overdue at the last check, joined for comparison. */
   #overdueRegionsText = "";
@@ -51,8 +47,8 @@ export class RouterSource implements ViewSource {
     this.#options = options;
     this.#subscriptions = new RegionalSubscriptions(options.links);
     options.links.onChanged((app) => {
-      // A notification without an app is about the index's reliability.
-      if (app === undefined) this.#onReliabilityChanged();
+      // A notification without an app is about the regions for which the index may be outdated.
+      if (app === undefined) this.#onIndexFreshnessChanged();
     });
   }
 
@@ -64,7 +60,8 @@ export class RouterSource implements ViewSource {
     if (plan.unasked.length > 0) collected.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
     const indexedRegions = plan.asks;
     for (const ask of indexedRegions) this.#subscribeAndCollect(app, ask, collected);
-    const fallbackRegions = this.#chooseFallbackRegions(app, plan, collected);
+    // An app without a healthy machine is also looked for in the regions for which the index may be outdated.
+    const fallbackRegions = this.#fallback.choose(app, plan, collected);
     for (const ask of fallbackRegions) this.#subscribeAndCollect(app, ask, collected);
 
     // Record these subscriptions, and cancel those in all other regions.
@@ -92,7 +89,8 @@ export class RouterSource implements ViewSource {
     // An operator can turn off asking regions that the index does not list (`probe`), and using the cache (`kept`).
     const { features: turnedOff } = switches();
     const probes = turnedOff.includes("probe") ? { probesMax: 0 } : {};
-    const plan = planResolve(links.view, app, options, clock.now(), { ...config, ...probes, ...overrides });
+    const index = links.view;
+    const plan = planResolve(index, app, options, clock.now(), { ...config, ...probes, ...overrides });
     return turnedOff.includes("kept") ? { ...plan, keptMaxMs: 0 } : plan;
   }
 
@@ -100,18 +98,6 @@ export class RouterSource implements ViewSource {
     const link = this.#options.links.to(ask.region);
     link.follow(app, this.#subscriptions.needingRows.has(app));
     collected.add(ask, link);
-  }
-
-  /** An app without a healthy machine is also looked for in the regions for which the index may be outdated. */
-  #chooseFallbackRegions(app: string, plan: Plan, collected: CollectedRegions): readonly Ask[] {
-    const hasHealthyMachine = !needsFallback(plan, collected.answers);
-    if (hasHealthyMachine) {
-      this.#appsNeedingFallback.delete(app);
-      return [];
-    }
-    this.#appsNeedingFallback.add(app);
-    // A region whose first state is still awaited may have a healthy machine, so the fallback waits for it.
-    return collected.awaited.size > 0 ? [] : plan.fallback;
   }
 
   /** Sets whether clients need the app's whole `rows` or only its endpoints. Undefined unsubscribes from the app. */
@@ -122,7 +108,7 @@ export class RouterSource implements ViewSource {
     // Subscribing again in the same regions applies the new choice between whole rows and endpoint columns.
     if (need !== undefined) return subscriptions.subscribeIn(app, subscriptions.regions(app));
     subscriptions.unsubscribe(app);
-    this.#appsNeedingFallback.delete(app);
+    this.#fallback.forget(app);
   }
 
   get machines(): number {
@@ -189,11 +175,14 @@ export class RouterSource implements ViewSource {
     });
   }
 
-  /** Invalidates the apps without a healthy machine, or all apps if the set of overdue regions has changed. */
-  #onReliabilityChanged(): void {
+  /**
+   * In a large fleet, this runs for almost every heartbeat, which is too often to rebuild every app. It invalidates
+   * only the apps that use fallback regions, unless the set of regions with overdue heartbeats has changed.
+   */
+  #onIndexFreshnessChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
-    const apps =
-      overdue === this.#overdueRegionsText ? [...this.#appsNeedingFallback] : [...this.#subscriptions.apps()];
+    const affectsAllApps = overdue !== this.#overdueRegionsText;
+    const apps = affectsAllApps ? [...this.#subscriptions.apps()] : this.#fallback.unhealthyApps();
     this.#overdueRegionsText = overdue;
     for (const app of apps) for (const listener of this.#listeners) listener(app);
   }

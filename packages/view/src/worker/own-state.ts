@@ -1,7 +1,6 @@
 /**
- * Works out what a worker can say about an app in its own region. The app's state (its "part") normally comes from the
- * worker's replica. While that replica is stale, the worker "borrows" its subscribed apps through a router instead. A
- * state that may lack changes is still served, but with its age and a failure, so that the lookup counts as incomplete.
+ * Works out what a worker can say about an app in its own region. The app's state normally comes from the worker's
+ * replica. While that replica is stale, the worker gets its subscribed apps through a router instead.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { Composed, Need } from "../app-snapshot.js";
@@ -19,7 +18,7 @@ export interface OwnRegionState {
   readonly failure?: string;
   /** The app has just been requested from a router, and callers should wait for it. */
   readonly isPending?: boolean;
-  /** If the app is borrowed, how far the connection through the router is behind. */
+  /** If the state came through a router, how far that connection is behind. */
   readonly liveAge?: Composed["ageMs"] | undefined;
 }
 
@@ -27,27 +26,33 @@ const STALE_REPLICA_NOTE = "this agent may lack changes of its region";
 const CATCHING_UP_NOTE = "this agent has not caught up with its region";
 
 /** `need` says whether the caller needs whole rows, and must therefore be told if they were shortened. */
-export function ownRegionState(replica: OwnRegion, borrowed: BorrowedRegion, app: string, need: Need): OwnRegionState {
-  if (borrowed.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
-  const fromReplica = replica.replyOf(app);
-  const fromRouter = borrowed.replacementFor(app, fromReplica.part);
-  const { part, staleMs } = fromRouter ?? { part: fromReplica.part, staleMs: replica.staleMs?.() ?? 0 };
-  if (part === undefined) return { failure: fromReplica.failure ?? "" };
-  const here = placedHere(replica.name, partFor(need, part), staleMs);
+export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, app: string, need: Need): OwnRegionState {
+  if (viaRouter.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
+  const { part: stateInReplica, failure: readFailure } = replica.replyOf(app);
+  const fromRouter = viaRouter.replacementFor(app, stateInReplica);
+  const { part: appState, staleMs } = fromRouter ?? { part: stateInReplica, staleMs: replica.staleMs?.() ?? 0 };
+  if (appState === undefined) return { failure: readFailure ?? "" };
+
+  const here = placedHere(replica.name, partFor(need, appState), staleMs);
   const liveAge = fromRouter?.ageMs;
+  // A state that may lack changes is still served, but with a failure, so that the lookup counts as incomplete.
   return staleMs > 0 ? { here, liveAge, failure: STALE_REPLICA_NOTE } : { here, liveAge };
 }
 
 /**
- * Converts a part into a region's entry in a lookup result. Undefined if the region does not have the app. The entry is
- * stale if its source is (`staleMs`), or if the part states an age itself, because its agent has not caught up.
+ * Converts an app's state into the region's entry in a lookup result. `staleMs` is how long the state's source may have
+ * been missing changes.
  */
-export function placedHere(region: string, part: RegionPart, staleMs: number): PlacedRegion | undefined {
-  if (part.class === null) return undefined;
-  const { machines: instances, ...more } = machinesIn(part);
-  const ageMs = Math.max(part.age_ms ?? 0, staleMs);
+export function placedHere(region: string, appState: RegionPart, staleMs: number): PlacedRegion | undefined {
+  // The class is `serving` or `standby`, or null if the region does not have the app.
+  if (appState.class === null) return undefined;
+  const { machines: instances, ...more } = machinesIn(appState);
   const contents = { source: "region" as const, instances, ...more };
-  if (ageMs === 0) return { region, class: part.class, grade: "live", ageMs, ...contents };
+
+  // A state carries an age of its own if the agent that read it was still catching up with its region.
+  const catchUpAgeMs = appState.age_ms ?? 0;
+  const ageMs = Math.max(catchUpAgeMs, staleMs);
+  if (ageMs === 0) return { region, class: appState.class, grade: "live", ageMs, ...contents };
   const note = staleMs > 0 ? STALE_REPLICA_NOTE : CATCHING_UP_NOTE;
-  return { region, class: part.class, grade: "stale", ageMs, note, ...contents };
+  return { region, class: appState.class, grade: "stale", ageMs, note, ...contents };
 }

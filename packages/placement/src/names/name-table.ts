@@ -54,9 +54,7 @@ export class NameTable {
 
     encodeName(name, encodedName);
     const isFound = isAppend ? seekPastEnd(page, greatestName, encodedName) : cursor.seek(page, encodedName);
-    // The cursor is now at the name's entry, or at the place where it would be inserted. else {
-      isFound = cursor.seek(page, encodedName);
-    }
+    // The cursor is now at the name's entry, or at the place where it would be inserted.
 
     const isLast = index === this.#pages.length - 1 && isCursorAtLastName(page, isFound);
     this.#greatestName = isLast && value !== undefined ? name : undefined;

@@ -57,6 +57,7 @@ export class AgentDriver {
   );
   /** Shared memory from which a watchdog thread can read the current step. */
   readonly #blackBox: BlackBox;
+  /** Work that needs exclusive access to the database can hold this queue (`isHeld`), which makes all inputs wait. */
   readonly #inputQueue = new InputQueue();
   // `start` opens these three, so they are undefined only until it returns.
   #membership: MembershipThread | undefined;
@@ -337,6 +338,7 @@ export class AgentDriver {
 
   #onTimer(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
+    // A timer is queued like any other input, except for these two.
     if (timer.kind === "marks") this.#measureReplicationLag(input);
     else if (timer.kind === "sync") this.#inputQueue.enqueue(() => this.#startAntiEntropyRound(input));
     else this.#enqueue(input);

@@ -120,8 +120,7 @@ export class ReplicatedDatabase {
    * with an invalid schema, and `store-failed` if SQLite cannot open it.
    */
   constructor(options: DatabaseOptions) {
-    const limits = options.limits ?? defaultDatabaseLimits;
-    const { schemaSql } = options;
+    const { schemaSql, limits = defaultDatabaseLimits } = options;
     const readSchemaFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
     // Validate the schema before creating the file. A leftover empty file would keep the next start from restoring.
     if (!existsSync(options.path)) assertUsable(readSchemaFiles());
@@ -152,7 +151,7 @@ export class ReplicatedDatabase {
       this.moves = new MoveNotes(plain);
 
       // Load the replication state. The fence rejects the writes that a restore has reverted.
-      const sync = { isDurable: false };
+      const sync = { isDurable: false }; // Whether every commit so far has been synced to disk.
       const origins = new Origins(sql);
       const fence = new GenerationFence(sql, origins);
       // New timestamps must exceed all stored ones, and also the floor that the last restore has set.
@@ -164,9 +163,12 @@ export class ReplicatedDatabase {
       this.owners = new Owners(plain, { node: options.node, worker }, origins, limits.conflictsKeptMax);
       // A row from another host with this worker's name gets a new timestamp even if a write changes no value.
       const needsStamp: DatabaseContext["needsStamp"] = (...row) => this.workerRows.isFromOtherHost(...row);
-      const data = { unknownData, origins, fence, quarantine, digest, needsStamp };
-      const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
-      const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
+
+      // Bundle that state as the context, together with the engine, which reads and writes the schema's tables.
+      const replication = { self, clock, sync, origins, fence, quarantine, digest };
+      const rowHandling = { unknownData, owners: this.owners, moves: this.moves, needsStamp, onRow };
+      const engineInputs = { sql, plain, limits, ...replication, ...rowHandling };
+      const context = { ...engineInputs, guard: this.#guard, engine: new Engine(schema, readDrops(sql), engineInputs) };
       this.#context = context;
 
       // Create the components that work on that shared state.

@@ -73,11 +73,12 @@ export class WorkerHealth {
     this.#hasRollCall = isMinority && roll !== undefined;
     this.#mayChangeWithTime = isAskingRouters;
 
-    // First settle every host's presence, because one host's state can depend on that of another with its name.
+    // First decide each host's presence, which depends on contact alone.
     for (const host of hosts) {
-      this.#updateSurelySilent(host, roll, nowMs);
+      this.#rememberIfDefinitelyDown(host, roll, nowMs);
       this.#settlePresence(host, roll, nowMs);
     }
+    // Then derive its final state, which also depends on the presence of other hosts with the same worker name.
     for (const host of hosts) this.#recordState(host, nowMs);
     return findDownWorkers(hosts);
   }
@@ -129,32 +130,19 @@ export class WorkerHealth {
     return this.#minoritySinceMs !== undefined;
   }
 
-  /** Changes `host.presence` to `doubted` if this agent's own isolation may explain the silence, and stores it. */
-  #settlePresence(host: ObservedHost, roll: Roll | undefined, nowMs: number): void {
-    const { node } = host.agent;
-    const mayBeRunning = this.#isSilentButMayBeRunning(host, roll);
-    const isInGracePeriod = TRANSIENT_PRESENCES.includes(host.presence);
-    if (mayBeRunning || isInGracePeriod) this.#mayChangeWithTime = true;
-
-    const isDoubted = mayBeRunning && this.#isInMinority && !this.#staysSilentInMinority(node, roll, nowMs);
-    if (isDoubted) host.presence = "doubted";
-    this.#presences.set(node, host.presence);
-  }
-
   /** Remembers a host that is definitely down, until it returns or the region's database records its departure. */
-  #updateSurelySilent({ agent, presence }: ObservedHost, roll: Roll | undefined, nowMs: number): void {
+  #rememberIfDefinitelyDown({ agent, presence }: ObservedHost, roll: Roll | undefined, nowMs: number): void {
     const { node, departure } = agent;
-    const isUnrecorded = presence === "silent" && departure === undefined;
-    if (isUnrecorded && this.#isSurelySilent(node, roll, nowMs)) this.#surelySilent.add(node);
+    const isSilentWithoutRecord = presence === "silent" && departure === undefined;
+    if (isSilentWithoutRecord && this.#isDefinitelyDown(node, roll, nowMs)) this.#surelySilent.add(node);
     else this.#surelySilent.delete(node);
   }
 
   /**
-   * Whether an unreachable host stays down even while this agent is in a minority. A host that died an hour ago must
-   * not get traffic again just because this agent becomes isolated. Only the host itself ends this state, by contacting
-   * this agent or a router.
+   * A host that died an hour ago must not get traffic again just because this agent becomes isolated. It therefore
+   * stays definitely down until it contacts this agent or a router.
    */
-  #isSurelySilent(node: string, roll: Roll | undefined, nowMs: number): boolean {
+  #isDefinitelyDown(node: string, roll: Roll | undefined, nowMs: number): boolean {
     if (roll?.nodes.includes(node) === true) return false;
     if (this.#surelySilent.has(node)) return true;
     if (this.#minoritySinceMs === undefined)
@@ -164,8 +152,19 @@ export class WorkerHealth {
     return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
   }
 
-  #isSilentButMayBeRunning(host: ObservedHost, roll: Roll | undefined): boolean {
-    if (host.presence !== "silent") return false;
+  /** Changes `host.presence` to `doubted` if this agent's own isolation may explain the silence, and stores it. */
+  #settlePresence(host: ObservedHost, roll: Roll | undefined, nowMs: number): void {
+    const { node } = host.agent;
+    const mayBeRunning = host.presence === "silent" && this.#mayBeRunning(host, roll);
+    const isInGracePeriod = TRANSIENT_PRESENCES.includes(host.presence);
+    if (mayBeRunning || isInGracePeriod) this.#mayChangeWithTime = true;
+
+    const isDoubted = mayBeRunning && this.#isInMinority && !this.#staysSilentInMinority(node, roll, nowMs);
+    if (isDoubted) host.presence = "doubted";
+    this.#presences.set(node, host.presence);
+  }
+
+  #mayBeRunning(host: ObservedHost, roll: Roll | undefined): boolean {
     // A departure that the region has recorded is believed, unless the host is contacting a router.
     if (host.agent.departure !== undefined) return isOnlyOnRoll(host, roll);
     return !this.#surelySilent.has(host.agent.node);

@@ -4,7 +4,7 @@
  *
  *   step     effect                   note
  *   leave    iad announces the move   leaving, fra
- *   arrive   fra creates its row      here, iad (marked as `open`)
+ *   arrive   fra creates its row      here, iad, and `open`: the move is unfinished, so the note must not expire
  *   depart   iad deletes its row      gone, fra
  *   stay     fra finishes the move    here, iad
  *
@@ -28,6 +28,7 @@ export type MoveStep = {
   | { /** Deletes the row. */ readonly kind: "depart" }
 );
 
+/** What a planner returns if it has found a next step, rather than an obstacle. */
 export interface Stepping {
   readonly kind: "step";
   readonly step: MoveStep;
@@ -38,14 +39,14 @@ export function step(next: MoveStep): Stepping {
 }
 
 /**
- * Builds the fields that all steps share. `place` is one region's row and note, as they were read. If that note is
- * about this very row, the step tolerates updates of the row by default, since workers may update a moving machine.
+ * Builds the fields that all steps share. `place` is one region's row and note, as they were read.
  */
 export function stepAt(
   place: MachineAt,
   app: string | undefined,
   options?: { readonly toleratesUpdates: boolean },
 ): Pick<MoveStep, "region" | "app" | "read"> {
+  // Workers may update a moving machine, so by default, a row that already has its note may change before the step.
   const toleratesUpdates = options?.toleratesUpdates ?? hasNotedRow(place);
   return { region: place.region, app, read: expectedRow(place, toleratesUpdates) };
 }
@@ -62,10 +63,10 @@ function expectedRow(place: MachineAt, toleratesUpdates: boolean): RowRead {
  * (`life`) and by the region that it first left (`origin`).
  */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
-  const life = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
-  const note = { number, state, region: otherRegion, life };
+  const firstNotedMs = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
+  const note = { number, state, region: otherRegion, life: firstNotedMs };
   if (state === "leaving") return { ...note, origin: place.region };
-  // This machine has not left any region. The note only says that it is a new machine with a reused id.
+  // This machine is not moving. It needs a note only to supersede the notes of an earlier machine with the same id.
   return note;
 }
 
@@ -84,6 +85,7 @@ export function followingNote(
 /**
  * Makes lookups use the row in `place`, by recording a new move to there that supersedes the machine's `latest` note.
  * For example, to cancel a move from iad to fra, iad notes "here, from fra", as if the machine had come back.
+ * `survey` is what was read from the regions, and supplies the next move number.
  */
 export function keepMachineAt(survey: Survey, latest: NotedAt, place: MachineAt, from: string): Stepping {
   const note = { ...followingNote(latest, survey.nextNumber, "here", from), open: true } as const;

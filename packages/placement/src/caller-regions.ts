@@ -2,13 +2,10 @@
  * Ranks an app's regions for one client (the "caller"), and divides the client's traffic among them. Healthy and near
  * regions come first. A "lost" region, with which the routers have no contact, ranks behind live ones.
  */
-import { type EndpointRules, canFailOpen, sharesOf, type SteeredRegion } from "@patina/endpoints";
+import { type EndpointRules, canFailOpen, sharesOf } from "@patina/endpoints";
 import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
-import type { PlacedRegion } from "./placement.js";
-import { contactIn, distanceTo, type Location, nearestFirst } from "./near.js";
 import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-question.js";
-
-type RankedRegion = Omit<SteeredRegion, "machines"> & { readonly machines: readonly Candidate[] };
+import { type RankedRegion, rankRegions } from "./ranked-regions.js";
 
 /**
  * `placement` says which regions run the app, and `candidates` has their machines, with their health already evaluated.
@@ -20,77 +17,14 @@ export function listRegions(
   question: Question,
   viewpoint: Viewpoint,
 ): ListedRegion[] {
-  const ranked = rankRegions(placement, candidates, question, viewpoint);
-  return withShares(ranked, question, viewpoint.rules);
-}
-
-/** Sorts the regions, and keeps the machines that have the caller's tags. */
-function rankRegions(
-  placement: KnownApp["placement"],
-  candidates: Candidates,
-  question: Question,
-  viewpoint: Viewpoint,
-): RankedRegion[] {
-  const { near = viewpoint.ownRegion } = question;
-  const locationOf = (region: string): Location | undefined => viewpoint.places?.get(region);
-  const ranked = nearestFirst(placement.regions, near, locationOf);
-  const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
   const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
-  const reported = ranked.map((placed, position) => {
-    const { region } = placed;
-    return {
-      region,
-      contact: contactIn(placed),
-      isMinority: placed.minority === true, // The region has lost most of its agents.
-      out: placed.out, // Set if the region is out of service.
-      isUnheard: lacksCurrentData(placed, placement),
-      isUncounted: servesWithUnknownMachines(placed),
-      nearerThan: fartherRegionsBefore(position, ranked, distances),
-      machines: machinesOf(region),
-    };
-  });
+  const ranked = rankRegions(placement, question, viewpoint, machinesOf);
   // After a machine has moved from iad to syd, iad can report it as being in syd before the placement includes syd.
   const moveDestinations = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
-    .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
-  return withUnusedLostRegionsLast([...reported, ...moveDestinations], candidates);
-}
-
-function lacksCurrentData({ region, grade }: PlacedRegion, { missing }: KnownApp["placement"]): boolean {
-  return grade === "stale" || grade === "expired" || missing.some((it) => it.region === region);
-}
-
-/** The routers' global index says whether a region serves the app, but names no machines. */
-function servesWithUnknownMachines(placed: PlacedRegion): boolean {
-  return placed.source === "index" && placed.class === "serving";
-}
-
-/**
- * If all regions are lost, the one with the most recent contact stays in use, and must come first even if it is farther
- * away. It is the only one whose machines are not marked as lost.
- */
-function withUnusedLostRegionsLast(regions: RankedRegion[], candidates: Candidates): RankedRegion[] {
-  const isMarkedLost = ({ region }: RankedRegion): boolean => candidates.get(region)?.some(isOfLostRegion) ?? false;
-  return regions.sort((a, b) => Number(isMarkedLost(a)) - Number(isMarkedLost(b)));
-}
-
-/**
- * The regions that rank before the one at `position` although they are farther from the caller. For a caller in a
- * lost `fra`, these are the live regions, over which `fra`'s traffic may have to be spread.
- */
-function fartherRegionsBefore(
-  position: number,
-  ranked: readonly PlacedRegion[],
-  distances: readonly number[],
-): string[] {
-  const distance = distances[position] ?? 0;
-  const fartherByRoundTrip = ranked[position]?.nearerThan ?? [];
-  const farther = ranked.slice(0, position).filter((other, otherPosition) => {
-    // As when sorting, the router's round-trip times break ties between equal distances.
-    if (distance === distances[otherPosition]) return fartherByRoundTrip.includes(other.region);
-    return distance < (distances[otherPosition] ?? 0);
-  });
-  return farther.map(({ region }) => region);
+    .map((region) => regionWithoutOwnReport(region, machinesOf(region)));
+  const regions = withUnusedLostRegionsLast([...ranked, ...moveDestinations], candidates);
+  return withShares(regions, question, viewpoint.rules);
 }
 
 /**
@@ -112,6 +46,19 @@ function selectMachines(
   return tagged.map((it) => (isOld(it) ? { ...it, isUsed: false, isTooOld: true } : it));
 }
 
+function regionWithoutOwnReport(region: string, machines: readonly Candidate[]): RankedRegion {
+  return { region, isUnheard: true, isUncounted: false, nearerThan: [], machines };
+}
+
+/**
+ * If all regions are lost, the one with the most recent contact stays in use, and must come first even if it is farther
+ * away. It is the only one whose machines are not marked as lost.
+ */
+function withUnusedLostRegionsLast(regions: RankedRegion[], candidates: Candidates): RankedRegion[] {
+  const isMarkedLost = ({ region }: RankedRegion): boolean => candidates.get(region)?.some(isOfLostRegion) ?? false;
+  return regions.sort((a, b) => Number(isMarkedLost(a)) - Number(isMarkedLost(b)));
+}
+
 /**
  * Keeps the regions that the caller asks for, and adds their shares of the traffic, counted in `seats`. With `spills`,
  * a region whose machines are mostly unhealthy shares its traffic with the next nearest regions.
@@ -122,6 +69,7 @@ function withShares(
   { spills = false }: EndpointRules,
 ): ListedRegion[] {
   const firstWithTraffic = () => sharesOf(all, spills).find(({ seats }) => seats > 0)?.region;
+  // The caller may ask for only the first region that gets traffic, for a list of regions, or by default for all.
   const names = question.regions === "first" ? [firstWithTraffic() ?? all[0]?.region] : question.regions;
   const regions = names === undefined ? all : all.filter(({ region }) => names.includes(region));
   // `sharesOf` returns one share for each region, in the same order.

@@ -88,6 +88,39 @@ export class AppSnapshot implements Composed {
     this.madeMs = madeMs;
   }
 
+  /** Whether this snapshot may still be served. The call counts as a request, so the app stays subscribed. */
+  isCurrent(nowMs: number): boolean {
+    return this.#owner.mayServe(this, nowMs);
+  }
+
+  /**
+   * Whether the app is unchanged. Unlike `isCurrent`, this does not count as a request, and is false for the outdated
+   * snapshot of a large app that polling clients still get for a moment.
+   */
+  isLatest(nowMs: number): boolean {
+    return this.#owner.snapshot === this && nowMs < this.expiresAtMs;
+  }
+
+  /**
+   * Adopts a later state if it differs only outside `columns`, so that responses cached for this snapshot stay valid.
+   * Returns whether it did.
+   */
+  renew(later: Composed, columns: Columns): boolean {
+    if (statusFingerprint(this) !== statusFingerprint(later)) return false;
+    const differsInColumns = patchOf(this.placement, later.placement, columns) !== undefined;
+    if (differsInColumns) return false;
+    this.placement = later.placement;
+    this.#sourceAgeMs = later.ageMs;
+    this.#completeUntilMs = undefined;
+    return true;
+  }
+
+  /** Whether the app is unchanged in the columns that its callers need. Finding out can cost a rebuild of the app. */
+  recheck(nowMs: number): boolean {
+    this.#owner.tryToRenew(this);
+    return this.isLatest(nowMs);
+  }
+
   /**
    * How far out of date the snapshot may be, in all regions or in the given `regions`. For the regions in
    * `withoutLate`, the delay of late workers is left out.
@@ -105,16 +138,16 @@ export class AppSnapshot implements Composed {
    */
   tooOld(nowMs: number, maxAgeMs: number, wanted?: readonly string[]): TooOld[] {
     const { regions, missing } = this.placement;
-    return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
+    return regions.flatMap(({ region, source, lateWorkers }): TooOld[] => {
       const isWanted = wanted === undefined || wanted.includes(region);
       if (!isWanted || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
+      const wholeRegion = [{ region }];
       // If a region is unreachable or its agent is stale, all its data is old, whichever workers it reported as late.
-      const isFromCacheOrIndex = source !== "region";
-      if (isFromCacheOrIndex || missing.some((it) => it.region === region)) return [{ region }];
-      if (workers === undefined) return [{ region }];
-      const ignoreLateWorkersIn = [region];
-      const ageWithoutLateWorkersMs = this.ageMs(nowMs, [region], ignoreLateWorkersIn);
-      return [ageWithoutLateWorkersMs <= maxAgeMs ? { region, workers } : { region }];
+      const isRegionResponding = source === "region" && !missing.some((it) => it.region === region);
+      if (!isRegionResponding || lateWorkers === undefined) return wholeRegion;
+      const withoutLate = [region];
+      const areOtherWorkersRecent = this.ageMs(nowMs, [region], withoutLate) <= maxAgeMs;
+      return areOtherWorkersRecent ? [{ region, workers: lateWorkers }] : wholeRegion;
     });
   }
 
@@ -133,25 +166,6 @@ export class AppSnapshot implements Composed {
     return callerList(this, {}, { rules: this.#rules }).endpoints;
   }
 
-  /** Whether this snapshot may still be served. The call counts as a request, so the app stays subscribed. */
-  isCurrent(nowMs: number): boolean {
-    return this.#owner.mayServe(this, nowMs);
-  }
-
-  /**
-   * Whether the app is unchanged. Unlike `isCurrent`, this does not count as a request, and is false for the outdated
-   * snapshot of a large app that polling clients still get for a moment.
-   */
-  isLatest(nowMs: number): boolean {
-    return this.#owner.snapshot === this && nowMs < this.expiresAtMs;
-  }
-
-  /** Like `isLatest`, but first tries to `renew` the snapshot, which costs a rebuild of the app. */
-  recheck(nowMs: number): boolean {
-    this.#owner.tryToRenew(this);
-    return this.isLatest(nowMs);
-  }
-
   /** Keeps the app subscribed, for a caller that serves requests from its own cache. */
   noteAsked(nowMs: number): void {
     this.#owner.askedMs = nowMs;
@@ -163,20 +177,6 @@ export class AppSnapshot implements Composed {
    */
   get dependents(): SnapshotOwner["dependents"] {
     return this.#owner.dependents;
-  }
-
-  /**
-   * Adopts a later state if it differs only outside `columns`, so that responses cached for this snapshot stay valid.
-   * Returns whether it did.
-   */
-  renew(later: Composed, columns: Columns): boolean {
-    if (statusFingerprint(this) !== statusFingerprint(later)) return false;
-    const differsInColumns = patchOf(this.placement, later.placement, columns) !== undefined;
-    if (differsInColumns) return false;
-    this.placement = later.placement;
-    this.#sourceAgeMs = later.ageMs;
-    this.#completeUntilMs = undefined;
-    return true;
   }
 }
 

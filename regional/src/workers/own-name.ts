@@ -12,6 +12,7 @@ import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import { isUnknownToRegion, nameWrites } from "./name-record.js";
 import { takeoverWrites } from "./name-takeover.js";
+import { StartupWait } from "./startup-wait.js";
 import { writeRows } from "./write-rows.js";
 
 export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
@@ -23,17 +24,18 @@ export class OwnName {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
   readonly #worker: string;
-  /** True if the region did not know this node when the agent started. */
+  /** True for a new agent, which the region did not know when it started. */
   readonly #wasUnknownAtStart: boolean;
+  /** Keeps the agent unready until `#reasonToWait` first returns nothing. */
+  readonly #startupWait: StartupWait;
   #isWriting = false;
-  /** The name delays readiness only at startup. Once that wait is over, no name conflict makes the agent unready. */
-  #isStartupWaitOver = false;
 
   constructor(daemon: Inputs, workers: Workers) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#worker = daemon.database.owners.self.worker;
     this.#wasUnknownAtStart = isUnknownToRegion(daemon, this.#worker);
+    this.#startupWait = new StartupWait(daemon, () => this.#reasonToWait());
   }
 
   /**
@@ -43,8 +45,7 @@ export class OwnName {
   tick(): void {
     const rows = this.#isWriting ? [] : this.#pendingWrites();
     if (rows.length === 0) {
-      // The startup wait must end even if nobody requests `/readyz`.
-      this.#tryToEndStartupWait();
+      this.#startupWait.poll(); // The wait must end even if nobody requests `/readyz`.
       return;
     }
     this.#isWriting = true;
@@ -52,7 +53,7 @@ export class OwnName {
       .then(() => this.#workers.refresh())
       .catch((err: unknown) => {
         // An agent that cannot write becomes ready without its name. The next tick tries again.
-        this.#isStartupWaitOver = true;
+        this.#startupWait.end();
         this.#daemon.log.debug({ err }, "cannot name this agent's worker yet");
       })
       .finally(() => (this.#isWriting = false));
@@ -86,18 +87,7 @@ export class OwnName {
    * cannot write becomes ready regardless.
    */
   get unreadyReasons(): string[] {
-    const reason = this.#tryToEndStartupWait();
-    return reason === undefined ? [] : [reason];
-  }
-
-  /** Returns why the agent is not ready, or else ends the startup wait. */
-  #tryToEndStartupWait(): string | undefined {
-    const { database, hasSynced } = this.#daemon;
-    if (this.#isStartupWaitOver || !hasSynced) return undefined;
-    const reason = this.#reasonToWait();
-    if (reason !== undefined && !database.refusesWrites) return reason;
-    this.#isStartupWaitOver = true;
-    return undefined;
+    return this.#startupWait.poll();
   }
 
   #reasonToWait(): string | undefined {
@@ -121,17 +111,19 @@ export class OwnName {
 
   /**
    * Rejects a write unless this agent holds its name. `patina register` would otherwise overwrite and delete the other
-   * host's rows. Internal records such as drains and tokens belong to no worker, and are always allowed. The leases in
-   * `registrars.table` do belong to a worker.
+   * host's rows.
    */
   assertMayWrite(write: Write): void {
     const { refusal } = this;
     if (refusal === undefined) return;
-    const { registrars } = this.#daemon.database;
-    // Only Patina itself sets `asOwner`, when it deletes or restores a removed worker's rows.
-    const isInternal = ({ table, asOwner }: RowWrite): boolean =>
-      asOwner === true || (table.startsWith("_patina_") && table !== registrars.table);
-    if (write.kind !== "rows" || !write.rows.every(isInternal)) throw refusal;
+    const isExempt = write.kind === "rows" && write.rows.every((row) => this.#isAllowedWithoutName(row));
+    if (!isExempt) throw refusal;
+  }
+
+  #isAllowedWithoutName({ table, asOwner }: RowWrite): boolean {
+    if (asOwner === true) return true; // Patina itself is deleting or restoring a removed worker's rows.
+    if (table === this.#daemon.database.registrars.table) return false; // These leases belong to a worker.
+    return table.startsWith("_patina_"); // Other internal records, such as drains and tokens, belong to no worker.
   }
 
   /** Why this agent may not act for its worker: another host holds the name, or the name is not recorded yet. */

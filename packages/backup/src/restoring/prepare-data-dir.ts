@@ -12,23 +12,12 @@
 import { existsSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import {
-  chainBytes,
-  type GenerationRecord,
-  type Branches,
-  type Manifest,
-  type ObjectStore,
-  type OnProgress,
-  restoreDataDir,
-  type FetchedDelta,
-} from "@patina/checkpoint";
+import { chainBytes, type Manifest, type OnProgress, restoreDataDir } from "@patina/checkpoint";
 import { generationIn, revokeIn } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { adoptChain } from "./adopt-chain.js";
-import { type GuardedSearch, tipOf } from "./guarded-search.js";
-import { mergeBranches, mergeRelayed } from "./merge-branches.js";
+import { buildDatabase, type ChosenCheckpoints } from "./build-database.js";
+import { tipOf } from "./guarded-search.js";
 import { keepOwnRows, revocationsIn, salvageInto } from "./old-database.js";
-import { salvageRefused } from "./refused-rows.js";
 import type { StartOptions } from "./start-options.js";
 
 /**
@@ -37,20 +26,9 @@ import type { StartOptions } from "./start-options.js";
  */
 export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
-export interface BeginFrom extends Pick<StartOptions, "nodeDir" | "say" | "onRestored"> {
-  readonly objects: ObjectStore;
-  readonly branches: Branches;
-  /** The record of the generation to start. Without it, the node joins the checkpoint's own generation. */
-  readonly opened?: GenerationRecord;
+export interface BeginFrom extends ChosenCheckpoints, Pick<StartOptions, "nodeDir" | "onRestored"> {
   /** If set, rows of the old database that were written after this checkpoint are saved to a file. */
   readonly fence?: Manifest | undefined;
-  /** The search that chose the branches. It also knows the checkpoints that it rejected, such as a revoked host's. */
-  readonly guard?: GuardedSearch;
-  /**
-   * The ids of rejected checkpoints, whose additional rows are saved to files. The default is those that `guard`
-   * rejected.
-   */
-  readonly refused?: readonly string[];
   readonly onProgress?: OnProgress;
 }
 
@@ -62,6 +40,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
   const { objects, nodeDir, branches, opened, say, onProgress } = begin;
   const [chain] = branches;
   const newest = tipOf(chain);
+  // Unless an operator's restore has `opened` a new generation, the node joins that of the checkpoint.
   const generation = opened?.generation ?? newest.generation;
   const bytes = chainBytes(branches.flat());
   say("this node starts from a checkpoint", { checkpoint: newest.id, generation, bytes, branches: branches.length });
@@ -85,24 +64,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
   return quarantine;
 }
 
-/** Steps 1 and 2, after the download. */
-async function buildDatabase(begin: BeginFrom, image: string, deltas: readonly FetchedDelta[]): Promise<void> {
-  const { objects, branches, opened, guard: search, say } = begin;
-  adoptChain(image, branches[0], deltas, opened); // Applies the deltas to the full checkpoint, and verifies the result.
-  const temporaryRestore = { objects, prefix: `${image}.branch-` };
-  await mergeBranches(image, branches, temporaryRestore, search);
-  // A rejected checkpoint may also have other members' writes. Merge those, and save its remaining rows to files.
-  if (search !== undefined) await mergeRelayed(image, search, temporaryRestore);
-  await salvageRefused(objects, image, rejectedCheckpointIds(begin), say);
-}
-
-function rejectedCheckpointIds({ refused, guard: search, opened: generationRecord }: BeginFrom): string[] {
-  const byThisAgent = refused ?? search?.refusedIds ?? [];
-  const byRestoreCommand = generationRecord?.refused ?? [];
-  return [...byThisAgent, ...byRestoreCommand];
-}
-
-/** Step 3. Revoked tokens stay revoked, and the node keeps its rows and files. */
+/** Revoked tokens stay revoked, and the node keeps its rows and files. */
 async function carryOver({ objects, nodeDir, say }: BeginFrom, image: string): Promise<void> {
   const revocations = revocationsIn(nodeDir, say);
   // The revocations are written into the new database at the present time, under a newly invented node id.

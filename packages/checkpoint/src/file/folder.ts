@@ -54,7 +54,13 @@ export async function inFolder<T>(
   if (await isMissingFromSharedFolder(storeDir))
     return inFolder(dirname(storeDir), [basename(storeDir), ...segments], work);
   await makeDirectory(storeDir);
-  let folder = isSuperuser ? await openFolder(storeDir, storeDir, OPEN_FOLDER) : await folderAt(storeDir);
+  const top = isSuperuser ? await openFolder(storeDir, storeDir, OPEN_FOLDER) : await folderAt(storeDir);
+  return walkDown(top, segments, work);
+}
+
+/** Enters or creates one folder after the other, runs `work` in the last, and closes them all. */
+async function walkDown<T>(top: Folder, segments: readonly string[], work: (folder: Folder) => Promise<T>): Promise<T> {
+  let folder = top;
   try {
     for (const name of segments) {
       const parent = folder;
@@ -69,17 +75,22 @@ export async function inFolder<T>(
   }
 }
 
+/**
+ * Replaces the folder's /proc path in an error message with its real name, because the /proc path tells the reader
+ * nothing.
+ */
+export function withFolderName(error: unknown, { path, name }: Pick<Folder, "path" | "name">): unknown {
+  // The lookahead keeps `/proc/self/fd/3` from matching in `/proc/self/fd/31`.
+  if (error instanceof Error && path !== name)
+    error.message = error.message.replaceAll(new RegExp(`${path}(?!\\d)`, "g"), () => name);
+  return error;
+}
+
 /** Whether `path` does not exist yet, and the nearest folder above it is shared. */
 async function isMissingFromSharedFolder(path: string): Promise<boolean> {
   if (await exists(path)) return false;
   const parent = await unlessAbsent(stat(dirname(path)));
   return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
-}
-
-/** Returns the access for a new entry in the folder, or undefined if this process's own user and umask will do. */
-export function accessOf(folder: Folder): Access | undefined {
-  const maySetOwners = isOpenedByRoot(folder);
-  return accessIn(folder.stats, maySetOwners);
 }
 
 function isOpenedByRoot({ handle }: Folder): boolean {
@@ -90,10 +101,10 @@ async function folderAt(path: string): Promise<Folder> {
   return { path, name: path, stats: await stat(path), handle: undefined };
 }
 
-async function openFolder(path: string, name: string, flags: number): Promise<Folder> {
+async function openFolder(path: string, displayPath: string, flags: number): Promise<Folder> {
   const handle = await open(path, flags);
   try {
-    return { path: `${DESCRIPTORS}/${handle.fd}`, name, stats: await handle.stat(), handle };
+    return { path: `${DESCRIPTORS}/${handle.fd}`, name: displayPath, stats: await handle.stat(), handle };
   } catch (error) {
     await handle.close();
     throw error;
@@ -120,12 +131,18 @@ async function createAndEnter(parent: Folder, name: string): Promise<Folder> {
   const access = accessOf(parent);
   // Only a child process can create a folder with another owner or umask atomically, so that is tried first.
   const isCreated = access !== undefined && (await mkdirInChild(parent, name, access));
-  if (!isCreated) await mkdirThenGrant(parent, name, access);
+  if (!isCreated) await mkdirInThisProcess(parent, name, access);
   await syncPath(parent.path);
   return enter(parent, name);
 }
 
-async function mkdirThenGrant(parent: Folder, name: string, access: Access | undefined): Promise<void> {
+/** Returns the access for a new entry in the folder, or undefined if this process's own user and umask will do. */
+export function accessOf(folder: Folder): Access | undefined {
+  const maySetOwners = isOpenedByRoot(folder);
+  return accessIn(folder.stats, maySetOwners);
+}
+
+async function mkdirInThisProcess(parent: Folder, name: string, access: Access | undefined): Promise<void> {
   const path = join(parent.path, name);
   try {
     await mkdir(path, USUAL_FOLDER_MODE);
@@ -150,17 +167,6 @@ async function tryGrantingFolder(path: string, access: Access): Promise<boolean>
   } finally {
     await handle.close();
   }
-}
-
-/**
- * Replaces the folder's /proc path in an error message with its real name, because the /proc path tells the reader
- * nothing.
- */
-export function withFolderName(error: unknown, { path, name }: Pick<Folder, "path" | "name">): unknown {
-  // The lookahead keeps `/proc/self/fd/3` from matching in `/proc/self/fd/31`.
-  if (error instanceof Error && path !== name)
-    error.message = error.message.replaceAll(new RegExp(`${path}(?!\\d)`, "g"), () => name);
-  return error;
 }
 
 /** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */

@@ -1,25 +1,26 @@
 /**
  * Keeps a user's SQL write from blocking the agent's main thread, as an UPDATE that scans a huge table would.
  *
- * The statement is rewritten so that it reports its own cost while it runs. Each WHERE clause gets calls of SQL
- * functions that `WriteCounter` implements. They are always true, but count rows and bytes, and throw at a limit:
+ * The WHERE clause gets calls of SQL functions that `WriteCounter` implements. They are always true, but count rows and
+ * bytes, and throw at a limit. In a table with the columns a, b and c, `UPDATE t SET a = a || a WHERE b = ?` becomes:
  *
- *   UPDATE t SET a = a || ? WHERE b = ?
- *   … WHERE _patina_visit() AND _patina_weigh(octet_length(a)) AND _patina_weigh(octet_length(b))
- *       AND (b = ?) AND _patina_rewrite(octet_length(c), …)
- *
- * A statement can copy a value several times for each row, as `SET a = a || a` does. The functions therefore multiply
- * a value's length by the most copies that the statement can make.
+ *   UPDATE t SET a = a || a
+ *   WHERE _patina_visit()                    -- counts the row
+ *     AND _patina_weigh(octet_length(a))     -- counts the bytes of each column that the statement names
+ *     AND _patina_weigh(octet_length(b))
+ *     AND (b = ?)
+ *     AND _patina_rewrite(octet_length(c))   -- counts the other columns, which SQLite writes again
  */
 import { foldName, isWord, nameOf, quoteName, type Token } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
+import { findWhereClauses } from "./where-clauses.js";
 
-/** Counts one visited row, and the copies of the statement's own text and parameters for that row. */
-export const VISIT = "_patina_visit";
-/** Like `VISIT`, but counts only the bytes. */
-export const WEIGH_GIVEN = "_patina_weigh_given";
-/** Counts the copies of one stored value that the statement names, given its length. */
+/** Counts a stored value's length, times the most copies that the statement can make of it, as with `a || a`. */
 export const WEIGH = "_patina_weigh";
+/** The same for the bytes that the user has given: the statement's text and its parameters. */
+export const WEIGH_GIVEN = "_patina_weigh_given";
+/** Counts one row, and also does what `WEIGH_GIVEN` does. */
+export const VISIT = "_patina_visit";
 /** Counts the remaining columns of an updated row once, given their lengths. */
 export const REWRITE = "_patina_rewrite";
 /** The kinds of tokens through which a statement supplies values of its own. */
@@ -34,20 +35,13 @@ interface ColumnLengths {
 
 /** Adds a counting WHERE clause to every UPDATE and DELETE, including the DO UPDATE of an upsert. */
 export function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
-  const topLevelTokens = tokens.filter(({ depth }) => depth === 0);
   const lengths = lengthsOf(tokens, table);
   let rewritten = "";
   let copiedUpTo = 0;
-  for (const [at, verb] of topLevelTokens.entries()) {
-    if (!isWord(verb, "UPDATE", "DELETE")) continue;
-    const clause = clauseFrom(topLevelTokens, at);
-    const end = clause.at(-1)?.end ?? verb.end;
-    const where = clause.find((token) => isWord(token, "WHERE"));
-    const userCondition = where === undefined ? undefined : sql.slice(where.end, end);
-    const isUpsert = at > 0; // Only in `INSERT … DO UPDATE` is the verb not the first word.
+  for (const { verb, isUpsert, userCondition, start, end } of findWhereClauses(sql, tokens)) {
     const rowTerms = isUpsert ? upsertRowTerms(verb, tokens) : [`${VISIT}()`];
     const terms = [...rowTerms, ...withColumnTerms(userCondition, verb, lengths)];
-    rewritten += `${sql.slice(copiedUpTo, where?.start ?? end)} WHERE ${terms.join(" AND ")} `;
+    rewritten += `${sql.slice(copiedUpTo, start)} WHERE ${terms.join(" AND ")} `;
     copiedUpTo = end;
   }
   return rewritten + sql.slice(copiedUpTo);
@@ -86,10 +80,4 @@ function lengthsOf(tokens: readonly Token[], table: Table): ColumnLengths {
   const others = [...table.key, ...table.values.map(({ column }) => column)].filter((name) => !named.has(name));
   const lengthOf = (name: string): string => `octet_length(${quoteName(name)})`;
   return { named: [...named].map(lengthOf), others: others.map(lengthOf) };
-}
-
-/** The tokens from the UPDATE or DELETE at `start` up to the next ON CONFLICT, ORDER BY or LIMIT, or to the end. */
-function clauseFrom(tokens: readonly Token[], start: number): Token[] {
-  const nextClauseAt = tokens.findIndex((token, i) => i > start && isWord(token, "ON", "ORDER", "LIMIT"));
-  return nextClauseAt === -1 ? tokens.slice(start) : tokens.slice(start, nextClauseAt);
 }

@@ -32,8 +32,8 @@ export interface CatalogApi {
 }
 
 /**
- * `name` is the last segment of the path, which names a node or a service. `service` is set only in the second case:
- * for `/v1/health/service/web`, both are `web`. A Consul service is an app in Patina.
+ * For `/v1/health/node/iad-1`, `name` is `iad-1`. For `/v1/health/service/web`, both `name` and `service` are `web`.
+ * The two steps are later called with `app`, the Patina app that the service's name refers to.
  */
 export function questionOf(api: CatalogApi, view: View, clientQuery: Query, name: string, service?: string): Question {
   // Naming the agent's own datacenter is the same as naming none.
@@ -48,11 +48,9 @@ export function questionOf(api: CatalogApi, view: View, clientQuery: Query, name
 
 /** Lists the machines of one service, or of all, that match the query's region and tags. The views apply `filter`. */
 export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
-  const { dc, tags } = query;
+  const { tags } = query;
   const canReplace = replacementRule(query);
-  // If the catalog finds no healthy machine, it falls back to unreachable ones. With a tag, it must therefore look at
-  // all regions, or `?tag=primary&dc=iad` could return iad's unreachable former primary although fra has the new one.
-  const evaluatedRegion = tags.length === 0 ? dc : undefined;
+  const evaluatedRegion = regionToEvaluate(query);
   const apps = service === undefined ? catalog.apps() : [service];
   return apps.flatMap((app) =>
     catalog
@@ -74,10 +72,22 @@ function replacementRule({ tags, filter }: Query): ((row: MachineRow) => boolean
   return undefined;
 }
 
-/** Returns the agent's own node if the query selects it. A router is in no region, so it must be requested by name. */
+/**
+ * Returns the region in which the catalog looks for healthy machines, or undefined for all regions. If it finds none,
+ * it falls back to unreachable machines.
+ */
+function regionToEvaluate({ dc, tags }: Query): string | undefined {
+  // `?tag=primary&dc=iad` must not fall back to iad's unreachable former primary while fra has the new one.
+  if (tags.length > 0) return undefined;
+  return dc;
+}
+
+/** Returns the agent's own node if the query selects it. */
 function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, name: string): NodeFacts[] {
   if (!selectsRegion(query, ownNode.region)) return [];
-  return catalog.regions().includes(ownNode.region) ? [ownNode] : onNode([ownNode], name);
+  if (catalog.regions().includes(ownNode.region)) return [ownNode];
+  // This agent is a router, which is in no region. It is listed only if the request names its node.
+  return onNode([ownNode], name);
 }
 
 /** `?node-meta=` can select only a region, because `region` is a node's only metadata key. */

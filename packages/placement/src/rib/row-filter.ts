@@ -2,9 +2,8 @@
  * Decides which rows of the global index enter a router's in-memory map (`Fib`). A row is either a region's heartbeat,
  * or a route from the table `placements`, which says that a region runs an app.
  *
- * A row is kept out if an operator has switched it off, if it has crashed the process, or if it is invalid. The map
- * then keeps the row's previous content. Its checksum could now hide a wrong row from the regions, which audit the
- * index, so that checksum is withheld.
+ * A row that an operator has switched off is ignored. A row that is invalid, or has crashed the process, is
+ * quarantined. In both cases, the map keeps the row's previous content.
  */
 import { partOf } from "@patina/base";
 import type { Fib, Route } from "../fib.js";
@@ -20,7 +19,7 @@ export class RowFilter {
   readonly #options: RibOptions;
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
-  /** Apps are hashed into buckets ("parts") for the checksums. These are each region's parts with an ignored row. */
+  /** For each region, the hash buckets (`partOf(app)`) in which a route was ignored. Only `reliableSums` reads it. */
   #ignoredParts = new Map<string, Set<number>>();
 
   constructor(options: RibOptions, fib: Fib) {
@@ -33,9 +32,8 @@ export class RowFilter {
   routesToServe(app: string, rows: readonly CheckedRow<Route>[]): Route[] {
     const routes: Route[] = [];
     for (const checkedRow of rows) {
-      const route = this.stateToServe(checkedRow, () =>
-        this.#fib.lookup(app).find(({ region }) => region === checkedRow.region),
-      );
+      const routeInMap = () => this.#fib.lookup(app).find(({ region }) => region === checkedRow.region);
+      const route = this.stateToServe(checkedRow, routeInMap);
       if (route !== undefined) routes.push(route);
     }
     const switches = this.#options.switches();
@@ -64,15 +62,15 @@ export class RowFilter {
     const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
     if (isSwitchedOff) {
       const previous = this.#previousState(checkedRow, inMap);
-      if (!hasSameChecksum(validation, previous)) this.#noteIgnoredRow(checkedRow);
+      if (!isSameRoute(validation, previous)) this.#noteIgnoredRow(checkedRow);
       return previous;
     }
-    if (hasCrashedProcess) return this.#reject(checkedRow, "the process exited while applying this row", inMap);
+    if (hasCrashedProcess) return this.#quarantineRow(checkedRow, "the process exited while applying this row", inMap);
     if ("good" in validation) {
       this.#quarantine.release(checkedRow);
       return validation.good;
     }
-    return this.#reject(checkedRow, validation.bad, inMap);
+    return this.#quarantineRow(checkedRow, validation.bad, inMap);
   }
 
   #previousState<T extends Route | RegionState>(row: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
@@ -80,7 +78,7 @@ export class RowFilter {
   }
 
   /** Quarantines the row, and returns its last valid content. */
-  #reject<T extends Route | RegionState>(
+  #quarantineRow<T extends Route | RegionState>(
     row: CheckedRow<T>,
     reason: string,
     inMap: () => T | undefined,
@@ -104,8 +102,11 @@ export class RowFilter {
   }
 
   /**
-   * Returns `count` checksums of the region's routes. With 8, the first covers the parts 0, 8, 16 and so on. A sum is
-   * null if it covers an ignored or quarantined row, which makes the region read those rows instead.
+   * Returns `count` checksums, with which a region checks its routes in the index. With 8, the first covers the hash
+   * buckets 0, 8, 16 and so on.
+   *
+   * The sums come from the map, so they would look correct even if a wrong row had been kept out of it. A sum that
+   * covers an ignored or quarantined row is therefore null, which makes the region read those rows instead.
    */
   reliableSums(region: string, count: number): (number | null)[] {
     const sums: (number | null)[] = this.#fib.sumsOf(region, count);
@@ -123,7 +124,7 @@ export class RowFilter {
 }
 
 /** Whether the row is a valid route with the same checksum as the route that is already in the map. */
-function hasSameChecksum(
+function isSameRoute(
   validation: Validated<Route | RegionState>,
   retainedState: Route | RegionState | undefined,
 ): boolean {

@@ -23,7 +23,6 @@ import { FRESH, type Freshness } from "./verdict.js";
 
 type MarkFrame = Extract<Frame, { kind: "mark" }>;
 
-/** While the replica is demonstrably current, it is assumed to be only this far behind a new member. */
 const NEW_MEMBER_LAG_ROUNDS = LATE_AFTER_ROUNDS + 2;
 
 export class FreshnessMonitor {
@@ -94,7 +93,7 @@ export class FreshnessMonitor {
     this.#lastRoundMs = nowMs;
     this.#responder.onRound();
     const events = this.#evaluator.evaluate("all", nowMs);
-    if (this.#isDemonstrablyCurrent()) this.#members.assumedCurrentAtMs = nowMs - NEW_MEMBER_LAG_ROUNDS * roundLengthMs;
+    this.#updateInitialWatermark(nowMs, roundLengthMs);
     return [...requests, ...events, this.#scheduleRound()];
   }
 
@@ -102,17 +101,20 @@ export class FreshnessMonitor {
   #expireReports(nowMs: number): void {
     const { database, peers } = this.#agent;
     const { askable } = this.#members; // The running members to which this agent keeps a stream.
-    this.#lagReports.keep((reporter) => askable.has(reporter) && !this.freshness.late.has(reporter));
+    const isResponsive = (reporter: NodeId): boolean => askable.has(reporter) && !this.freshness.late.has(reporter);
+    this.#lagReports.keep(isResponsive);
     const isDownButStillMember = (node: NodeId): boolean =>
       !peers.up().has(node) && database.members.roster().includes(node);
     const oldestValidReportMs = nowMs - REPORT_LIFETIME_ROUNDS * this.#evaluator.roundLengthMs;
     this.lapses.onRound(askable, isDownButStillMember, nowMs, oldestValidReportMs);
   }
 
+  /** Advances the watermark of each member whose announced version has arrived by now. */
   #advanceWatermarks(nowMs: number): void {
     for (const [node, watermark] of this.#members.watermarks) {
       this.#evaluator.detectExit(node, watermark);
-      if (watermark.isStale) this.#members.askNextRound(node);
+      const { isStale: hasReportedBeingStale } = watermark;
+      if (hasReportedBeingStale) this.#members.askNextRound(node);
       watermark.advance(this.#agent.database.held, nowMs);
     }
   }
@@ -129,11 +131,15 @@ export class FreshnessMonitor {
     }
   }
 
-  #isDemonstrablyCurrent(): boolean {
-    if (this.freshness.staleSinceMs !== undefined) return false;
+  /**
+   * A new member has given no proof yet, so its watermark starts at an assumed time. While this replica is demonstrably
+   * current, that time is kept just a few rounds in the past.
+   */
+  #updateInitialWatermark(nowMs: number, roundLengthMs: number): void {
+    if (this.freshness.staleSinceMs !== undefined) return;
     const hasProof = [...this.#members.watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
     const isOnlyMember = this.#members.counted.length === 0;
-    return hasProof || isOnlyMember;
+    if (hasProof || isOnlyMember) this.#members.assumedCurrentAtMs = nowMs - NEW_MEMBER_LAG_ROUNDS * roundLengthMs;
   }
 
   /** Responds to a peer's request. */

@@ -11,14 +11,9 @@ export interface Freshness {
   readonly staleSinceMs: number | undefined;
   /** The late members, each with the time up to which this replica has all its writes. */
   readonly late: ReadonlyMap<NodeId, number>;
-  /**
-   * Late members from which nothing has arrived for a long time. Dead members count only while the replica is stale.
-   */
+  /** The late members from which nothing has arrived for a long time. */
   readonly stalled: readonly NodeId[];
-  /**
-   * Most members are running but stalled, or a third member has a stalled member's changes. The fault is then probably
-   * on this agent's side.
-   */
+  /** This agent is unable to catch up, and the fault is probably on its own side. */
   readonly isStuck: boolean;
   /** The other members that report being stuck. */
   readonly stuck: readonly NodeId[];
@@ -70,19 +65,12 @@ export function verdictOf(
   // Even without a partition, the replica is stale if it has failed to fetch changes that a third member has.
   const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter((it) => it.isOffered);
   const isStale = causesOfStaleness.length > 0;
-  const stalled = lateMembers.filter(({ kind, isStalled }) => {
-    if (!isStalled) return false;
-    // Silence is expected from a member that is down, so it is reported only if the replica is stale.
-    const isDown = kind === "silent" || kind === "ended";
-    return isDown ? isStale : kind === "asked";
-  });
-  const stalledButRunning = stalled.filter(({ kind }) => kind === "asked");
-  const isMajorityStalled = estimateClusterWide(stalledButRunning, counts.weight) > counts.members / 2;
+  const stalled = lateMembers.filter((member) => member.isStalled && isStallReported(member, isStale));
   return {
     staleSinceMs: isStale ? Math.min(...causesOfStaleness.map(({ currentAtMs }) => currentAtMs)) : undefined,
     late: new Map(lateMembers.map(({ node, currentAtMs }) => [node, currentAtMs])),
     stalled: stalled.map(({ node }) => node),
-    isStuck: isMajorityStalled || stalled.some(({ isOffered }) => isOffered),
+    isStuck: isOwnFault(stalled, counts),
   };
 }
 
@@ -93,6 +81,20 @@ function mayBeCutOff(lateMembers: readonly LateMember[], { members, weight }: Me
   // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
   // one of its processes has exited.
   return lateCount === members / 2 && lateMembers.every(({ kind }) => kind !== "ended");
+}
+
+function isStallReported({ kind }: LateMember, isReplicaStale: boolean): boolean {
+  // Silence is expected from a member that is down, so it is reported only if the replica is stale.
+  if (kind === "silent" || kind === "ended") return isReplicaStale;
+  // A running member is reported only if this agent has measured it directly.
+  return kind === "asked";
+}
+
+/** This agent is probably at fault if a third member did get the changes, or if most members run but seem stalled. */
+function isOwnFault(stalled: readonly LateMember[], { members, weight }: MemberCounts): boolean {
+  if (stalled.some(({ isOffered }) => isOffered)) return true;
+  const running = stalled.filter(({ kind }) => kind === "asked");
+  return estimateClusterWide(running, weight) > members / 2;
 }
 
 /** Scales a sample up to the cluster. If one member in ten is asked, for example, each asked member counts as ten. */

@@ -4,9 +4,6 @@
  * longer keeps records of deleted rows for it. For example, a crashed host in a cluster of five is recorded as departed
  * within seconds, and is evicted a day later. A member that returns after either stage loses no data.
  *
- * Only absent members are considered. A member is absent if it is down, which means that it is not a live member. In a
- * small cluster, it is absent as soon as it is suspected or its streams close (`isMissed`).
- *
  * `MemberWrites` calls `due` about once a second, and writes the resulting rows to the member table. See "Departure and
  * eviction" in ops/guide/inside/hosts.md.
  */
@@ -70,39 +67,42 @@ export class Eviction {
     return [...this.#absences.absentSince].flatMap(([node, sinceMs]) => this.#dueRecord(node, sinceMs, round) ?? []);
   }
 
-  #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
-    if (!this.#isOurTurn(absentSinceMs, round)) return undefined;
-    // Leave a node alone if it looks down from here, but another member may still reach it.
-    const { heardOf: live, isGone: isUnreachableForAll } = round.seen;
-    if (!live.has(node) && !isUnreachableForAll(node)) return undefined;
-    const hasMajority = hasHeardMajoritySince(absentSinceMs, round);
-    const hasLowestId = round.rank === 0;
-    if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return this.#database.members.eviction(node);
-    return this.#dueDeparture(node, hasMajority, round);
-  }
-
   /** Updates which members are absent, and gathers the facts about the cluster. */
   #beginRound(seen: MembersSeen, now: Now): Round {
     const { members, origin } = this.#database;
     const self = originNode(origin);
-    const { heardOf: live, isMissed, returned = [] } = seen;
+    const { heardOf: live, isMissed: isSuspectedOrDisconnected, returned = [] } = seen;
     const voters = [...new Set([...members.voters(), ...returned])];
     // Unlike the voters, the roster includes the members whose departure is recorded.
     const others = members.roster().filter((node) => node !== self);
-    // A large cluster knows of most members only through gossip, so they still look alive early in a network partition.
     const isSmallCluster = voters.length <= this.#config.gossip.directMembersMax;
-    const isAbsent = (node: NodeId): boolean => !live.has(node) || (isSmallCluster && isMissed(node));
-    this.#absences.updateDown(new Set(others.filter((node) => !live.has(node))), live.keys(), now);
+    const isDown = (node: NodeId): boolean => !live.has(node);
+    // Only a small cluster acts on suspicion. A large one knows of most members only through gossip, so they still look
+    // alive early in a network partition.
+    const isAbsent = (node: NodeId): boolean => isDown(node) || (isSmallCluster && isSuspectedOrDisconnected(node));
+    this.#absences.updateDown(new Set(others.filter(isDown)), live.keys(), now);
     this.#absences.updateAbsent(new Set(others.filter(isAbsent)), now);
     this.#begunMs ??= now.monotonicMs;
-    const isPastStartup = now.monotonicMs - this.#begunMs >= this.#settleMs;
+    const isPastStartup = now.monotonicMs - this.#begunMs >= this.#timeToMeetAllMembersMs;
     const rank = [...live.keys()].filter((node) => node < self && !isAbsent(node)).length;
     return { seen, now, self, voters, isSmallCluster, isPastStartup, rank };
   }
 
   /** The time that a member needs to learn of all live members. */
-  get #settleMs(): number {
+  get #timeToMeetAllMembersMs(): number {
     return Math.min(this.#config.evictAfterMs, this.#config.evictSettleMs);
+  }
+
+  #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
+    if (!this.#isOurTurn(absentSinceMs, round)) return undefined;
+
+    const { heardOf: live, isGone: isUnreachableForAll } = round.seen;
+    const mayBeDownOnlyFromHere = !live.has(node) && !isUnreachableForAll(node);
+    if (mayBeDownOnlyFromHere) return undefined;
+    const hasMajority = hasHeardMajoritySince(absentSinceMs, round);
+    const hasLowestId = round.rank === 0;
+    if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return this.#database.members.eviction(node);
+    return this.#dueDeparture(node, hasMajority, round);
   }
 
   /**
@@ -139,7 +139,7 @@ export class Eviction {
     return hasMajority && this.#countsAsDead(node, round) ? members.departing(node, "dead") : undefined;
   }
 
-  /** A small cluster records a failure immediately. Otherwise, the node must have been down for `#settleMs`. */
+  /** A small cluster records a failure immediately. Otherwise, the node first gets time to be heard. */
   #countsAsDead(node: NodeId, { seen, now, isSmallCluster, isPastStartup }: Round): boolean {
     if (isSmallCluster) {
       // If the node's stream broke shortly before a partition, the majority that was heard since may no longer exist.
@@ -147,7 +147,7 @@ export class Eviction {
       if (seen.stateOf(node) === "dead" || seen.isMissed(node)) return true;
     }
     const downtimeMs = this.goneForMs(node, now);
-    return isPastStartup && downtimeMs !== undefined && downtimeMs >= this.#settleMs;
+    return isPastStartup && downtimeMs !== undefined && downtimeMs >= this.#timeToMeetAllMembersMs;
   }
 
   /** How long a node has been down. Undefined if it is up, or is not in the member table. */

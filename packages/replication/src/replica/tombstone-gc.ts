@@ -2,8 +2,9 @@
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
  * tombstone can go once every member has the deletion on disk.
  *
- * Members therefore report their holdings: the transactions (versions) that they have from each writing database
- * (origin). From rounds of such reports, `Stability` finds the stable versions, whose tombstones are safe to purge.
+ * Each member's database has an id, its origin, and numbers its transactions as versions. Members report the versions
+ * that they hold, such as "1 to 40 of origin A". A round ends when all members have reported. From these rounds,
+ * `Stability` finds the stable versions, whose tombstones are safe to purge.
  */
 import {
   headsOf,
@@ -37,14 +38,14 @@ export class TombstoneGc {
   readonly #stability: Stability;
   /** This member's own report. */
   #durable: DurableHoldings | undefined;
-  /** When the two costly operations last ran, for `#isThrottled`. */
+  /** When `#durable` was last replaced. */
   #holdingsCopiedMs = -Infinity;
   #roundEndedMs = -Infinity;
-  /** The cache of `#originOfMember`. */
+  /** The origins of all members (`copies`), indexed by node. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** The peers that are reading a snapshot of this replica, each with the deadline for its next request. */
   readonly #readUntilMs = new Map<NodeId, number>();
-  /** The highest stable version of each origin (`heads`), and the members' databases that reported it (`copies`). */
+  /** The highest stable version of each origin (`heads`), and the origins of all members then (`copies`). */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
   #isPurgePending = false;
@@ -66,26 +67,50 @@ export class TombstoneGc {
    */
   run(now: Now, isMerging = false): void {
     if (this.#durable === undefined) return;
-    this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
+    const self = originNode(this.#database.origin);
+    this.noteHeld(self, this.#durable.holdings);
     const memberOrigins = this.#database.members.copies();
     this.#endRoundIfOver(memberOrigins, now);
     this.#forgetExpiredReaders(now);
-    // A member that joined after the round may have an older write of a deleted row, so the round's result is void.
-    if (this.#isPurgePending && !isSameList(memberOrigins, this.#stable.copies)) this.#isPurgePending = false;
     if (!this.#isPurgePending) return;
+    if (!isSameList(memberOrigins, this.#stable.copies)) {
+      // A member that joined after the round may have an older write of a deleted row, so the purge is cancelled.
+      this.#isPurgePending = false;
+      return;
+    }
 
-    // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. While this replica
-    // is on either side of a merge, the purge stays pending, so no new round of reports is needed afterwards.
+    // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. A merge in either
+    // direction only postpones the purge, so no new round is needed afterwards.
     const isPeerMerging = this.#readUntilMs.size > 0;
     if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
     this.#allowPurge(this.#durable.holdings, now);
   }
 
+  #endRoundIfOver(memberOrigins: readonly OriginId[], now: Now): void {
+    if (this.#isThrottled(this.#roundEndedMs, now) || !this.#stability.isRoundOver(memberOrigins)) return;
+    this.#roundEndedMs = now.monotonicMs;
+    const stableHeads = this.#stability.advance(memberOrigins, now);
+    if (stableHeads === undefined) return;
+    this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
+    this.rounds++;
+    this.#stable = { heads: stableHeads, copies: memberOrigins };
+    this.#isPurgePending = true;
+  }
+
+  #allowPurge(durableHoldings: Holdings, now: Now): void {
+    const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
+    const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
+    const purgeBefore = timestampAgo(tombstoneTtlMs);
+    const purgeBeforeIfVeryMany = timestampAgo(tombstoneTtlMinMs);
+    const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
+    this.#database.deletions.noteStable(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
+  }
+
   /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const replica = this.#originOfMember(member);
-    if (replica !== undefined) this.#stability.noteHeld(replica, holdings);
+    const origin = this.#originOfMember(member);
+    if (origin !== undefined) this.#stability.noteHeld(origin, holdings);
   }
 
   /** Like `noteHeld`, for a member that holds the same versions as this one, except for the `listed` origins. */
@@ -94,8 +119,8 @@ export class TombstoneGc {
     // With few origins, it is cheap enough to record a full copy of the holdings.
     const hasFewOrigins = held.size <= this.#config.gossip.wholeOriginsMax;
     if (listed.size === 0 && hasFewOrigins) return this.noteHeld(member, held.all());
-    const replica = this.#originOfMember(member);
-    if (replica !== undefined) this.#stability.noteHeldExcept(replica, listed, held);
+    const origin = this.#originOfMember(member);
+    if (origin !== undefined) this.#stability.noteHeldExcept(origin, listed, held);
   }
 
   /** The id of a member's database. The index is rebuilt whenever the member table returns a new array of ids. */
@@ -144,26 +169,6 @@ export class TombstoneGc {
   /** Stops waiting for peers that have abandoned their snapshot. */
   #forgetExpiredReaders(now: Now): void {
     for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
-  }
-
-  #endRoundIfOver(memberOrigins: readonly OriginId[], now: Now): void {
-    if (this.#isThrottled(this.#roundEndedMs, now) || !this.#stability.isRoundOver(memberOrigins)) return;
-    this.#roundEndedMs = now.monotonicMs;
-    const stableHeads = this.#stability.advance(memberOrigins, now);
-    if (stableHeads === undefined) return;
-    this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
-    this.rounds++;
-    this.#stable = { heads: stableHeads, copies: memberOrigins };
-    this.#isPurgePending = true;
-  }
-
-  #allowPurge(durableHoldings: Holdings, now: Now): void {
-    const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
-    const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
-    const purgeBefore = timestampAgo(tombstoneTtlMs);
-    const purgeBeforeIfVeryMany = timestampAgo(tombstoneTtlMinMs);
-    const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
-    this.#database.deletions.noteStable(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
   }
 }
 

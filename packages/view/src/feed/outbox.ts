@@ -2,6 +2,9 @@
  * Decides which app's state an agent sends next to one subscriber, so that a change of a small app does not wait behind
  * an app with 10,000 machines. The outbox queues the apps, and asks a scheduler for turns, in each of which it sends a
  * few messages. Changes get `urgent` turns, and large amounts of data get `bulk` turns.
+ *
+ * The queue holds only names. When an app's turn comes, its message is fetched from the app's `Topic`, which all
+ * subscribers share. A message that is too long to send at once becomes a transfer, and goes out piece by piece.
  */
 import { FullLoad } from "./full-load.js";
 import { PacedOutput } from "./paced-output.js";
@@ -31,7 +34,6 @@ export class Outbox implements TopicReader, TurnTaker {
   readonly subscriptions: Subscriptions;
   readonly #context: OutboxContext;
   readonly #queue = new UpdateQueue();
-  /** The long messages that are being sent piece by piece. */
   readonly #transfers: Transfers;
   /** Goes through every app once, for a subscriber that wants all apps. */
   readonly #fullLoad: FullLoad;
@@ -97,7 +99,7 @@ export class Outbox implements TopicReader, TurnTaker {
   /** Sends an app's pending update without waiting for a turn, because the subscriber asks for its current state. */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
-    // An app's topic produces its messages, and may be holding a change back.
+    // The topic may be holding a change back.
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sendApp(app);
     if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `#sendApp` has refused the subscription.
@@ -165,9 +167,10 @@ export class Outbox implements TopicReader, TurnTaker {
     const topic = subscriptions.joinTopic(app, subscription);
     if (topic === undefined) return; // The subscription was rejected, for example because there are too many.
     if (this.#transfers.byApp.has(app)) return; // The app's previous message has to finish first.
+    const unsentSinceMs = changedDuringTransferMs ?? queuedMs ?? nowMs;
     const isInSameProcess = this.#context.output.take !== undefined;
     if (isInSameProcess) this.#passAsObject(app, subscription, topic);
-    else this.#sendAsText(app, subscription, topic, changedDuringTransferMs ?? queuedMs ?? nowMs);
+    else this.#sendAsText(app, subscription, topic, unsentSinceMs);
   }
 
   /** Sends the text that the topic has serialised once for all subscribers. */
@@ -196,18 +199,16 @@ export class Outbox implements TopicReader, TurnTaker {
   #sendPiece(): void {
     const finished = this.#transfers.sendNextPiece();
     if (finished === undefined) return;
-    const { app, version, isEarlier, changedMs } = finished;
+    const { app, version, isEarlier: wasOutdated, changedMs: changedDuringTransferMs } = finished;
     const subscription = this.subscriptions.get(app);
-    if (subscription !== undefined) {
-      if (isEarlier) {
-        // The pieces came from a cache and held an outdated state, so the subscriber is still waiting for a patch.
-        subscription.deliveredVersion = version;
-        subscription.mustSend = true;
-      } else {
-        this.subscriptions.noteDelivered(app, subscription, version);
-      }
+    if (subscription !== undefined && wasOutdated) {
+      // The pieces came from a cache, so the subscriber is still waiting for a patch to the current state.
+      subscription.deliveredVersion = version;
+      subscription.mustSend = true;
+    } else if (subscription !== undefined) {
+      this.subscriptions.noteDelivered(app, subscription, version);
     }
-    if (changedMs !== undefined) this.#sendApp(app, changedMs);
+    if (changedDuringTransferMs !== undefined) this.#sendApp(app, changedDuringTransferMs);
   }
 
   #wakeLater(): void {

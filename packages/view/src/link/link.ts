@@ -16,6 +16,7 @@ import type { Contact } from "@patina/endpoints";
 import type { Answer, LinkReply, LinkRequest } from "../wire/messages.js";
 import { ContactWatch } from "./contact.js";
 import { Failover } from "./failover.js";
+import { Handover } from "./handover.js";
 import { type MirrorEntry, type SavedEntry, Mirror } from "./mirror.js";
 import type { LinkOptions } from "./options.js";
 import type { Peer } from "./peer.js";
@@ -44,13 +45,13 @@ export class Link<Part> {
   /** Decides whether the region is lost. Only a router's link to a region has it. */
   readonly #contactWatch: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
+  readonly #handover = new Handover();
   #outage: Outage | undefined;
-  /** The newest generation passed to `handoverEndMs`, and when it was first passed. */
-  #handover = { generation: 0, sinceMs: -Infinity };
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
     this.#contactWatch = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
+    // During a failover, the mirror's requests go to both the former primary and the new one.
     const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
     this.#peers = new Peers(options, {
@@ -85,7 +86,7 @@ export class Link<Part> {
     return this.#outage?.kind === "timed-out";
   }
 
-  /** Whether the region is `lost` or `returning`. Undefined while it counts as live. */
+  /** `lost` after a long outage, `returning` for a while after that, and undefined while the region counts as live. */
   get contact(): Contact | undefined {
     return this.#contactWatch?.verdict;
   }
@@ -171,8 +172,7 @@ export class Link<Part> {
    */
   handoverEndMs(generation: number): number {
     const { clock, config } = this.#options;
-    if (generation > this.#handover.generation) this.#handover = { generation, sinceMs: clock.monotonicMs() };
-    return this.#handover.sinceMs + config.handoverMs;
+    return this.#handover.startMs(generation, clock) + config.handoverMs;
   }
 
   followAll(isAll: boolean): void {
@@ -268,23 +268,26 @@ export class Link<Part> {
   /** Returns whether the region's contact state has changed. */
   #updateContact(): boolean {
     const { contact: contactBefore, isMinority: wasMinority } = this;
-    const { clock, config } = this.#options;
-    // An agent speaks for its region if it has the region's rows, and knows which members are running.
+    // A response counts as contact only if the agent has its region's rows, and knows which members are running.
     if (this.#outage === undefined && this.#primary?.speaksForRegion === true) {
-      // `hasRollCall` means that the agent relies on the routers to tell it which members are running. It does that
-      // only if it reaches less than half of its region itself.
-      const isPrimaryInMinority = this.#primary.hasRollCall;
-      this.#contactWatch?.noteContact(clock.monotonicMs(), isPrimaryInMinority);
+      const { hasRollCall: reachesOnlyMinority } = this.#primary;
+      this.#contactWatch?.noteContact(this.#options.clock.monotonicMs(), reachesOnlyMinority);
     } else {
-      const noticedAfterMs = this.isSilent ? config.failAfterMs : 0;
-      // If an agent responds but cannot speak for its region, the trouble is there and not at this router.
-      const isRegionAtFault = (): boolean => this.#outage === undefined || this.#options.isRegionSilent?.() === true;
-      this.#contactWatch?.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
+      this.#noteNoContact();
     }
     return this.contact !== contactBefore || this.isMinority !== wasMinority;
   }
 
-  /** Ends a round that got no good response. The link itself fails only if its primary is unresponsive too. */
+  #noteNoContact(): void {
+    const { clock, config } = this.#options;
+    // A refused connection is noticed at once, whereas a timeout means that the outage began earlier.
+    const noticedAfterMs = this.isSilent ? config.failAfterMs : 0;
+    // If any agent responds, the trouble is in the region and not at this router.
+    const isRegionAtFault = (): boolean => this.#outage === undefined || this.#options.isRegionSilent?.() === true;
+    this.#contactWatch?.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
+  }
+
+  /** Ends a round that got no good response. */
   #onRoundExhausted(round: Round<Part>): void {
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -301,13 +304,17 @@ export class Link<Part> {
       return this.#rounds.deliver(round, peer, answer);
     }
     const reason = round.reasons.join("; ") || "no agent address is known for it";
-    const wasWorking = this.#outage === undefined;
-    if (!this.#peers.isPrimaryResponsive(nowMs, config.failAfterMs)) this.#outage = { reason, atMs: nowMs, kind };
-    if (this.#outage !== undefined) {
-      const hasContactChanged = this.#updateContact();
-      if (hasContactChanged || wasWorking) this.#notifyStatusChange();
-    }
+    this.#updateOutage({ reason, atMs: nowMs, kind });
     this.#rounds.fail(round, reason);
+  }
+
+  /** A failed round starts an outage only if the primary is unresponsive too. */
+  #updateOutage(failure: Outage): void {
+    const wasWorking = this.#outage === undefined;
+    if (!this.#peers.isPrimaryResponsive(failure.atMs, this.#options.config.failAfterMs)) this.#outage = failure;
+    if (this.#outage === undefined) return;
+    const hasContactChanged = this.#updateContact();
+    if (hasContactChanged || wasWorking) this.#notifyStatusChange();
   }
 
   /** Whether an agent has yet to respond, or all of the round's connections were closed for their silence. */

@@ -11,14 +11,17 @@ import type { AnyPart, RegionPart } from "../wire/messages.js";
 
 export type RegionLink = Link<RegionPart>;
 
-/** The delays by which a part can be out of date. Changes travel from the region to its agent, and then to us. */
+/**
+ * The delays by which a part can be out of date:
+ *
+ *   a write in the region ──staleMs──► the responding agent ──linkMs──► our cache
+ */
 export interface Ages {
-  /** How far we are behind the agent. It is 0 for a response given just now, or if this delay is counted elsewhere. */
-  readonly linkMs: number;
-  /** The time since the part arrived, by which any age stated in it has grown. */
-  readonly heldMs: number;
-  /** How stale the responding agent's whole replica is. */
   readonly staleMs: number;
+  /** It is 0 for a response given just now, or if this delay is counted elsewhere. */
+  readonly linkMs: number;
+  /** How long the part has been in our cache. */
+  readonly heldMs: number;
 }
 
 const STALE = "its agent may lack changes of its region";
@@ -32,7 +35,7 @@ export function answerOf(region: string, part: RegionPart, ages: Ages, waited?: 
   const { generation } = part;
   const hasWaited = waited === undefined ? {} : { hasWaited: waited };
   const isStale = ages.staleMs > 0;
-  const lacksApp = part.class === null;
+  const lacksApp = part.class === null; // Otherwise the class is `serving` or `standby`.
   // A stale agent cannot prove that its region lacks the app.
   if (lacksApp && isStale) return { region, outcome: "unreachable", reason: STALE };
   if (lacksApp) return { region, outcome: "not-here", generation, ...hasWaited };
@@ -45,18 +48,9 @@ export function answerOf(region: string, part: RegionPart, ages: Ages, waited?: 
 /** How far the responding agent may be behind its region. */
 function agentLagMs({ age_ms: ageOnArrivalMs = 0 }: RegionPart, { heldMs, staleMs }: Ages): number {
   // An agent states `age_ms` only while it has not caught up. Otherwise the part does not age in the cache.
-  const ageNowMs = ageOnArrivalMs === 0 ? 0 : Math.ceil(ageOnArrivalMs + heldMs);
+  const hadCaughtUp = ageOnArrivalMs === 0;
+  const ageNowMs = hadCaughtUp ? 0 : Math.ceil(ageOnArrivalMs + heldMs);
   return Math.max(staleMs, ageNowMs);
-}
-
-/**
- * Returns a reason if the part predates a restore of its region from a backup. Each restore increases the region's
- * generation, and the lookup's request (`Ask`) has the current one.
- */
-export function whyReplaced({ generation }: Ask, part: RegionPart | undefined): string | undefined {
-  return part !== undefined && part.generation < generation
-    ? `generation ${generation} has not answered yet`
-    : undefined;
 }
 
 export interface RetentionOptions {
@@ -91,22 +85,16 @@ export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs,
 }
 
 /**
- * The number of machines in a part, which counts towards the memory limits. Undefined if the region does not have the
- * app.
- */
-export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number | undefined {
-  return cls === null ? undefined : machines.length;
-}
-
-/**
- * Rows can be incomplete in two ways: the subscriber requested only some columns (`short`), or the region left out the
- * long values of a very large app (`shortened`). A caller that needs whole rows sees both cases as `shortened`. Neither
- * case matters to other callers, so the flag is removed for them.
+ * Adjusts the flag `shortened`, which warns that rows are incomplete. A region sets it if it has left out the long
+ * values of a very large app. Only a caller that needs whole rows gets the warning.
  */
 export function partFor(need: Need, part: RegionPart): RegionPart {
-  if (need === "rows") return part.short === true ? { ...part, shortened: true } : part;
-  const { shortened, ...unmarkedPart } = part;
-  return shortened === undefined ? part : unmarkedPart;
+  if (need === "rows") {
+    const lacksColumns = part.short === true; // The subscription has requested only some columns.
+    return lacksColumns ? { ...part, shortened: true } : part;
+  }
+  const { shortened, ...withoutWarning } = part;
+  return shortened === undefined ? part : withoutWarning;
 }
 
 /** The deadline when there is nothing to wait for. It has always passed. */
@@ -139,4 +127,22 @@ export function machinesIn({
     ...(out === undefined ? {} : { out }),
     ...(lateWorkers === undefined ? {} : { lateWorkers }),
   };
+}
+
+/**
+ * Returns a reason if the part predates a restore of its region from a backup. Each restore increases the region's
+ * generation, and the lookup's request (`Ask`) has the current one.
+ */
+export function whyReplaced({ generation }: Ask, part: RegionPart | undefined): string | undefined {
+  return part !== undefined && part.generation < generation
+    ? `generation ${generation} has not answered yet`
+    : undefined;
+}
+
+/**
+ * The number of machines in a part, which counts towards the memory limits. Undefined if the region does not have the
+ * app.
+ */
+export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number | undefined {
+  return cls === null ? undefined : machines.length;
 }

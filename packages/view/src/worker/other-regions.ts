@@ -35,6 +35,7 @@ export interface OtherRegions {
 
 /** Stands for the regions that a worker cannot name. */
 export const ALL_OTHERS = "(all others)";
+const NO_ANSWER_YET = "no router has answered yet";
 
 export function otherRegions(
   link: Link<FleetPart>,
@@ -48,17 +49,19 @@ export function otherRegions(
   const staleReason = link.whyStale(entry, nowMs);
   const isLive = staleReason === undefined;
 
-  // Case 1: no usable state. Endpoint lists need only some columns, so the cached state may lack the others. A caller
-  // that needs whole rows waits for them until `rowsUntilMs`. Other callers get `NOT_AWAITED`, a time in the past.
+  // Case 1: no usable state.
   const waitMs = 2 * viewConfig.firstReplyMs;
-  const rowsUntilMs = need === "rows" && isLive ? rowsAwaitedUntilMs(entry, waitMs) : NOT_AWAITED;
-  const awaitsWholeRows = nowMs < rowsUntilMs;
-  if (part === undefined || awaitsWholeRows) {
-    const awaitsInitialState = link.isAwaited(entry);
-    const deadlineMs = awaitsInitialState ? entry.atMs + waitMs : rowsUntilMs;
-    return pendingUntil(deadlineMs, staleReason ?? "no router has answered yet", nowMs);
+  if (part === undefined) {
+    const deadlineMs = link.isAwaited(entry) ? entry.atMs + waitMs : NOT_AWAITED;
+    return pendingUntil(deadlineMs, staleReason ?? NO_ANSWER_YET, nowMs);
+  }
+  if (isLive && need === "rows") {
+    // The caller needs every column, but the cached state may have only those that endpoint lists use.
+    const deadlineMs = rowsAwaitedUntilMs(entry, waitMs);
+    if (nowMs < deadlineMs) return pendingUntil(deadlineMs, NO_ANSWER_YET, nowMs);
   }
 
+  // A router with an incomplete map of apps is `blind`: it may not know of all the app's regions.
   const isRouterMapComplete = part.blind !== true;
   // Case 2: a router is sending changes.
   if (isLive) {
@@ -97,9 +100,10 @@ function servableRegions(part: FleetPart, arrivedMs: number, need: Need, nowMs: 
   const received: readonly KeptRegion[] = part.regions;
   const regions: PlacedRegion[] = [];
   let expiresAtMs = Infinity;
-  for (const { ageMaxMs = Infinity, shortened, ...reported } of received) {
-    // Rows may lack long values (`shortened`) or columns (`short`). Only a caller that needs whole rows is told so.
-    const hasPartialRows = hasRows(reported) && (shortened ?? part.short) === true;
+  const lacksColumns = part.short;
+  for (const { ageMaxMs = Infinity, shortened: lacksLongValues, ...reported } of received) {
+    // Only a caller that needs whole rows is told that they are incomplete.
+    const hasPartialRows = hasRows(reported) && (lacksLongValues ?? lacksColumns) === true;
     const marked: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
     const region = aged(marked, nowMs - arrivedMs);
     // A region has an age limit if its machines were kept from the previous router, because the new router has none.

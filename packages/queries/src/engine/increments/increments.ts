@@ -22,7 +22,10 @@ import { KeyReader } from "./key-reader.js";
 import { MatchSet, type Source } from "./match-set.js";
 import type { QueryIndex } from "./query-index.js";
 
-/** Maps the key of a result row to its new cells, or to undefined if the row is not in the result. */
+/**
+ * Maps the key of a result row (its match, or its GROUP BY values) to its new cells. An affected row is first entered
+ * as `NOT_IN_RESULT`, and gets its cells if it turns out to still exist.
+ */
 export type RowUpdates = Map<string, string | undefined>;
 
 export interface IncrementsOptions<Query> {
@@ -77,27 +80,8 @@ export class Increments<Query> {
       const isResultAffected = updates.size > 0;
       if (unit === "query" && isResultAffected) return "needs-whole-run";
     }
-    return groupStatements === undefined ? updates : this.#recomputeGroups(groupStatements, updates);
-  }
-
-  /**
-   * On entry, `updates` maps the GROUP BY values of each affected group to `NOT_IN_RESULT`. This fills in the groups
-   * that still have a result row, so the others end up deleted.
-   */
-  #recomputeGroups(
-    groupStatements: NonNullable<KeyedPlan["group"]>,
-    updates: RowUpdates,
-  ): RowUpdates | "needs-whole-run" {
-    // First update each group's matches. If a row has moved between groups, this loop visits the other group too.
-    for (const group of updates.keys()) {
-      // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
-      if (isGarbled(group)) return "needs-whole-run";
-      this.#syncGroupMatches(group, this.#readMatches(groupStatements, group), updates);
-    }
-    for (const group of updates.keys()) {
-      for (const row of this.#reader.read(groupStatements.rowsSql, group)) updates.set(group, this.#formatCells(row));
-    }
-    return updates;
+    const isGrouped = groupStatements !== undefined;
+    return isGrouped ? this.#recomputeGroups(groupStatements, updates) : updates;
   }
 
   #keysToReread(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
@@ -158,6 +142,24 @@ export class Increments<Query> {
       if (!wasRemembered) this.#matches.add(match);
     }
     for (const vanishedMatch of oldMatches) this.#matches.remove(vanishedMatch);
+  }
+
+  /** Fills in the cells of the affected groups that still have a result row. */
+  #recomputeGroups(
+    groupStatements: NonNullable<KeyedPlan["group"]>,
+    updates: RowUpdates,
+  ): RowUpdates | "needs-whole-run" {
+    // First update each group's matches. If a row has moved between groups, `#syncGroupMatches` adds the other group
+    // to `updates`, and this loop then visits it too.
+    for (const group of updates.keys()) {
+      // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
+      if (isGarbled(group)) return "needs-whole-run";
+      this.#syncGroupMatches(group, this.#readMatches(groupStatements, group), updates);
+    }
+    for (const group of updates.keys()) {
+      for (const row of this.#reader.read(groupStatements.rowsSql, group)) updates.set(group, this.#formatCells(row));
+    }
+    return updates;
   }
 
   /**

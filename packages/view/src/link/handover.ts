@@ -1,0 +1,19 @@
+/**
+ * After a region is restored from a backup, a router may serve the region's earlier data for a short handover period.
+ * This class remembers when that period began. Each restore increases the region's generation number.
+ */
+import type { Clock } from "../clock.js";
+
+export class Handover {
+  #generation = 0;
+  #startMs = -Infinity;
+
+  /** Returns when the latest handover began. The first call with a higher generation begins a new one. */
+  startMs(generation: number, clock: Pick<Clock, "monotonicMs">): number {
+    if (generation > this.#generation) {
+      this.#generation = generation;
+      this.#startMs = clock.monotonicMs();
+    }
+    return this.#startMs;
+  }
+}

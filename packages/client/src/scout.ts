@@ -25,6 +25,7 @@ export class Scout {
   readonly #probes: AgentProbes;
   /** The watch's latest state. Until the first one arrives, any list is good enough, and normal failover finds one. */
   #watchedList: Listing = {};
+  /** Remembers the gaps in the watch's list, and decides from them when to search. */
   readonly #timer = new SearchTimer();
 
   constructor(probes: AgentProbes) {
@@ -37,7 +38,10 @@ export class Scout {
     this.#timer.noteGaps(gapsOf(present));
   }
 
-  /** Runs for as long as the watch is connected to `url`, and calls `moveTo` if it finds a better agent. */
+  /**
+   * Runs for as long as the watch is connected to `url`, and calls `moveTo` if it finds a better agent. `caller` has
+   * the client's list of agents, its timeouts and its abort signal.
+   */
   async searchUntilAborted(caller: Caller, url: string, moveTo: (betterUrl: string) => void): Promise<void> {
     const isAborted = (): boolean => caller.signal?.aborted === true;
     while (!isAborted()) {
@@ -52,16 +56,18 @@ export class Scout {
   async #searchIfDue(caller: Caller, url: string): Promise<string | undefined> {
     const { preference } = caller.agents;
     const { hasGaps } = this.#timer;
-    // If the list is complete and all agents listed earlier have failed, it is enough to test whether they are back.
-    if (!hasGaps && !preference.hasWorkingAgentBefore(url)) return this.#findRecoveredAgent(caller, url);
-    if (preference.userOrder.length < 2 || !this.#timer.isDue) return undefined;
-    const found = hasGaps ? await this.#findAmongAllAgents(caller, url) : await this.#findEarlierAgent(caller, url);
+    // With gaps in the list, any agent may be better. Without gaps, only agents that the user listed earlier matter.
+    const hasCandidates = hasGaps || preference.hasWorkingAgentBefore(url);
+    if (!hasCandidates) return this.#retryFailedEarlierAgents(caller, url);
+    const isOnlyAgent = preference.userOrder.length < 2;
+    if (isOnlyAgent || !this.#timer.isDue) return undefined;
+    const found = hasGaps ? await this.#findBetterAgent(caller, url) : await this.#findEarlierAgent(caller, url);
     this.#timer.noteSearched();
     return found;
   }
 
   /** Retries the failed agents on a schedule that the whole client shares, so that they get few requests. */
-  async #findRecoveredAgent(caller: Caller, url: string): Promise<string | undefined> {
+  async #retryFailedEarlierAgents(caller: Caller, url: string): Promise<string | undefined> {
     const recoveredUrls: string[] = [];
     await caller.agents.preference.retryFailedAgentsBefore(url, async (earlier) => {
       const isAsGood = await this.#isAsGood(caller, earlier);
@@ -84,7 +90,7 @@ export class Scout {
   }
 
   /** Asks all agents at once, and returns the first one in the user's order that qualifies. */
-  async #findAmongAllAgents(caller: Caller, url: string): Promise<string | undefined> {
+  async #findBetterAgent(caller: Caller, url: string): Promise<string | undefined> {
     const { getEndpoints, openWatch, hasNear } = this.#probes;
     const { preference } = caller.agents;
     const answers = new Map(preference.userOrder.map((it) => [it, getEndpoints(caller, it).catch(() => undefined)]));

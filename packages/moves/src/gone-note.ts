@@ -10,7 +10,7 @@ import type { MachineAt } from "./in-region.js";
 import {
   appOfNote,
   hasExpired,
-  hasNotedRow as hasRowOfItsNote,
+  hasNotedRow as isNoteAboutCurrentRow,
   hasUnfinishedNoteAbout,
   isNoted as hasNote,
   isSameApp,
@@ -25,12 +25,8 @@ export function lacksGoneNote(survey: Survey, oldRegion: MachineAt, newRegion: N
   // A note that shows this machine's move as still under way must always be replaced.
   if (hasUnfinishedNoteAbout(oldRegion, newRegion)) return true;
 
-  const app = appOfNote(newRegion);
-  const hasAppReusedId = oldRegion.row !== undefined && isSameApp(oldRegion.app, app);
-  if (hasAppReusedId || hasExpired(newRegion)) return false;
-  // Do not overwrite the note of another machine with this id: one that runs here, or that another app has moved.
-  const isExistingNoteNeeded = hasRowOfItsNote(oldRegion) || survey.isReserved(oldRegion, app);
-  if (isExistingNoteNeeded) return false;
+  if (hasExpired(newRegion)) return false;
+  if (isIdUsedByAnotherMachine(survey, oldRegion, appOfNote(newRegion))) return false;
 
   // Only two regions need the note: the source of the last move, and the machine's first region.
   const { region: sourceRegion, number: moveNumber } = newRegion.note;
@@ -38,6 +34,12 @@ export function lacksGoneNote(survey: Survey, oldRegion: MachineAt, newRegion: N
   if (oldRegion.region === sourceRegion) return (oldRegion.note?.number ?? 0) < moveNumber;
   const hasValidNote = hasNote(oldRegion) && !hasExpired(oldRegion);
   return oldRegion.region === firstRegionOf(newRegion) && !hasValidNote;
+}
+
+/** The region's only note for the id must be left to another machine that runs there, or that another app has moved. */
+function isIdUsedByAnotherMachine(allRegions: Survey, oldRegion: MachineAt, app: string | undefined): boolean {
+  const hasAppReusedId = oldRegion.row !== undefined && isSameApp(oldRegion.app, app);
+  return hasAppReusedId || isNoteAboutCurrentRow(oldRegion) || allRegions.isReserved(oldRegion, app);
 }
 
 /** The region in which the machine was created. Undefined from a week after its first move, to free the id there. */
@@ -53,12 +55,13 @@ export function planGoneNote(
   { deletesRow }: { deletesRow: boolean },
 ): Stepping {
   // iad's note gets a copy of the new row, from which fra can recover the machine if a restore loses it.
-  const newRow = hasRowOfItsNote(newRegion) ? newRegion.row : undefined;
+  const newRow = isNoteAboutCurrentRow(newRegion) ? newRegion.row : undefined;
   // If fra's note expired before that copy, fra would seem to have lost the machine. Its expiry is postponed first.
   const isMoveClosed = newRegion.note.open !== true;
   if (newRow !== undefined && isMoveClosed) return planPostponedExpiry(newRegion);
 
   const app = deletesRow ? oldRegion.app : appOfNote(newRegion);
+  // The note says "gone to fra", and repeats the machine's identity and the move's number from fra's note.
   const goneNote = followingNote(newRegion, newRegion.note.number, "gone", newRegion.region);
   const includesCopy = newRow !== undefined && isSameApp(app, newRegion.app);
   const note = includesCopy ? { ...goneNote, row: newRow } : goneNote;

@@ -36,7 +36,7 @@ export class FormerHosts {
   /** The cached waiting machines by worker. Only names that several hosts have used have an entry. */
   readonly #cache = new Map<string, { readonly atMs: number; readonly machines: readonly WaitingMachine[] }>();
   /** The apps of each worker's waiting machines. A change to one of these apps invalidates the worker's cache entry. */
-  readonly #appsByWorker = new Map<string, ReadonlySet<string | undefined>>();
+  readonly #invalidatingApps = new Map<string, ReadonlySet<string | undefined>>();
 
   constructor(daemon: Inputs, workers: Workers, addressColumn: string) {
     this.#daemon = daemon;
@@ -44,7 +44,7 @@ export class FormerHosts {
     this.#addressColumn = addressColumn;
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
-      for (const [worker, apps] of this.#appsByWorker)
+      for (const [worker, apps] of this.#invalidatingApps)
         if (event.rows.some(({ appBefore }) => apps.has(appBefore))) this.forget(worker);
     });
   }
@@ -52,22 +52,28 @@ export class FormerHosts {
   /** Invalidates the cache for a worker. Call it when the worker's hosts or administrative state have changed. */
   forget(worker: string): void {
     this.#cache.delete(worker);
-    this.#appsByWorker.delete(worker);
+    this.#invalidatingApps.delete(worker);
   }
 
   /**
    * The worker's waiting machines. There are none if only one node has had the name, or if the whole worker is down.
    */
   waiting(worker: string): readonly WaitingMachine[] {
-    const { database, hasSynced } = this.#daemon;
+    const { database } = this.#daemon;
     if (database.workers.nodesNamed(worker).length < 2 || this.#workers.down.has(worker)) return [];
     const cached = this.#cache.get(worker);
     const atMs = this.#daemon.now().monotonicMs;
     if (cached !== undefined && atMs - cached.atMs < READ_AGAIN_MS) return cached.machines;
+    return this.#readAndCacheWaiting(worker, atMs);
+  }
+
+  /** The result is cached only once this agent has caught up with its region. */
+  #readAndCacheWaiting(worker: string, atMs: number): WaitingMachine[] {
+    const { hasSynced } = this.#daemon;
     const found = this.#machinesAmong(this.#rowsWithoutTraffic(worker));
     const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: this.#awaitsAutoDeletion(worker, row) }));
     if (hasSynced) this.#cache.set(worker, { atMs, machines });
-    if (found.length > 0) this.#appsByWorker.set(worker, new Set(found.map(({ app }) => app)));
+    if (found.length > 0) this.#invalidatingApps.set(worker, new Set(found.map(({ app }) => app)));
     return machines;
   }
 
@@ -81,6 +87,7 @@ export class FormerHosts {
       if (isFrom(row, presentHost)) return false;
       // The previous host's rows always qualify, as it may have been removed automatically while being re-imaged.
       if (isFrom(row, previousHost)) return true;
+      // The rows of still earlier hosts qualify unless they are about to be deleted.
       return !this.#awaitsAutoDeletion(worker, row);
     });
   }

@@ -5,11 +5,8 @@
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
-import { aged, type Need, type AppSnapshot, type View, type WorkerSource } from "@patina/view";
-
-/** The labels of cached data that is still receiving updates, and of cached data that is not. */
-const CACHED_AND_UPDATING = { grade: "fresh", source: "kept" } as const;
-const CACHED_AND_OUTDATED = { grade: "stale", source: "kept" } as const;
+import type { Need, AppSnapshot, View, WorkerSource } from "@patina/view";
+import { asLastKnown, asReadThroughRouter, asStillUpdated, withPresentAge } from "./region-labels.js";
 
 export interface KnownRegionsOptions {
   /** This worker's region. */
@@ -32,7 +29,7 @@ export class KnownRegions {
 
   /**
    * Subscribes to the app, so that it stays known while the routers are down. If the view is full, the lookup continues
-   * without a subscription.
+   * without a subscription. `need` says how much to cache, and defaults to the machines' whole rows.
    */
   subscribe(app: string, need: Need = "rows"): AppSnapshot | undefined {
     try {
@@ -45,11 +42,10 @@ export class KnownRegions {
 
   inOwnRegion(app: string): PlacedRegion | undefined {
     const { here, liveAge: routerLagAt } = this.#options.source.own(app, "rows");
-    if (here === undefined || routerLagAt === undefined) return here;
-    // This worker's replica is stale, so it has read even its own region through a router. That counts as cached data.
-    const ageMs = Math.max(here.ageMs, routerLagAt(this.#nowMs()));
-    const grade = here.grade === "live" ? CACHED_AND_UPDATING.grade : here.grade;
-    return { ...here, ageMs, source: CACHED_AND_UPDATING.source, grade };
+    if (here === undefined) return undefined;
+    // A worker whose replica is stale reads even its own region through a router.
+    const cameThroughRouter = routerLagAt !== undefined;
+    return cameThroughRouter ? asReadThroughRouter(here, routerLagAt(this.#nowMs())) : here;
   }
 
   /** The regions of a snapshot of the view, if that is complete and the client accepts cached data of its age. */
@@ -64,7 +60,7 @@ export class KnownRegions {
     return snapshot.placement.regions.map((it): PlacedRegion => {
       const isCurrentLocalRegion = it.region === this.#options.region && this.#options.staleMs() === 0;
       const isUpdatedByRouter = !isCurrentLocalRegion && it.grade !== "stale";
-      if (isUpdatedByRouter) return { ...it, ...CACHED_AND_UPDATING, ageMs: updateLagMs };
+      if (isUpdatedByRouter) return asStillUpdated(it, updateLagMs);
       return withPresentAge(it, snapshot, this.#nowMs());
     });
   }
@@ -105,19 +101,6 @@ export class KnownRegions {
     const fromRouter = regions.filter(({ region }) => !fromWorker.some((it) => it.region === region));
     return [...fromWorker, ...fromRouter];
   }
-}
-
-/** A snapshot's region with its present age, for when its updates have stopped. */
-function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number, reason: string): PlacedRegion {
-  const wasAlreadyOutdated = region.ageMs > 0;
-  if (wasAlreadyOutdated) return withPresentAge(region, snapshot, nowMs);
-  // The region was receiving updates when the snapshot was built, so its age is how far those may lag by now.
-  return { ...region, ...CACHED_AND_OUTDATED, ageMs: snapshot.ageMs(nowMs), note: reason };
-}
-
-/** A region that was 5 s old in a snapshot built 2 s ago is now 7 s old. A current region keeps the age 0. */
-function withPresentAge(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number): PlacedRegion {
-  return aged(region, nowMs - snapshot.madeMs);
 }
 
 /** A region that is known only from the routers' index of apps comes without its machines. */

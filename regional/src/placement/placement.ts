@@ -7,7 +7,7 @@
  * 4. If no router responds, it returns `iad` and the last known machines of other regions.
  */
 import { type EndpointRules, listMachines } from "@patina/endpoints";
-import { resolveOptions, settled } from "@patina/view-io";
+import { resolveOptions, settled as untilLoaded } from "@patina/view-io";
 import {
   isWhole,
   nearestFirst,
@@ -69,7 +69,10 @@ export class PlacementFinder {
     const { link } = source;
     if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, parseOptions(query));
     // If this worker's replica is stale, it subscribes to its own region ("own") at a router. Wait for that data.
-    if (staleMs() > 0 && this.#knownRegions.subscribe(app, "own")?.isPending === true) await settled(view, app, "own");
+    if (staleMs() > 0) {
+      const subscription = this.#knownRegions.subscribe(app, "own");
+      if (subscription?.isPending === true) await untilLoaded(view, app, "own");
+    }
 
     // 1. This region alone.
     const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
@@ -149,7 +152,7 @@ export class PlacementFinder {
     if (!runsWithoutAddresses) return false;
     // Look for endpoints in other regions. If the app cannot be subscribed to, as in a full view, assume none.
     if (this.#knownRegions.subscribe(app, "endpoints") === undefined) return true;
-    const inAllRegions = await settled(view, app, "endpoints");
+    const inAllRegions = await untilLoaded(view, app, "endpoints");
     return (inAllRegions.endpoints()?.length ?? 0) === 0;
   }
 
@@ -170,10 +173,10 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // The endpoint list need not wait for further regions if the cache shows in which regions the app runs.
-    const knowsAllRegions = cachedApp?.hasPartialMap === false;
-    const hasLastRouterResponse = cachedApp?.expectsNoOtherRegion;
-    const expectsNoOtherRegion = knowsAllRegions || hasLastRouterResponse;
+    // The endpoint list need not wait for further regions if the cached map of apps to regions is complete, or if the
+    // cache itself expects no others, because a router has named this app's regions earlier.
+    const isMapComplete = cachedApp?.hasPartialMap === false;
+    const expectsNoOtherRegion = isMapComplete || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
     return this.#buildResponse(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }

@@ -59,10 +59,16 @@ class StandaloneCheck {
     if (this.#isAsking || systemNow().monotonicMs < this.#nextCheckMs) return;
     // These are the peers that may be running, including suspected ones.
     const peers = agent.members().filter(({ state }) => isUpFor("presence", state));
-    // Without a peer's confirmation, only a region's sole member may trust the setting. Seeing no peers is not enough,
-    // because stopped peers may be running again behind a partition.
-    if (!this.#hasPeerConfirmed) onResult(peers.length === 0 && isSoleMember(agent));
-    if (peers.length > 0) await this.#askForRouters(peers);
+    if (peers.length === 0) return this.#decideWithoutPeers();
+    if (!this.#hasPeerConfirmed) onResult(false); // Distrust the setting until a peer has responded.
+    await this.#askForRouters(peers);
+  }
+
+  /** Only a region's sole member needs no confirmation. Stopped peers may be running again behind a partition. */
+  #decideWithoutPeers(): void {
+    const { agent, onResult } = this.#options;
+    if (this.#hasPeerConfirmed) return;
+    onResult(isSoleMember(agent));
   }
 
   async #askForRouters(peers: readonly Peer[]): Promise<void> {
@@ -101,10 +107,9 @@ function isSoleMember(agent: Agent): boolean {
 
 /** Whether this worker knows, for each other member, either that it has that member's writes or that they are late. */
 function isLagMeasured(agent: Agent, peers: readonly Peer[]): boolean {
-  const running = peers.map(({ nodeId }) => nodeId);
   const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
-  const membersNotRecordedAsGone = agent.database.members.voters();
-  return [...membersNotRecordedAsGone, ...running]
-    .filter((node) => node !== agent.nodeId && !stopped.has(node))
-    .every((node) => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node));
+  // A member counts if the database has not recorded it as gone, or if gossip shows it as running.
+  const members = [...agent.database.members.voters(), ...peers.map(({ nodeId }) => nodeId)];
+  const membersToMeasure = members.filter((node) => node !== agent.nodeId && !stopped.has(node));
+  return membersToMeasure.every((node) => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node));
 }

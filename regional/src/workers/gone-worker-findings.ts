@@ -28,27 +28,33 @@ export function watchAbandoned(
 ): void {
   const { database } = daemon;
   const region = database.cluster.name;
-  const withMachines = new WorkersWithMachines(daemon, availability);
-  // Rows that the automatic removal is still going to delete need no operator.
-  const awaitsAutoDeletion = (worker: string): boolean => {
-    const regionSettings = database.orders.of(WHOLE_REGION);
-    const isAutoRemovalOn = regionSettings["auto-remove"] !== undefined;
-    if (!isAutoRemovalOn || !availability.isAutoRemoved(worker)) return false;
-    // `droppedIn` is set once the automatic removal has deleted the node's rows.
-    return workers.nodesOf(worker).some((node) => absenceOf(database.orders.of(worker), node)?.droppedIn === undefined);
-  };
+  const workersWithMachines = new WorkersWithMachines(daemon, availability);
   const needsOperator = (worker: string): boolean => {
-    if (awaitsAutoDeletion(worker)) return false;
-    const exclusion = availability.exclusionOf(worker);
-    return exclusion === "evicted" || exclusion === "removed";
+    if (awaitsAutoDeletion(worker, daemon, workers, availability)) return false;
+    const whyNoTraffic = availability.exclusionOf(worker);
+    return whyNoTraffic === "evicted" || whyNoTraffic === "removed";
   };
   daemon.watchFinding("abandoned-rows", () => {
     if (!lifeCycle.isCoordinator) return undefined;
-    const names = withMachines.among(() => [...workers.down.keys()].filter(needsOperator));
+    const names = workersWithMachines.among(() => [...workers.down.keys()].filter(needsOperator));
     return names.length === 0
       ? undefined
       : `workers that are gone still have rows, which get no traffic: ${joinNames(names, ", ")}. Preview their deletion with \`${removalPreviewCommand(names, region)}\``;
   });
+}
+
+/** A region can be set to remove absent workers by itself. It then deletes their rows too, in a later step. */
+function awaitsAutoDeletion(
+  worker: string,
+  { database }: HostAgent,
+  workers: Workers,
+  availability: MachineAvailability,
+): boolean {
+  const adminState = database.orders;
+  const isAutoRemovalOn = adminState.of(WHOLE_REGION)["auto-remove"] !== undefined;
+  if (!isAutoRemovalOn || !availability.isAutoRemoved(worker)) return false;
+  const areRowsDeleted = (node: string): boolean => absenceOf(adminState.of(worker), node)?.droppedIn !== undefined;
+  return !workers.nodesOf(worker).every(areRowsDeleted);
 }
 
 /**
@@ -63,7 +69,7 @@ export function watchHidden(
   lifeCycle: LifeCycle,
 ): void {
   const { members } = daemon.database;
-  const withMachines = new WorkersWithMachines(daemon, availability);
+  const workersWithMachines = new WorkersWithMachines(daemon, availability);
   // The worker was neither removed nor drained, and its nodes were evicted after one had been dead for about a day.
   const wasAutoEvicted = (worker: string): boolean => {
     if (availability.exclusionOf(worker) === "removed") return false;
@@ -75,14 +81,14 @@ export function watchHidden(
   };
   daemon.watchFinding("hidden-machines", () => {
     if (!lifeCycle.isCoordinator) return undefined;
-    const names = withMachines.among(() => [...workers.down.keys()].filter(wasAutoEvicted));
+    const names = workersWithMachines.among(() => [...workers.down.keys()].filter(wasAutoEvicted));
     return names.length === 0
       ? undefined
       : `these workers have not answered for a day, and their machines get no traffic: ${joinNames(names, ", ")}. Check their network. If the hosts are permanently gone, preview their removal with \`${removalPreviewCommand(names, daemon.database.cluster.name)}\``;
   });
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
-    withMachines.forget(); // The change may be an eviction, so discard the cached result.
+    workersWithMachines.forget(); // The change may be an eviction, so discard the cached result.
     daemon.checkFindingNow("hidden-machines");
   });
 }

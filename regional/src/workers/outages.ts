@@ -21,15 +21,25 @@ export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: Work
 function downIn(daemon: Daemon, workers: Workers): Down[] {
   const { monotonicMs, wallMs } = daemon.now();
   return [...workers.down].flatMap(([name, { exclusion, state }]) => {
-    if (exclusion !== undefined && exclusion !== "left") return [];
-    const absenceDurationsMs = workers.agentsOf(name).flatMap(({ node, departure }) => {
-      const absence = workers.absenceOf(node);
-      // The departure record may show that the outage began before this process started.
-      return absence === undefined ? [] : Math.max(monotonicMs - absence.sinceMs, departure?.agoMs ?? 0);
-    });
+    // `exclusion` is the reason, if any, why the worker's machines may not be listed. `left` means a clean stop.
+    const isOutage = exclusion === undefined || exclusion === "left";
+    if (!isOutage) return [];
+    const absencesMs = agentAbsencesMs(workers, name, monotonicMs);
+    if (absencesMs.length === 0) return [];
     // The worker has been down since the last of its agents went away.
-    return absenceDurationsMs.length === 0
-      ? []
-      : { name, sinceMs: wallMs - Math.min(...absenceDurationsMs), isStopped: state === "left" };
+    const downForMs = Math.min(...absencesMs);
+    return { name, sinceMs: wallMs - downForMs, isStopped: state === "left" };
+  });
+}
+
+/** How long each absent agent with this worker name has been away. */
+function agentAbsencesMs(workers: Workers, name: string, monotonicMs: number): number[] {
+  return workers.agentsOf(name).flatMap(({ node, departure }) => {
+    const absence = workers.absenceOf(node);
+    if (absence === undefined) return [];
+    const observedMs = monotonicMs - absence.sinceMs;
+    // The departure record may show that the outage began before this process started.
+    const recordedMs = departure?.agoMs ?? 0;
+    return Math.max(observedMs, recordedMs);
   });
 }

@@ -9,7 +9,7 @@
  * lease begins, expires or resumes, or when the report that comes with a renewal changes. `registrars.writing` and
  * `registrars.forgetting` build the writes that store and delete such a row.
  */
-import { AppError, type RowWrite } from "@patina/base";
+import type { RowWrite } from "@patina/base";
 import {
   ClusterLeases,
   clusterOfSource,
@@ -23,17 +23,16 @@ import {
 import { bootId } from "@patina/system";
 import type { HostAgent } from "../machines/host-agent.js";
 import { ExpiryExchange } from "./expiry-exchange.js";
+import { kubernetesLeaseDeletions, renewKubernetesLease } from "./kubernetes-lease-rows.js";
 import { SchedulerLeases } from "./scheduler-leases.js";
 import { writeRows } from "./write-rows.js";
-
-/** The most Kubernetes leases in a region. They are limited because every agent reads them all each second. */
-const CLUSTERS_MAX = 256;
 
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
   readonly #workerLeases: RegistrarLeases;
   /** The extra rules for those worker leases that belong to schedulers, such as the limit on their number. */
   readonly #schedulerRules: SchedulerLeases;
+  /** Tells peers of the expiries that this agent could not write, and collects theirs. */
   readonly #expiryExchange: ExpiryExchange;
   readonly #kubernetesLeases: ClusterLeases;
   /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
@@ -52,21 +51,24 @@ export class OwnRegistrars {
   /** Renews a lease. The promise resolves once any resulting change has been written. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
     if (!isKubernetesLease(source)) return this.#renewWorkerLease(source, report);
-    return this.#enqueueRows(() => this.#renewKubernetesLease(source, report));
+    return this.#enqueueRows(() => renewKubernetesLease(this.#daemon, this.#kubernetesLeases, source, report));
   }
 
   async #renewWorkerLease(source: string, report: RegistrarReport): Promise<void> {
     // Renew in memory at once, so that this lease does not expire while it is queued behind another's slow write.
     const needsLimitCheckFirst = this.#schedulerRules.isNew(source);
     if (!needsLimitCheckFirst) this.#workerLeases.renew(source, report);
-    return this.#enqueue(async () => {
-      const isNewSchedulerLease = this.#schedulerRules.isNew(source); // This may have changed during the wait.
-      if (isNewSchedulerLease) await this.#schedulerRules.makeRoom();
-      this.#workerLeases.renew(source, report); // Renewing twice does no harm.
-      await writeRows(this.#daemon, this.#dueWritesOfLease(source)).catch((thrown: unknown) => {
-        if (isNewSchedulerLease) this.#workerLeases.forget(source);
-        throw thrown;
-      });
+    return this.#enqueue(() => this.#admitAndStoreWorkerLease(source, report));
+  }
+
+  /** A scheduler's new lease begins only here, and only if there is room for it and its row can be written. */
+  async #admitAndStoreWorkerLease(source: string, report: RegistrarReport): Promise<void> {
+    const isNewSchedulerLease = this.#schedulerRules.isNew(source); // This may have changed in the queue.
+    if (isNewSchedulerLease) await this.#schedulerRules.makeRoom();
+    this.#workerLeases.renew(source, report); // For any other lease, this second renewal does no harm.
+    await writeRows(this.#daemon, this.#dueWritesOfLease(source)).catch((thrown: unknown) => {
+      if (isNewSchedulerLease) this.#workerLeases.forget(source);
+      throw thrown;
     });
   }
 
@@ -77,16 +79,6 @@ export class OwnRegistrars {
     return due.map((state) => registrars.writing(owners.self.worker, state));
   }
 
-  #renewKubernetesLease(source: string, report: RegistrarReport): RowWrite[] {
-    const { registrars } = this.#daemon.database;
-    const stored = registrars.of(NO_WORKER);
-    if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
-      throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
-        hint: "Remove one with `patina register --kubernetes NAME --leave`.",
-      });
-    return this.#kubernetesLeases.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
-  }
-
   /**
    * Releases a lease. Unless `isForced`, it throws for a scheduler's expired lease that still covers rows, because
    * those machines would become healthy again.
@@ -95,12 +87,8 @@ export class OwnRegistrars {
     const { registrars, owners } = this.#daemon.database;
     if (isSchedulerLease(source)) return this.#enqueue(async () => this.#schedulerRules.release(source, { isForced }));
     this.#workerLeases.forget(source);
-    if (!isKubernetesLease(source)) return this.#enqueueRows(() => [registrars.forgetting(owners.self.worker, source)]);
-    // A whole cluster's rows include those of its namespaces, so release the namespaces' leases too.
-    return this.#enqueueRows(() => {
-      const namespaceLeases = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
-      return [source, ...namespaceLeases.map((it) => it.source)].map((each) => registrars.forgetting(NO_WORKER, each));
-    });
+    if (isKubernetesLease(source)) return this.#enqueueRows(() => kubernetesLeaseDeletions(registrars, source));
+    return this.#enqueueRows(() => [registrars.forgetting(owners.self.worker, source)]);
   }
 
   /**

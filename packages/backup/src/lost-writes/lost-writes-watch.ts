@@ -5,13 +5,12 @@
  *
  * A series of checkpoints with missing writes is a branch, and its last checkpoint is its tip, as in Git.
  */
-import { includes, type LostWrites, type Manifest, noteLostWrites, readLostWrites } from "@patina/checkpoint";
+import { type LostWrites, noteLostWrites, readLostWrites } from "@patina/checkpoint";
 import { CheckTurns } from "../schedule/check-turns.js";
 import { SharedRuns } from "../shared-runs.js";
-import { revokedNodesIn } from "../shut-out-watch.js";
 import { CheckpointScan } from "./checkpoint-scan.js";
-import { growingFinding, lostFinding } from "./findings.js";
 import { holdsWrites } from "./held-writes.js";
+import { lossMessage, toLossNote } from "./loss-message.js";
 import { MissingBranches } from "./missing-branches.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
@@ -85,26 +84,9 @@ export class LostWritesWatch {
 
   /** The message for `patina status`, or undefined if all is well. It clears as soon as the missing writes arrive. */
   get fault(): string | undefined {
-    const { database, self, hasSynced, isEntitled } = this.#options;
-    if (!this.#areWritesMissing) return undefined;
-    if (!hasSynced() || !isEntitled()) return undefined;
-    // A branch is growing if a host outside the cluster, such as a removed node, keeps adding checkpoints. That is
-    // reported first, because a restore cannot help until the host stops.
-    const [growing] = this.#branches.withStatus("growing");
-    if (growing !== undefined) return growingFinding(growing, growing.by.node === self);
-    const lost = this.#firstLoss();
-    if (lost === undefined) return undefined;
-    const isTakerRevoked = revokedNodesIn(database).includes(lost.by ?? "");
-    return lostFinding(database.cluster.name, lost, isTakerRevoked);
-  }
-
-  /** Chooses the loss to report, preferably one that already has a note. */
-  #firstLoss(): LostWrites | undefined {
-    // A branch is awaited, rather than lost, while a member may still supply its writes.
-    const awaitedTips = this.#branches.withStatus("awaited");
-    const mayStillArrive = (note: LostWrites): boolean => awaitedTips.some((tip) => includes(tip, note));
-    const noted = this.#lossNotes.find((note) => !holdsWrites(this.#options.database, note) && !mayStillArrive(note));
-    return noted ?? this.#branches.withStatus("lost").map(toNote)[0];
+    const { hasSynced, isEntitled } = this.#options;
+    const mayWarn = this.#areWritesMissing && hasSynced() && isEntitled();
+    return mayWarn ? lossMessage(this.#options, this.#branches, this.#lossNotes) : undefined;
   }
 
   get #areWritesMissing(): boolean {
@@ -118,7 +100,8 @@ export class LostWritesWatch {
   #takeTurnOrRetry(nowMs: number): boolean {
     const hasTurn = this.#options.takesTurns && this.#turns.take(nowMs);
     if (this.#checkStartedAtMs === undefined || hasTurn) return true;
-    if (!this.#isCheckIncomplete && !this.#areWritesMissing) return false;
+    const needsRetry = this.#isCheckIncomplete || this.#areWritesMissing;
+    if (!needsRetry) return false;
     const pauseMs = CHECK_AGAIN_MS * Math.max(1, this.#options.others().length / CHECKS_PER_INTERVAL_MAX);
     return Math.abs(nowMs - this.#checkStartedAtMs) >= pauseMs;
   }
@@ -155,8 +138,8 @@ export class LostWritesWatch {
   }
 
   /**
-   * Writes a note for each lost branch. It informs the other members, and makes a restore consider that checkpoint
-   * however many newer ones follow.
+   * Writes a note for each branch whose writes only a restore can bring back. The note informs the other members, and
+   * makes a restore consider that checkpoint however many newer ones follow.
    */
   async #writeLossNotes(): Promise<void> {
     if (!this.#options.hasSynced()) return;
@@ -164,12 +147,7 @@ export class LostWritesWatch {
     for (const tip of this.#branches.withStatus("lost")) {
       if (this.#lossNotes.some(({ id }) => id === tip.id)) continue;
       await noteLostWrites(this.#options.objects, tip, "ahead");
-      this.#lossNotes = [toNote(tip), ...this.#lossNotes];
+      this.#lossNotes = [toLossNote(tip), ...this.#lossNotes];
     }
   }
-}
-
-/** The cause `ahead` means that the checkpoint is ahead of the members, rather than damaged. */
-function toNote({ id, holdings, by }: Manifest): LostWrites {
-  return { id, holdings, cause: "ahead", by: by.node };
 }

@@ -3,8 +3,7 @@
  * are several if, for example, both sides of a network partition took checkpoints. The caller restores the first
  * branch, and this file restores each other branch into a temporary directory and merges its rows.
  *
- * `guard` is the search that chose the branches. It rejects the checkpoints of revoked hosts. Revocations are rows, so
- * the guard reads each restored database (`learn`), and then throws if it has chosen such a checkpoint (`confirm`).
+ * `guard` keeps the checkpoints of revoked hosts out of the restore.
  */
 import type { Branches } from "@patina/checkpoint";
 import { copyTokens, mergeImages, mergeOrigins } from "@patina/database";
@@ -13,23 +12,24 @@ import { type GuardedSearch, tipOf } from "./guarded-search.js";
 import { type RestoreAside, restoreAside } from "./restore-aside.js";
 
 /**
- * Merges the other branches into `database`, which was restored from the first. Throws like `restoreAside` and
+ * Merges the other branches into the file that was restored from the first. Throws like `restoreAside` and
  * `guard.confirm`.
  */
 export async function mergeBranches(
-  database: string,
+  databasePath: string,
   branches: Branches,
   restore: Omit<RestoreAside, "chain">,
   guard: GuardedSearch | undefined,
 ): Promise<void> {
-  guard?.learn(database);
+  // Revocations are rows, so the guard learns of them by reading each restored file.
+  guard?.learn(databasePath);
   for (const chain of branches.slice(1)) {
-    await restoreAside({ ...restore, chain }, (other) => {
-      guard?.learn(other);
-      mergeImages(database, other);
+    await restoreAside({ ...restore, chain }, (branchPath) => {
+      guard?.learn(branchPath);
+      mergeImages(databasePath, branchPath);
     });
   }
-  guard?.confirm(branches);
+  guard?.confirm(branches); // Throws if one of these branches has turned out to come from a revoked host.
 }
 
 /**
@@ -38,21 +38,21 @@ export async function mergeBranches(
  * not. Throws like `restoreAside`.
  */
 export async function mergeRelayed(
-  database: string,
+  databasePath: string,
   guard: GuardedSearch,
   restore: Omit<RestoreAside, "chain">,
 ): Promise<void> {
   // If other members are running, gossip will deliver their writes. That is better than the rejected branch, in which
   // the rejected host may have overwritten parts of their transactions.
   if (guard.hasMembers) return;
-  for (const chain of guard.refused) {
-    const revocationWriter = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
-    await restoreAside({ ...restore, chain }, (other) => {
+  const rejectedBranches = guard.refused;
+  for (const chain of rejectedBranches) {
+    const newWriter = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
+    await restoreAside({ ...restore, chain }, (branchPath) => {
       const isTrustedWriter = guard.admitsFrom(tipOf(chain));
-      mergeOrigins(database, other, isTrustedWriter);
-      // The filter above leaves out all that the rejected host wrote, even its record of a revocation. Revocations are
-      // rows of the token table, so copy those rows separately, as writes of a newly invented node.
-      copyTokens(database, other, guard.revocations, revocationWriter);
+      mergeOrigins(databasePath, branchPath, isTrustedWriter);
+      // That merge skips even a revocation if iad-1 wrote it. Write those rows of the token table again as `newWriter`.
+      copyTokens(databasePath, branchPath, guard.revocations, newWriter);
     });
   }
 }

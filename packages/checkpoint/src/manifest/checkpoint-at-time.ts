@@ -8,7 +8,7 @@
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import type { CatalogEntry } from "./branches.js";
-import { newestAt } from "./future-dated.js";
+import { newestAt as newestUnlessFutureDated } from "./future-dated.js";
 import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
 import { INITIAL_CHECKPOINT_GENERATION } from "./keys.js";
 
@@ -24,19 +24,25 @@ export async function checkpointAtTime(
   const regularCheckpoints = oldestFirst.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
   const lastTaken =
     atMs === undefined
-      ? newestAt(regularCheckpoints, await objects.now())
+      ? newestUnlessFutureDated(regularCheckpoints, await objects.now())
       : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
   const after = lastTaken?.generation ?? NO_GENERATION;
   const restoreInBetween = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after });
   if (restoreInBetween === undefined) return lastTaken?.id;
 
   const { generation, manifestId: initialId } = restoreInBetween;
-  // Once another restore has followed, a generation's initial checkpoint may have been pruned, which is not damage.
+  // The store records the current generation, and keeps a spare copy of that record.
   const currentGeneration = await recordedOrSpareGeneration(objects, cluster);
-  if (generation < currentGeneration) return oldestFirst.find(({ id }) => id === initialId)?.id;
-  if (initialId !== null) return initialId;
+  const wasRestoredAgain = generation < currentGeneration;
+  // An earlier restore's checkpoint may have been pruned. That is not damage, so return it only if it is still listed.
+  if (wasRestoredAgain) return oldestFirst.find(({ id }) => id === initialId)?.id;
+  if (initialId === null) throw beganEmptyError(cluster, generation);
+  return initialId;
+}
+
+function beganEmptyError(cluster: string, generation: number): AppError {
   const message = `generation ${generation} of ${cluster} began empty and has no checkpoint yet`;
-  throw new AppError("checkpoint-unknown", message, {
+  return new AppError("checkpoint-unknown", message, {
     hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
   });
 }

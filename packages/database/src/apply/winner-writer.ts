@@ -30,6 +30,12 @@ export interface MergedRow {
   readonly visible: ChangedRow | undefined;
 }
 
+/** Each row is stored with a "clock", which says when and by whom it was last written, and includes its hash. */
+function clockToStore({ row, stamp, originIndex, state: encodedValues }: IncomingRow): HashedClock {
+  const hash = encodedValues === undefined ? 0n : rowHash(row.table, row.key, stamp, encodedValues);
+  return { epoch: stamp.epoch, hlc: stamp.hlc, origin: originIndex, version: stamp.version, hash };
+}
+
 export class WinnerWriter {
   readonly #parts: RowMergerParts;
 
@@ -42,17 +48,19 @@ export class WinnerWriter {
    * `stored` in its table, kept aside because its table is `unknown`, or a `tombstone`.
    */
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
-    const { row, stamp, originIndex: origin, state } = incoming;
-    // A row is stored with a "clock": its number of owner changes, and the time, transaction and origin of its write.
-    const { epoch, hlc, version } = stamp;
-    // Update the ownership records. A higher epoch ends any dispute between two hosts that both claimed the row.
-    this.#parts.owners.noteMerged(this.#parts.db, row, localClock(local)?.epoch);
-    const hash = state === undefined ? 0n : rowHash(row.table, row.key, stamp, state);
+    const { row } = incoming;
+    // The epoch counts a row's changes of owner. A higher one ends any dispute between two hosts that claimed the row.
+    const oldEpoch = localClock(local)?.epoch;
+    this.#parts.owners.noteMerged(this.#parts.db, row, oldEpoch);
+
+    const clock = clockToStore(incoming);
+    const visible = this.#writeState(incoming, local, clock);
+
+    const { hash } = clock;
     const oldHash = (local.stored?.clock ?? local.unknown?.clock)?.hash ?? 0n;
     const difference = hash - oldHash;
-    const visible = this.#writeState(incoming, local, { epoch, hlc, origin, version, hash });
     const existed = (local.stored ?? local.unknown) !== undefined;
-    const exists = state !== undefined;
+    const exists = incoming.state !== undefined;
     const growth = Number(exists) - Number(existed);
     return { table: row.table, key: row.key, observed: row.hlc, difference, growth, visible };
   }
@@ -101,7 +109,8 @@ export class WinnerWriter {
   }
 
   /**
-   * Keeps the row until a later schema adds its table. `state` has no dropped columns, so it matches the row's hash.
+   * Keeps the row until a later schema adds its table. It stores the values that were hashed (`state`), because the row
+   * as received may also have columns that were dropped from the schema.
    */
   #keepRowOfUnknownTable(
     { table, key, app }: RowChange,

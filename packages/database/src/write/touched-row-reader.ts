@@ -12,7 +12,7 @@ import { unknownColumnsLeft, isUnchanged, type NeedsStamp, type PendingRow } fro
 import { encodeState } from "../rows/state-codec.js";
 import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
 import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
-import type { UnknownRow } from "../rows/unknown-rows.js";
+import { rowBeforeSql } from "./row-before-sql.js";
 import type { TouchedRow } from "./touched-rows.js";
 
 export class TouchedRowReader {
@@ -36,17 +36,13 @@ export class TouchedRowReader {
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const row = writeBackHiddenColumns(rows, touched, rows.read(key, keyBytes));
     const isDeleted = row === undefined;
-
-    // Find out what was there before the SQL. A row that looks new may replace a peer's row that did not fit this
-    // member's schema. Such data is called unknown, and is stored outside the table.
-    const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
-    const oldClock = previousClock(touched, row) ?? unknownRow?.clock;
+    const oldRow = rowBeforeSql(rows, touched, row);
+    const oldClock = oldRow?.clock;
     const existed = oldClock !== undefined;
-    const oldApp = previousApp(rows, touched, row);
-    const oldOwner = previousOwner(rows, touched, row, unknownRow);
     if (isDeleted && !existed) return undefined; // The transaction created the row, and deleted it again.
 
     let encodedValues: Uint8Array | undefined;
+    // A peer's values that do not fit the local schema remain part of the row, unless the SQL has superseded them.
     const unknownColumns = isDeleted ? [] : unknownColumnsLeft(rows.table, row.values, row.unknownColumns);
     if (!isDeleted) {
       rows.assertText(key, row.values);
@@ -69,10 +65,10 @@ export class TouchedRowReader {
       unknownColumns,
       todo: "stamp", // The SQL has already written the values, so only the timestamp is left to set.
       hlc: undefined,
-      epoch: oldClock?.epoch ?? tombstone?.epoch ?? 0,
+      epoch: oldClock?.epoch ?? tombstone?.epoch ?? 0, // The count of owner changes survives even a deletion.
       hasTombstone: tombstone !== undefined,
-      appBefore: existed ? oldApp : undefined,
-      ownerBefore: existed ? oldOwner : undefined,
+      appBefore: oldRow?.app,
+      ownerBefore: oldRow?.owner,
     };
   }
 }
@@ -101,26 +97,4 @@ function writeBackHiddenColumns(
 /** Gives an unchanged row its old clock again, if a REPLACE cleared it, or if the row came from another key. */
 function writeBackClock(rows: TableRows, { key }: TouchedRow, row: StoredRow, oldClock: HashedClock): void {
   if (row.clock?.hash !== oldClock.hash) rows.stamp(key, oldClock);
-}
-
-/** The triggers saved the clock of a deleted row. An updated row still carries it, unless it came from another key. */
-function previousClock(touched: TouchedRow, row: StoredRow | undefined): HashedClock | undefined {
-  if (touched.removedClock !== undefined) return touched.removedClock;
-  return touched.isMovedHere ? undefined : row?.clock;
-}
-
-/** The triggers report the previous app only if it may have changed. Otherwise the row still shows it. */
-function previousApp(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): string | undefined {
-  return touched.appBefore === undefined ? rows.appOf(touched.key, row?.values) : touched.appBefore.app;
-}
-
-/** Like `previousApp`, for the owner. */
-function previousOwner(
-  rows: TableRows,
-  touched: TouchedRow,
-  row: StoredRow | undefined,
-  unknownRow: UnknownRow | undefined,
-): string | undefined {
-  const storedOwner = unknownRow === undefined ? rows.ownerOf(row?.values) : rows.ownerOfUnknown(unknownRow);
-  return touched.ownerBefore === undefined ? storedOwner : touched.ownerBefore.owner;
 }

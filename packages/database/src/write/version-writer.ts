@@ -18,6 +18,7 @@ import type { Owners } from "../owners/ownership.js";
 import type { PendingRow } from "../rows/pending-row.js";
 import { encodeBody } from "../rows/body-codec.js";
 import { rowHash } from "../rows/row-codec.js";
+import { storeDeletion, storeValues } from "./store-pending-row.js";
 
 export interface VersionWriterParts {
   readonly owners: Owners;
@@ -47,7 +48,7 @@ export class VersionWriter {
     const originIndex = origins.indexOf(self, db); // Tables store this small number instead of the long id.
     // A row has an `hlc` of its own only if the client gave it an explicit timestamp.
     const hashes = pending.map((row) => this.#writeRow(row, row.hlc ?? hlc, originIndex, version));
-    for (const row of pending) owners.noteWritten(db, row);
+    for (const row of pending) owners.noteWritten(db, row); // Updates the records of who owns the row.
     const keys = pending.map(({ rows, keyBytes }) => ({ table: rows.table.name, key: keyBytes }));
     log.append(db, originIndex, version, keys);
     // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
@@ -58,24 +59,19 @@ export class VersionWriter {
 
   /** Writes the row with its timestamp, and returns its new hash. */
   #writeRow(row: PendingRow, hlc: Hlc, originIndex: number, version: number): bigint {
-    const { rows: tableRows, key, keyBytes, epoch, state: encodedValues, values, todo: neededStatement } = row;
+    const { rows, keyBytes, epoch, state: encodedValues, values } = row;
     const isDeletion = encodedValues === undefined || values === undefined;
     if (isDeletion) {
-      if (neededStatement === "delete") tableRows.delete(key); // A user's SQL may have deleted the row already.
-      tableRows.clearUnknown(keyBytes); // Data that the schema has no place for is kept outside the table.
-      tableRows.putTombstone(keyBytes, { epoch, hlc, origin: originIndex, version }, row.appBefore);
+      storeDeletion(row, { epoch, hlc, origin: originIndex, version });
       return NO_ROW_HASH;
     }
     const { self } = this.#parts;
-    const hash = rowHash(tableRows.table.name, keyBytes, { epoch, hlc, origin: self, version }, encodedValues);
-    const metadata = { epoch, hlc, origin: originIndex, version, hash };
-    const updatesSomeColumns = typeof neededStatement === "object";
-    if (updatesSomeColumns) tableRows.update(key, neededStatement.update, values, metadata);
-    else if (neededStatement === "insert") tableRows.upsert(key, values, metadata);
-    else tableRows.stamp(key, metadata); // The values are in place, for example because a user's SQL has run.
-    tableRows.clearUnknown(keyBytes, row.unknownColumns); // Replaces the data that is kept outside the table.
+    const hash = rowHash(rows.table.name, keyBytes, { epoch, hlc, origin: self, version }, encodedValues);
+    storeValues(row, values, { epoch, hlc, origin: originIndex, version, hash });
+    // Values that the schema has no column for are kept outside the table. Clear all but those that still apply.
+    rows.clearUnknown(keyBytes, row.unknownColumns);
     recordIfAppChanged(row, hlc);
-    if (row.hasTombstone) tableRows.dropTombstone(keyBytes);
+    if (row.hasTombstone) rows.dropTombstone(keyBytes);
     return hash;
   }
 

@@ -23,6 +23,7 @@ export function assertAnswerable(sources: Sources, { dc, filter, key }: Query, a
   const filtersOnMeta = filter !== undefined && key.includes("Meta");
   if (app !== undefined && filtersOnMeta && catalog.isShortened(app, dc))
     throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
+  // A region is first `loading`, and then `known`, or `unknown` if loading has failed. A long outage makes it `lost`.
   const areAllRegionsLoaded = catalog.regions("known").length === regions.length;
   if (!areAllRegionsLoaded) assertNoRegionMissing(sources, dc, app);
 }
@@ -36,11 +37,14 @@ function assertNoRegionMissing(sources: Sources, dc: string | undefined, app: st
   };
   // A region that is still loading is no obstacle once the requested app has arrived from it.
   const loading = catalog.regions("loading").filter((region) => isRelevant(region) && !catalog.hasArrived(region, app));
-  // A region is `unknown` if it failed while loading, `known` once loaded, and `lost` after a long outage.
   const down = catalog.regions("unknown", "lost").filter(isRelevant);
-  const isEmpty = (): boolean =>
-    app === undefined ? !catalog.regions("known").some(isRelevant) : catalog.machines(app, dc).length === 0;
-  if (loading.length > 0 || (down.length > 0 && isEmpty())) {
-    throw new ConsulError(500, `The machines of ${[...loading, ...down].join(", ")} are not known: try again`);
-  }
+  if (loading.length > 0) throw machinesNotKnown([...loading, ...down]);
+  if (down.length === 0) return;
+  const hasAnythingToReturn =
+    app === undefined ? catalog.regions("known").some(isRelevant) : catalog.machines(app, dc).length > 0;
+  if (!hasAnythingToReturn) throw machinesNotKnown(down);
+}
+
+function machinesNotKnown(regions: readonly string[]): ConsulError {
+  return new ConsulError(500, `The machines of ${regions.join(", ")} are not known: try again`);
 }

@@ -1,7 +1,7 @@
 /**
  * Records a peer's response to a measurement of replication lag. The response consists of marks, such as "member `b`
- * had written up to version 42". Once that version is here, it is proof that this replica was current with `b` at that
- * time, and the time becomes the watermark of `b`.
+ * had written up to version 42 at 10:00". Once version 42 is here, this replica has all that `b` wrote until 10:00. It
+ * keeps one such time for each member, called the member's watermark.
  *
  * In a large cluster, an agent can ask only a sample of the members (`askable`). A response therefore has marks about
  * third members too.
@@ -31,9 +31,10 @@ interface PeerResponse {
 export function recordResponse(state: MonitorState, response: PeerResponse): void {
   recordReportedLags(state, response);
   applyMarks(state, response);
-  expectProofsFromRecentWriters(state, response);
+  startMeasuringRecentWriters(state, response);
 }
 
+/** The peer flags a mark as `isLate` if that member's writes reach it late. The mark's age is then their lag. */
 function recordReportedLags({ agent, members, lagReports }: MonitorState, response: PeerResponse): void {
   const { from: reporter, frame } = response;
   const lagsMs = new Map<NodeId, number>();
@@ -54,24 +55,28 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
   for (const { origin, head, ageMs, isLate } of frame.marks) {
     const node = originNode(origin);
     const atMs = askedMs - ageMs;
+    // The evaluator measures a reportedly late member itself if it can, and otherwise believes the peer.
     if (isLate === true) evaluator.onReportedLate(node, atMs, nowMs);
     const watermark = members.watermarks.get(node);
-    // A mark is used only if a proof for its member is outstanding.
-    if (watermark?.outstandingSinceMs === undefined) continue;
+    if (watermark === undefined) continue;
+    const isBeingMeasured = watermark.outstandingSinceMs !== undefined;
+    if (!isBeingMeasured) continue;
+
+    // A replica counts as stale if many members are late. If a wrong MTU lets only small frames cross the network, a
+    // stale peer could hide that, by confirming all idle members on its side. Its marks about them are ignored.
     const isThirdMember = node !== from;
-    // Do not let a stale peer prove that this replica is current with a third member. Suppose that a wrong MTU
-    // between two halves of the cluster blocks rows, but not small frames. The peer's marks would be proofs for every
-    // member of its half that has written nothing, and too few would remain late for this replica to count as stale.
-    if (frame.isStale && isThirdMember && latestVersion(database, origin) >= head) continue;
-    // A mark about a third member is also an offer, since the sender has versions that could be fetched from it.
-    const offeredMs = isThirdMember ? nowMs : undefined;
-    watermark.announce({ origin, head, atMs }, offeredMs);
+    const isRelayedByStalePeer = frame.isStale && isThirdMember;
+    if (isRelayedByStalePeer && latestVersion(database, origin) >= head) continue;
+
+    // Queue the mark until its version is here, which may already be so. The peer holds the versions that it relays.
+    const availableAtPeerSinceMs = isThirdMember ? nowMs : undefined;
+    watermark.announce({ origin, head, atMs }, availableAtPeerSinceMs);
     watermark.advance(database.held, nowMs);
   }
 }
 
-/** If a peer has newer versions of a writer than this replica, that writer's proof becomes due before its turn. */
-function expectProofsFromRecentWriters({ agent, members }: MonitorState, response: PeerResponse): void {
+/** Members are normally measured in turn. One whose writes have reached the peer, but not us, becomes due at once. */
+function startMeasuringRecentWriters({ agent, members }: MonitorState, response: PeerResponse): void {
   const { frame, askedMs, nowMs } = response;
   for (const [databaseId, versionAtPeer] of frame.heads) {
     const node = originNode(databaseId);

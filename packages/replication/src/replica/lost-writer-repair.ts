@@ -3,7 +3,7 @@
  *
  * Suppose that `a` writes a row, and `b` overwrites it. A peer that rebuilds `a`'s transaction (version) for us from
  * its current rows omits that row, so our replica is incomplete until `b`'s version arrives. If that version is lost,
- * the row can only be recovered by merging all rows of other replicas into ours.
+ * we have to merge other replicas' rows into ours: those of one complete peer, or else those of all members.
  *
  * `MergePlanner` calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
  */
@@ -31,7 +31,7 @@ import type { Merged } from "./merge.js";
 interface Repair {
   /** For each lost writer (origin), the latest version that was needed when the repair began. */
   readonly lost: Heads;
-  /** The versions applied here, which a peer must hold to be enough on its own. Undefined if they must be reread. */
+  /** The versions applied here, which one peer must hold to be enough. This is a cache, and undefined if outdated. */
   requiredVersions: Holdings | undefined;
   /** The peers whose rows have been merged during this repair. */
   readonly merged: Set<NodeId>;
@@ -71,18 +71,33 @@ export class LostWriterRepair {
     }
     const self = originNode(this.#database.origin);
     const rank = peers.filter((peer) => peer < self).length; // This member's position in the order of node ids.
-    // Start a repair, or start again if more versions have been lost since the current repair began.
-    if (this.#repair === undefined || !coversHeads(this.#repair.lost, lost))
-      this.#repair = this.#newRepair(lost, rank, monotonicMs);
-    const repair = this.#repair;
+    const repair = this.#continueOrStartRepair(lost, rank, monotonicMs);
     if (monotonicMs < repair.notBeforeMs) return undefined;
     // Wait while other missing versions can still arrive, because they may bring news of the lost writers.
-    if (missingDependencies(this.#database).length > lost.size) return undefined;
+    const awaitedWriters = missingDependencies(this.#database);
+    const awaitsOtherWriters = awaitedWriters.length > lost.size;
+    if (awaitsOtherWriters) return undefined;
 
     const unmergedPeers = peers.filter((peer) => !repair.merged.has(peer)).sort();
     // Even if no peer was complete, there is nothing more to recover once all have been merged.
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
     return this.#takeNextCandidate(repair, unmergedPeers, rank, monotonicMs);
+  }
+
+  /** The repair starts again if more versions have been lost since it began. */
+  #continueOrStartRepair(lost: Heads, rank: number, nowMs: number): Repair {
+    if (this.#repair !== undefined && coversHeads(this.#repair.lost, lost)) return this.#repair;
+    this.#repair = {
+      lost,
+      requiredVersions: appliedIn(this.#database),
+      merged: new Set(),
+      notBeforeMs: nowMs + this.#config.lostAfterMs,
+      // If no peer is complete, members start one after another, so that later ones can merge one that has finished.
+      incompletePeersFromMs: nowMs + rank * this.#config.lostWriterRepairEveryMs,
+      choiceCount: 0,
+      finishedWith: undefined,
+    };
+    return this.#repair;
   }
 
   /** Prefers complete peers, which wait for no versions themselves, because merging one of them can be enough. */
@@ -95,22 +110,6 @@ export class LostWriterRepair {
     const choice = candidates[(rank + repair.choiceCount) % candidates.length];
     repair.choiceCount++;
     return choice;
-  }
-
-  /**
-   * If no peer is complete, members start at staggered times in the order of their ids (`rank`), so that the later ones
-   * can merge a member that has already finished.
-   */
-  #newRepair(lost: Heads, rank: number, nowMs: number): Repair {
-    return {
-      lost,
-      requiredVersions: appliedIn(this.#database),
-      merged: new Set(),
-      notBeforeMs: nowMs + this.#config.lostAfterMs,
-      incompletePeersFromMs: nowMs + rank * this.#config.lostWriterRepairEveryMs,
-      choiceCount: 0,
-      finishedWith: undefined,
-    };
   }
 
   #hasMergedAllMembers({ merged }: Repair, unmergedPeers: readonly NodeId[], self: NodeId): boolean {
@@ -172,9 +171,11 @@ export class LostWriterRepair {
     return origins.length === 0 ? undefined : { origins, from: finishedWith };
   }
 
-  /** Records whether a peer has sent a digest of its rows, which only a complete replica does. */
-  noteComparable(peer: NodeId, isComparable: boolean): void {
-    if (!isComparable) return void this.#completePeers.delete(peer);
+  // The remaining methods take news from normal replication.
+
+  /** Records whether a peer is complete. Only a complete replica sends a digest of its rows for comparison. */
+  noteComparable(peer: NodeId, isComplete: boolean): void {
+    if (!isComplete) return void this.#completePeers.delete(peer);
     // A peer that has just become complete is worth merging again.
     if (!this.#completePeers.has(peer)) this.#repair?.merged.delete(peer);
     this.#completePeers.add(peer);

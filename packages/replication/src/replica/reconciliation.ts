@@ -102,6 +102,8 @@ export class Reconciliation {
     this.#catchUp = new CatchUp(database, joining);
   }
 
+  // Step 1: start a round.
+
   wakeForRound(): ReplicaEffect {
     return { kind: "wake", afterMs: this.#antiEntropy.nextRoundAfterMs(), timer: { kind: "sync" } };
   }
@@ -138,7 +140,10 @@ export class Reconciliation {
     this.#peersWithSameVersions.delete(peer);
   }
 
+  // Step 2: compare the hashes.
+
   onSum(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
+    // A peer that is still waiting for some rows has no digest that could be compared.
     this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
     const haveSameVersions = this.#database.held.hash() === theirs.holdingsHash;
     return haveSameVersions ? this.#onSameVersions(from, theirs, now) : this.#onDifferentVersions(from, theirs, now);
@@ -185,6 +190,8 @@ export class Reconciliation {
     // Report agreement only when it is new: at the first comparison, or after a divergence.
     return hadAgreed === true ? [] : [event({ kind: "agreed", peer, isAgain: hadAgreed === false })];
   }
+
+  // Steps 3 and 4: read the peer's holdings, and request what is missing.
 
   /** Handles a full report. It replies with this member's holdings if the peer lacks versions, but never to a reply. */
   onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
@@ -267,6 +274,8 @@ export class Reconciliation {
     this.#diskCheck.onSynced(peer, now);
     return [event({ kind: "synced", peer })];
   }
+
+  // Step 5: handle the response to the request.
 
   /** Handles a peer's list of dependencies. If it names a version that this database has lost, the disk is old. */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {

@@ -20,16 +20,15 @@ export function findMissedPurge(database: DatabasePort, progress: MergeProgress)
   if (senderPurge === undefined) return undefined;
   const lastInSnapshot = lastVersionsInSnapshot(progress);
   const purgedByPeer = lastPurgedVersions(senderPurge, lastInSnapshot);
+  // If the peer has purged up to version 9, this replica must either hold versions 1-9, or have purged as far itself.
   const purgedHere = database.deletions.forgotten();
   const lacksPurgedVersion = isOutdated(database.held, purgedHere, purgedByPeer);
   if (!lacksPurgedVersion) return undefined;
-  return {
-    heads: purgedByPeer,
-    // The timestamp of the newest purged tombstone. If the peer did not say, use this replica's latest timestamp.
-    horizon: senderPurge.horizon ?? database.highWater(),
-    // The versions that the peer held in full when it purged.
-    settled: senderPurge.settled ?? lastInSnapshot,
-  };
+
+  // The peer may not have announced these two details, in which case they are estimated.
+  const newestPurgedTimestamp = senderPurge.horizon ?? database.highWater();
+  const heldByPeerAtPurge = senderPurge.settled ?? lastInSnapshot;
+  return { heads: purgedByPeer, horizon: newestPurgedTimestamp, settled: heldByPeerAtPurge };
 }
 
 /** A snapshot arrives in pieces, and covers a version only if the sender of every piece held that version. */

@@ -56,15 +56,18 @@ export class RegionReader {
 
   /** How far out of date this app, or any app, may be. The result is at least `minMs`. */
   ageMs(app: string | undefined, minMs: number): number {
-    const entry = app === undefined ? undefined : this.link.mirror.get(app);
     const nowMs = this.#clock.monotonicMs();
-    const borrowed = app === undefined ? undefined : this.#borrowed?.replacementFor(app, entry?.part);
-    if (borrowed === undefined) return Math.ceil(Math.max(minMs, linkLagMs(this.link, entry, nowMs)));
+    if (app === undefined) return Math.ceil(Math.max(minMs, linkLagMs(this.link, undefined, nowMs)));
 
-    // A borrowed state is as old as its oldest source. `staleMs` covers any rows added from the stale replica.
+    const pushed = this.link.mirror.get(app);
+    const borrowed = this.#borrowed?.replacementFor(app, pushed?.part);
+    if (borrowed === undefined) return Math.ceil(Math.max(minMs, linkLagMs(this.link, pushed, nowMs)));
+
+    // A borrowed state may include rows from the stale local replica, and is as old as its oldest source.
+    const ageOfLocalRowsMs = borrowed.staleMs;
     const ageWhenSentMs = borrowed.part.age_ms ?? 0;
-    const ageThroughRouterMs = borrowed.ageMs(nowMs);
-    return Math.max(minMs, borrowed.staleMs, ageWhenSentMs, ageThroughRouterMs);
+    const routerLagMs = borrowed.ageMs(nowMs);
+    return Math.max(minMs, ageOfLocalRowsMs, ageWhenSentMs, routerLagMs);
   }
 
   /** Pings the region until it confirms that the app's changes up to `sinceMs` have arrived, or `withinMs` is over. */
@@ -72,12 +75,16 @@ export class RegionReader {
     const { link } = this;
     const clock = this.#clock;
     const check = (): void => {
-      const mirrorEntry = link.mirror.get(app);
-      const currentAtMs = mirrorEntry === undefined ? link.mirror.currentAtMs : link.mirror.currentAtOf(mirrorEntry);
-      // Each response of the region advances `currentAtMs`, even if the request names no app.
-      if (currentAtMs > sinceMs || clock.monotonicMs() - sinceMs >= withinMs) done();
-      else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check));
+      if (this.#confirmedUpToMs(app) > sinceMs || clock.monotonicMs() - sinceMs >= withinMs) done();
+      else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check)); // A request for no app serves as a ping.
     };
     check();
+  }
+
+  /** Each response advances the time of the whole mirror. An app whose updates are delayed has a time of its own. */
+  #confirmedUpToMs(app: string): number {
+    const { mirror } = this.link;
+    const entry = mirror.get(app);
+    return entry === undefined ? mirror.currentAtMs : mirror.currentAtOf(entry);
   }
 }

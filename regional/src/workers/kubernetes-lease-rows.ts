@@ -1,0 +1,32 @@
+/**
+ * Builds the database writes for the lease with which `patina register --kubernetes` keeps a cluster's or a namespace's
+ * machines healthy. `source` is the lease's name. Such a lease can move between agents, so it belongs to `NO_WORKER`.
+ */
+import { AppError, type RowWrite } from "@patina/base";
+import { type ClusterLeases, NO_WORKER, type RegistrarReport } from "@patina/endpoints";
+import type { HostAgent } from "../machines/host-agent.js";
+
+/** The most Kubernetes leases in a region. They are limited because every agent reads them all each second. */
+const CLUSTERS_MAX = 256;
+
+/** Renews the lease in memory, and returns the writes that this requires, if any. */
+export function renewKubernetesLease(
+  { database }: HostAgent,
+  leases: ClusterLeases,
+  source: string,
+  report: RegistrarReport,
+): RowWrite[] {
+  const leaseTable = database.registrars;
+  const stored = leaseTable.of(NO_WORKER);
+  if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
+    throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
+      hint: "Remove one with `patina register --kubernetes NAME --leave`.",
+    });
+  return leases.renew(source, report, stored).map((state) => leaseTable.writing(NO_WORKER, state));
+}
+
+/** A whole cluster's machines include those of its namespaces, so this deletes the namespaces' leases too. */
+export function kubernetesLeaseDeletions(leaseTable: HostAgent["database"]["registrars"], source: string): RowWrite[] {
+  const namespaceLeases = leaseTable.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
+  return [source, ...namespaceLeases.map((it) => it.source)].map((each) => leaseTable.forgetting(NO_WORKER, each));
+}

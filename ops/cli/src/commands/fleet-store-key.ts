@@ -6,12 +6,13 @@
  * again. It becomes the fleet's current key only once the fleet's settings name that store.
  */
 import { AppError } from "@patina/base";
-import { type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
-import { isSameStore } from "@patina/operator";
+import { type KeyRing, openObjectStore } from "@patina/checkpoint";
 import type { FleetDir, FleetPlan } from "@patina/provisioning";
-import { newBytes } from "@patina/system";
 import { type Command, Option } from "commander";
 import { note } from "../output.js";
+import { assertHostsKeepAccess } from "./fleet-key-lockout.js";
+import { isSameKey, type KeyRequest, obtainKey } from "./fleet-key-request.js";
+import { chooseKeyForMove, type MoveProgress } from "./fleet-move-key.js";
 
 export interface KeyFlags {
   readonly encrypt?: boolean;
@@ -35,55 +36,32 @@ export function withKeyOptions(command: Command): Command {
     .option("--checkpoint-key <file>", "use an existing key file from `patina checkpoint keygen`");
 }
 
-/**
- * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
- * requested mode.
- */
-async function keyFromFlags(
-  { encrypt, sign, checkpointKey }: KeyFlags,
-  existing: KeyRing | undefined,
-): Promise<KeyRing | undefined> {
-  if (checkpointKey !== undefined) return readKeyRing(checkpointKey);
-  if (encrypt !== true && sign !== true) return undefined;
-  const mode = encrypt === true ? "encrypted" : "signed";
-  return existing?.mode === mode ? existing : newKeyRing(mode, newBytes);
+function requestOf({ encrypt, sign, checkpointKey }: KeyFlags): KeyRequest {
+  if (checkpointKey !== undefined) return { kind: "file", path: checkpointKey };
+  if (encrypt === true) return { kind: "generate", mode: "encrypted" };
+  if (sign === true) return { kind: "generate", mode: "signed" };
+  return { kind: "none" };
 }
 
-/** Whether two rings are versions of one key file, or both absent. A rotation does not change the `names` field. */
-function isSameKey(a: KeyRing | undefined, b: KeyRing | undefined): boolean {
-  return a?.names === b?.names;
-}
-
-/**
- * Chooses the key for `fleet init`, if any. `before` has the settings and hosts of an existing fleet. Throws
- * `sealing-mismatch` if the key would lock those hosts out of their store.
- */
+/** Chooses the key for `fleet init`, if any. Throws `sealing-mismatch` if it would lock hosts out of their store. */
 export async function keyForInit(
   { keys }: FleetDir,
-  before: FleetPlan | undefined,
+  existingFleet: FleetPlan | undefined,
   flags: KeyFlags & { readonly checkpoints?: string },
 ): Promise<KeyForStore | undefined> {
+  const request = requestOf(flags);
+  const url = flags.checkpoints ?? existingFleet?.checkpoints;
   const currentKey = keys.present();
-  const url = flags.checkpoints ?? before?.checkpoints;
-  // Reuse a key that an interrupted run created, because the operator may already have backed it up.
-  const existingKey = currentKey ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
-  const ring = await keyFromFlags(flags, existingKey);
-  if (ring === undefined) return undefined;
+  // Reuse a key that an earlier run created, because the operator may already have backed it up.
+  const newKey = await obtainKey(request, currentKey ?? keyOfInterruptedRun(keys, url));
+  if (newKey === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
-
-  const isStoreInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
-  // If the directory has no key, `--checkpoint-key` is accepted, because hosts may have it in their local settings.
-  const mayBeHostsLocalKey = currentKey === undefined && flags.checkpointKey !== undefined;
-  const hostsMayHaveKey = mayBeHostsLocalKey || isSameKey(currentKey, ring);
-  if (isStoreInUse && !hostsMayHaveKey) throw hostsLockedOut(url, currentKey);
-  return { store: openObjectStore(url).url, ring };
+  if (existingFleet !== undefined) assertHostsKeepAccess(existingFleet, { url, currentKey, newKey, request });
+  return { store: openObjectStore(url).url, ring: newKey };
 }
 
-function hostsLockedOut(url: string, currentKey: KeyRing | undefined): AppError {
-  const which = currentKey === undefined ? "no" : "another";
-  return new AppError("sealing-mismatch", `the fleet's hosts use ${url} with ${which} key`, {
-    hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
-  });
+function keyOfInterruptedRun(keys: FleetDir["keys"], url: string | undefined): KeyRing | undefined {
+  return url === undefined ? undefined : keys.prepared(openObjectStore(url).url);
 }
 
 /** Completes `fleet init`. Call it once the key from `keyForInit` is prepared, and the settings are written. */
@@ -94,41 +72,16 @@ export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, fl
   noteKeyBackup(fleet);
 }
 
-/**
- * Chooses and prepares the key for the store that the fleet is moving to. `isAlreadyCopied` means that an earlier run
- * has filled that store.
- */
+/** Chooses the key for `fleet move-store`, and prepares it unless an earlier run has already filled the new store. */
 export async function prepareKeyForMove(
   { keys }: FleetDir,
-  store: string,
+  newStore: string,
   flags: KeyFlags,
-  { currentKey, isAlreadyCopied }: { readonly currentKey: KeyRing | undefined; readonly isAlreadyCopied: boolean },
+  progress: MoveProgress,
 ): Promise<KeyRing | undefined> {
-  const preparedKey = keys.prepared(store);
-  const isFirstRun = preparedKey === undefined && !isAlreadyCopied;
-  const chosenKey = isFirstRun
-    ? ((await keyFromFlags(flags, undefined)) ?? currentKey)
-    : await keyForRepeatedMove(store, flags, preparedKey ?? currentKey);
-
-  // If the fleet keeps its key, use the current file, which may have been rotated since an earlier run copied it.
-  const keepsCurrentKey = flags.checkpointKey === undefined && isSameKey(chosenKey, currentKey);
-  const ring = keepsCurrentKey ? currentKey : chosenKey;
-  if (ring !== undefined && !isAlreadyCopied) keys.prepare(store, ring);
-  return ring;
-}
-
-/** The first run's choice is final, even if it was to use no key. Throws if the flags now select a different key. */
-async function keyForRepeatedMove(
-  store: string,
-  flags: KeyFlags,
-  firstRunKey: KeyRing | undefined,
-): Promise<KeyRing | undefined> {
-  const ring = (await keyFromFlags(flags, firstRunKey)) ?? firstRunKey;
-  if (isSameKey(ring, firstRunKey)) return ring;
-  const which = firstRunKey === undefined ? "no" : "another";
-  throw new AppError("sealing-mismatch", `${store} has ${which} key already`, {
-    hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
-  });
+  const key = await chooseKeyForMove(requestOf(flags), { ...progress, newStore, savedKey: keys.prepared(newStore) });
+  if (key !== undefined && !progress.isAlreadyCopied) keys.prepare(newStore, key);
+  return key;
 }
 
 export function noteKeyBackup({ keys }: FleetDir): void {

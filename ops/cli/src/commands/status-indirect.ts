@@ -1,44 +1,41 @@
 /**
- * Lets `patina status` work when this host cannot reach most agents, because it connects through a tunnel or a local
- * socket. An agent that it can reach is called an entry agent. A failed request to any other agent proves nothing about
- * that agent's health. This file therefore merges what the command saw directly with the entry agent's indirect report.
- * For example, with a tunnel to `iad-1`, only that agent responds, but its report shows that all three are ready.
- *
- * A cluster's status has `figures`, which are its row in the table, and `facts`, from which findings are derived.
+ * Lets `patina status` work through a tunnel or a local socket. For example, with a tunnel to `iad-1`, requests to
+ * `iad-2` and `iad-3` fail even if both are healthy. The command therefore ignores those failures, and relies on what
+ * `iad-1`, the "entry agent", reports about its cluster.
  */
 import { entryAgentOf, type Fleet, isLocalSocket } from "@patina/operator";
 import type { AgentState } from "./status-agents.js";
-import { type ClusterFigures, type ClusterStatus, gatherClusterStatus } from "./status-cluster.js";
+import { type ClusterStatus, gatherClusterStatus } from "./status-cluster.js";
 import { mergeFacts } from "./status-merged-facts.js";
+import { mergeFigures } from "./status-merged-figures.js";
 import type { IndirectReport } from "./status-reports.js";
 
-/** Builds a cluster's status from the agents that were reached, and fills the gaps from the indirect report. */
+/** Builds a cluster's status from the agents that this host can reach, and completes it from the report. */
 export async function gatherStatusIndirectly(
   fleet: Fleet,
   cluster: string,
-  states: readonly AgentState[],
-  indirectReports: Promise<ReadonlyMap<string, IndirectReport>>,
+  probedAgents: readonly AgentState[],
+  reportsByCluster: Promise<ReadonlyMap<string, IndirectReport>>,
 ): Promise<ClusterStatus> {
-  const reached = states.filter(isProbeConclusive);
-  const unreached = states.length - reached.length;
-  if (unreached === 0) return gatherClusterStatus(fleet, cluster, states);
-  const indirect = (await indirectReports).get(cluster);
-  const direct = await gatherClusterStatus(fleet, cluster, reached, agentsReportedDown(indirect));
+  const reachable = probedAgents.filter(hasNetworkPath);
+  const unreachedCount = probedAgents.length - reachable.length;
+  if (unreachedCount === 0) return gatherClusterStatus(fleet, cluster, probedAgents);
+
+  const report = (await reportsByCluster).get(cluster);
+  const direct = await gatherClusterStatus(fleet, cluster, reachable, agentsReportedDown(report));
   // A command that uses a local socket does not even try the other agents.
   const tunnelOrSocket = entryAgentOf(fleet)?.through;
-  const isUnasked = isLocalSocket(tunnelOrSocket);
+  const unreached = { agents: unreachedCount, seenBy: report?.by, isUnasked: isLocalSocket(tunnelOrSocket) };
   return {
-    figures: mergeFigures(direct, indirect, { reached: reached.length, unreached }),
-    facts: {
-      ...mergeFacts(direct.facts, indirect?.facts),
-      unreached: { agents: unreached, seenBy: indirect?.by, isUnasked },
-    },
+    // The figures are the cluster's row in the table. The warnings are derived from the facts.
+    figures: mergeFigures(direct, report, { reached: reachable.length, unreached: unreachedCount }),
+    facts: { ...mergeFacts(direct.facts, report?.facts), unreached },
     up: direct.up,
   };
 }
 
-/** A response shows that an agent is up. Silence shows that it is down only if this host has a path to it. */
-function isProbeConclusive({ fleetAgent, readiness }: AgentState): boolean {
+/** An entry agent always counts, so that it is shown as down if it does not respond. */
+function hasNetworkPath({ fleetAgent, readiness }: AgentState): boolean {
   const hasResponded = readiness !== undefined;
   const isEntryAgent = fleetAgent.through !== undefined;
   return hasResponded || isEntryAgent;
@@ -47,33 +44,7 @@ function isProbeConclusive({ fleetAgent, readiness }: AgentState): boolean {
 /** If agents are down, `gatherClusterStatus` looks for the reason in the checkpoint store. */
 function agentsReportedDown(report: IndirectReport | undefined): "none" | "some" | "all" {
   if (report === undefined) return "none";
-  if (report.facts.failure !== undefined) return "all"; // The routers get no answer from the region.
+  const isWholeRegionUnresponsive = report.facts.failure !== undefined;
+  if (isWholeRegionUnresponsive) return "all";
   return report.ready === report.agents ? "none" : "some";
-}
-
-function mergeFigures(
-  direct: ClusterStatus,
-  indirect: IndirectReport | undefined,
-  { reached, unreached }: { readonly reached: number; readonly unreached: number },
-): ClusterFigures {
-  return {
-    ...direct.figures,
-    // The indirect report counts all agents, so it wins for these two figures.
-    agents: indirect?.agents ?? reached + unreached,
-    ready: indirect?.ready ?? direct.figures.ready,
-    // For the rest, the report only fills gaps.
-    apps: direct.figures.apps ?? indirect?.apps ?? null,
-    ...checkpointFigures(direct, indirect, reached),
-    unreached,
-    ...(indirect?.ready === undefined && { ready_unknown: true }),
-  };
-}
-
-function checkpointFigures(direct: ClusterStatus, indirect: IndirectReport | undefined, reached: number) {
-  const backup = direct.facts.backup ?? indirect?.facts.backup;
-  const ageMs = direct.figures.checkpoint_age_ms ?? backup?.ageMs;
-  const figures = { checkpoint_age_ms: ageMs ?? null, checkpoint_waiting_ms: backup?.waitingMs ?? null };
-  // Without the flag, an age of null would claim that the cluster has no checkpoint.
-  const hasNobodyReported = ageMs === undefined && reached === 0;
-  return hasNobodyReported ? { ...figures, checkpoint_unknown: true as const } : figures;
 }

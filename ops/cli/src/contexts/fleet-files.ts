@@ -8,7 +8,8 @@ import { basename, dirname, join } from "node:path";
 import { type Fleet, isSameStore, readFleet } from "@patina/operator";
 import type { StoreLocation } from "@patina/backup";
 import { readJsonFile } from "@patina/system";
-import { directoryOf } from "./fleet-dir.js";
+import { storeInDirectory } from "./directory-store.js";
+import { withFallbackStore } from "./fallback-stores.js";
 
 /**
  * Reads a file that lists the agents, or the fleet directory that `patina fleet init` created. Without `path`, reads
@@ -17,15 +18,16 @@ import { directoryOf } from "./fleet-dir.js";
 export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
   if (path === undefined) return readFleet();
   const file = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? join(path, "fleet.json") : path;
-  // Both formats can be named `fleet.json`, but only a fleet directory's file has the key `machines`.
-  const isFleetDirectory =
-    basename(file) === "fleet.json" &&
-    existsSync(file) &&
-    "machines" in Object(readJsonFile(file, { code: "config-invalid" }));
-  if (!isFleetDirectory) return readFleet(file);
+  if (!isInFleetDirectory(file)) return readFleet(file);
   // This large package is loaded on demand, because most commands do not need it.
   const { FleetDir } = await import("@patina/provisioning");
   return new FleetDir(dirname(file)).agents();
+}
+
+/** A plain list of agents can also be named `fleet.json`, but only a fleet directory's file has the key `machines`. */
+function isInFleetDirectory(file: string): boolean {
+  if (basename(file) !== "fleet.json" || !existsSync(file)) return false;
+  return "machines" in Object(readJsonFile(file, { code: "config-invalid" }));
 }
 
 /**
@@ -37,48 +39,16 @@ export async function storeOfIdentity(
   fleet: Fleet,
 ): Promise<StoreLocation | undefined> {
   if (certificateDir === undefined) return undefined;
-  const key = join(certificateDir, "../checkpoint-key.json");
-  const fleetFile = join(certificateDir, "../fleet.json");
-  const keyFile = existsSync(key) ? key : undefined;
-  const isAnyClusterDown = storesToTryByDownCluster(fleet).length > 0;
-  // Running agents report their store themselves, so while all clusters are up, the directory can add only the key.
-  const isDirectoryNeeded = keyFile !== undefined || isAnyClusterDown;
-  if (!existsSync(fleetFile) || !isDirectoryNeeded) return undefined;
-  const store = readStoreUrl(fleetFile);
-  if (store === undefined) return undefined;
-
-  // The user may manage several fleets. The directory belongs to this one if it names the same store.
-  if (isSameStore(store, fleet.checkpoints)) return { store, keyFile };
-  // While a cluster is down, the CLI may remember an outdated store, so listing the same agents is enough.
-  if (!isAnyClusterDown) return undefined;
-  const listsSameAgents = (await directoryOf(fleet, dirname(fleetFile))) !== undefined;
-  return listsSameAgents ? { store, keyFile } : undefined;
+  return storeInDirectory(join(certificateDir, ".."), fleet);
 }
 
-/**
- * Running agents report their store. If `iad` is down, the CLI only remembers `s3://old` from last time, although the
- * fleet may have moved to `s3://new`. Discovery therefore lists further stores to try for each cluster that is down.
- */
-function storesToTryByDownCluster({ successors }: Fleet): [cluster: string, stores: readonly { store: string }[]][] {
-  return Object.entries(successors ?? {});
-}
-
-function readStoreUrl(fleetFile: string): string | undefined {
-  const { checkpoints } = Object(readJsonFile(fleetFile, { code: "config-invalid" })) as { checkpoints?: unknown };
-  return typeof checkpoints === "string" ? checkpoints : undefined;
-}
-
-/**
- * Adds the checkpoint key to a discovered fleet, since agents do not reveal it. `onDisk` is the store and key that
- * `storeOfIdentity` found, and `givenKey` overrides that key. Clusters that are down will also try that store.
- */
-export function withStoreOf(onDisk: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
-  const keyFileFor = (store: string | undefined): string | undefined =>
-    givenKey ?? (isSameStore(store, onDisk?.store) ? onDisk?.keyFile : undefined);
-  const successors = storesToTryByDownCluster(fleet).map(([cluster, locations]) => {
-    const stores = new Set(locations.map(({ store }) => store));
-    if (onDisk !== undefined) stores.add(onDisk.store);
-    return [cluster, [...stores].map((store) => ({ store, keyFile: keyFileFor(store) }))] as const;
-  });
-  return { ...fleet, checkpoint_key_file: keyFileFor(fleet.checkpoints), successors: Object.fromEntries(successors) };
+/** Adds what `storeOfIdentity` found on disk to a discovered fleet, whose agents do not reveal the key. */
+export function withStoreOf(onDisk: StoreLocation | undefined, fleet: Fleet, keyOverride: string | undefined): Fleet {
+  const keyFileFor = (store: string | undefined): string | undefined => {
+    if (keyOverride !== undefined) return keyOverride;
+    return isSameStore(store, onDisk?.store) ? onDisk?.keyFile : undefined;
+  };
+  const fleetWithKey = { ...fleet, checkpoint_key_file: keyFileFor(fleet.checkpoints) };
+  // A cluster that is down cannot report its store, so commands will also try the one named on disk.
+  return withFallbackStore(fleetWithKey, onDisk?.store, keyFileFor);
 }

@@ -1,174 +1,113 @@
 /**
- * Chooses the checkpoints for a restore, and rejects those from a revoked host, from a replaced CA, or with timestamps
- * in the future. `ChainSearch` proposes one chain (a full checkpoint and its deltas) for each branch of the backup. A
- * revoked host that keeps running, for example, creates a branch of its own. A chain's last checkpoint is its tip.
+ * Chooses the checkpoints for a restore, and refuses untrusted ones, such as those that a revoked host kept taking.
+ * A chain is a full checkpoint and its deltas. `Branches` has several chains if the backup has forked, as in Git.
  *
- * Revocations are rows inside the checkpoints, so some become known only during the restore. The caller therefore:
- *
- * 1. restores the chains that `next` returns,
- * 2. calls `learn` to read the revocations in each restored database,
- * 3. calls `confirm`. If that or the restore throws, it passes the error to `reject`, and returns to step 1.
- *
- * Afterwards, `refused` and `admitsFrom` let the caller rescue other members' writes from the rejected branches.
+ * Revocations are rows inside the checkpoints, so some become known only during the restore. The caller therefore
+ * repeats the four numbered steps below until a restore succeeds.
  */
-import { AppError, type Hlc, must, originNode } from "@patina/base";
+import { AppError, type Hlc, must } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
-import { hostId } from "@patina/security";
-import { HOST_REVOCATIONS, ACCESS_RECORDS, queryImage } from "@patina/database";
-import { type Admission, isAhead, rejectionCheck, latestStampMs, revokedHostsIn, revokedSince } from "./admission.js";
+import type { Admission } from "./admission.js";
+import { RestoreTrust } from "./restore-trust.js";
+import { findTrustedAlternatives } from "./trusted-alternatives.js";
 
 export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
-  /** Checks whether other members are running. That can take seconds, so it is called only if the result matters. */
+  /** Checks whether other members are running, in which case the rules for checkpoints are stricter. */
   readonly findMembers?: () => Promise<boolean>;
   /** Whether the caller can fall back on the checkpoint to which an operator last restored the cluster. */
   readonly hasInitialCheckpoint?: boolean;
   readonly say: (message: string) => void;
 }
 
-/**
- * Thrown when the restored rows reveal that a chosen checkpoint came from a revoked host. The restore then starts
- * again.
- */
+export function tipOf(chain: Chain): Manifest {
+  return must(chain.at(-1), "a checkpoint");
+}
+
 class TakerRevoked extends AppError {}
 
 export class GuardedSearch {
   readonly #search: ChainSearch;
-  #rejectedChains: readonly Chain[] = [];
-  /**
-   * The nodes that took any rejected checkpoint. All are tracked, because hosts that were excluded together have each
-   * other's writes.
-   */
-  readonly #distrustedNodes = new Set<string>();
-  /** Two fields change during the search: `next` determines `hasMembers`, and `learn` adds to `revoked`. */
-  #options: GuardOptions & Admission;
-  /** The ids of checkpoints that fail the checks but cannot be avoided, so that `confirm` must let them pass. */
-  readonly #unavoidableIds = new Set<string>();
+  readonly #options: GuardOptions;
+  readonly #trust: RestoreTrust;
+  #leftOut: readonly Chain[] = [];
 
   constructor(search: ChainSearch, options: GuardOptions) {
     this.#search = search;
-    this.#options = { ...options, hasMembers: false };
+    this.#options = options;
+    this.#trust = new RestoreTrust(options.cluster, { ...options, hasMembers: false });
   }
 
-  /** Whether other members are running. The value is reliable only once a branch has been rejected. */
-  get hasMembers(): boolean {
-    return this.#options.hasMembers;
-  }
-
-  /** The rejected branches that the latest `next` left out. Empty if it returned them for lack of any others. */
-  get refused(): readonly Chain[] {
-    return this.#rejectedChains;
-  }
-
-  get refusedIds(): string[] {
-    return this.#rejectedChains.map((chain) => tipOf(chain).id);
-  }
-
-  /** The ids of the rows that revoke hosts. */
-  get revocations(): ReadonlySet<string> {
-    const { cluster, revoked } = this.#options;
-    return new Set(
-      [...revokedSince(revoked).keys()].map((node) => ACCESS_RECORDS.revocation.key.of(hostId(cluster, node))),
-    );
-  }
-
-  /** Returns the chains to try next, or undefined if there are none left. */
+  /** Step 1: returns the chains to restore, or undefined if there are none left to try. */
   async next(): Promise<Branches | undefined> {
     const { findMembers } = this.#options;
     const proposed = await this.#search.next();
-    if (findMembers !== undefined && this.#wouldRejectIfMembersRun(proposed ?? []))
-      this.#options = { ...this.#options, hasMembers: await findMembers() };
-    this.#rejectedChains = [];
-    return proposed === undefined ? undefined : this.#replaceRejectedChains(proposed);
+    // Finding the members can take seconds, so it is done only if the result matters.
+    if (findMembers !== undefined && this.#trust.wouldRefuseIfMembersRun(proposed?.map(tipOf) ?? []))
+      this.#trust.hasMembers = await findMembers();
+    this.#leftOut = [];
+    return proposed === undefined ? undefined : this.#replaceUntrusted(proposed);
   }
 
-  /** The limit on timestamps is stricter while members run. If every chain meets it, there is no need to find them. */
-  #wouldRejectIfMembersRun(chains: readonly Chain[]): boolean {
-    const whyRejected = rejectionCheck({ ...this.#options, hasMembers: true });
-    return chains.some((chain) => whyRejected(tipOf(chain)) !== undefined);
-  }
+  async #replaceUntrusted(proposed: Branches): Promise<Branches | undefined> {
+    const { hasInitialCheckpoint = false, say } = this.#options;
+    const whyRefused = this.#trust.currentCheck();
+    const untrusted = proposed.filter((chain) => whyRefused(tipOf(chain)) !== undefined);
+    if (untrusted.length === 0) return proposed;
 
-  /** Replaces the proposed chains if any has a rejected tip, unless that would leave no source of data at all. */
-  async #replaceRejectedChains(proposed: Branches): Promise<Branches | undefined> {
-    const { hasMembers, hasInitialCheckpoint = false, say } = this.#options;
-    const whyRejected = rejectionCheck(this.#options);
-    const isRejected = (manifest: Manifest): boolean => whyRejected(manifest) !== undefined;
-    const rejectedChains = proposed.filter((chain) => isRejected(tipOf(chain)));
-    if (rejectedChains.length === 0) return proposed;
-    const rejectedTips = rejectedChains.map(tipOf);
-    for (const tip of rejectedTips) this.#distrustedNodes.add(tip.by.node);
-
-    const alternatives = await this.#searchAgainWithout(isRejected);
-    if (alternatives === undefined) this.#exemptFromChecks(rejectedTips);
-
-    const hasOtherSource = alternatives !== undefined || hasMembers || hasInitialCheckpoint;
-    if (hasOtherSource) {
-      for (const tip of rejectedTips) say(`${tip.id} is left out, because ${whyRejected(tip)}`);
-      this.#rejectedChains = rejectedChains;
+    const tips = untrusted.map(tipOf);
+    const alternatives = await findTrustedAlternatives(this.#search, this.#trust, tips);
+    const hasOtherSourceOfData = alternatives !== undefined || this.hasMembers || hasInitialCheckpoint;
+    if (hasOtherSourceOfData) {
+      for (const tip of tips) say(`${tip.id} is left out, because ${whyRefused(tip)}`);
+      this.#leftOut = untrusted;
       return alternatives;
     }
-    // A rejected checkpoint is better than an empty cluster.
-    for (const tip of rejectedTips)
-      say(`${tip.id} is restored for lack of another checkpoint, although ${whyRejected(tip)}`);
+    // An untrusted checkpoint is better than an empty cluster.
+    for (const tip of tips) say(`${tip.id} is restored for lack of another checkpoint, although ${whyRefused(tip)}`);
     return proposed;
   }
 
-  async #searchAgainWithout(isRejected: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
-    const chains = await this.#search.without((manifest) => {
-      if (!isRejected(manifest)) return false;
-      this.#distrustedNodes.add(manifest.by.node); // The search also reaches older checkpoints, from other nodes.
-      return true;
-    });
-    // The search never leaves out the checkpoint that an operator's restore has made the cluster's starting point.
-    // With an earlier release of Patina, that can be one that fails the checks.
-    if (chains !== undefined) this.#exemptFromChecks(chains.map(tipOf).filter(isRejected));
-    return chains;
-  }
-
-  #exemptFromChecks(unavoidableTips: readonly Manifest[]): void {
-    for (const tip of unavoidableTips) {
-      this.#distrustedNodes.add(tip.by.node);
-      this.#unavoidableIds.add(tip.id);
-    }
-  }
-
   /**
-   * Reads the revocations in a restored database. Call it for each branch before merging, because a host that learns of
-   * its revocation late records a later time, which would win the merge.
+   * Step 2: reads the revocations in each restored chain's database. Call it before merging the databases, because a
+   * host that learns of its revocation late records a later time, which would win the merge.
    */
-  learn(database: string): void {
-    const { revoked, cluster } = this.#options;
-    const found = revokedHostsIn(queryImage(database, HOST_REVOCATIONS), cluster);
-    this.#options = { ...this.#options, revoked: [...revoked, ...found] };
+  learn(databasePath: string): void {
+    this.#trust.readRevocations(databasePath);
   }
 
-  /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
+  /** Step 3: throws if those revocations rule out one of the restored chains. */
   confirm(branches: Branches): void {
-    const whyRejected = rejectionCheck(this.#options);
-    const isRuledOut = (tip: Manifest): boolean => !this.#unavoidableIds.has(tip.id) && whyRejected(tip) !== undefined;
-    if (branches.map(tipOf).some(isRuledOut))
+    if (!this.#trust.allowsAll(branches.map(tipOf)))
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
   }
 
-  /**
-   * Returns a filter for the writers (origins) whose writes may still be taken from a rejected branch. `hlc` is the
-   * writer's latest timestamp in that branch.
-   */
-  admitsFrom({ takenAtMs }: Manifest): (origin: string, hlc: Hlc) => boolean {
-    const excluded = new Set([...this.#distrustedNodes, ...revokedSince(this.#options.revoked).keys()]);
-    return (origin, hlc) => !excluded.has(originNode(origin)) && !isAhead(hlc, latestStampMs(this.#options, takenAtMs));
-  }
-
-  /**
-   * Records why these branches could not be restored. Rethrows errors that are about neither damage nor a revocation.
-   */
+  /** Step 4, if the restore or step 3 threw: records damage for the next attempt, and rethrows unexpected errors. */
   reject([chain]: Branches, thrown: unknown): void {
-    // `learn` has already recorded the revocation, so `next` will leave that host's checkpoints out.
-    if (thrown instanceof TakerRevoked) return;
+    if (thrown instanceof TakerRevoked) return; // Step 2 has already recorded the revocation.
     this.#search.reject(tipOf(chain).id, thrown);
   }
-}
 
-export function tipOf(chain: Chain): Manifest {
-  return must(chain.at(-1), "a checkpoint");
+  // The rest lets the caller rescue trusted members' writes from the chains that step 1 left out.
+
+  get refused(): readonly Chain[] {
+    return this.#leftOut;
+  }
+
+  get refusedIds(): string[] {
+    return this.#leftOut.map((chain) => tipOf(chain).id);
+  }
+
+  /** Whether other members are running. The value is reliable only once a chain has been refused. */
+  get hasMembers(): boolean {
+    return this.#trust.hasMembers;
+  }
+
+  get revocations(): ReadonlySet<string> {
+    return this.#trust.revocationRowIds();
+  }
+
+  admitsFrom(refusedTip: Manifest): (writer: string, latestWrite: Hlc) => boolean {
+    return this.#trust.trustedWritersIn(refusedTip);
+  }
 }

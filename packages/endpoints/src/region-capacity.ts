@@ -1,55 +1,54 @@
 /**
  * Counts how much capacity a region has for an app now, and how much it would have without failures. `sharesOf` uses
- * the counts to split a client's traffic between regions. For example, a region with 2 healthy machines, 8 that fail
- * their checks and 5 on drained workers has `passing` 2 and `counted` 10.
- *
- * A machine with the reason `unconfirmed` is "demoted": its worker's latest changes may be missing, so its neighbours
- * get its traffic. It still counts as capacity, so that uncertainty about one worker sends no traffic to other regions.
+ * the counts to split a client's traffic between regions. A machine's `reason`, if it has one, names a problem that
+ * takes its traffic away, such as a drained or unreachable worker.
  */
 import type { ListedMachine } from "./judge.js";
 import { canFailOpen, isFailing } from "./out.js";
 
-export interface RegionCapacity {
-  /** The number of machines that get traffic or are demoted. */
-  readonly used: number;
-  /** The number of addresses of healthy and demoted machines. */
-  readonly passing: number;
-  /** The part of `passing` that only demoted machines have. */
-  readonly demoted: number;
-  /** The number of addresses of machines that are meant to serve: healthy, failing a check, or unreachable. */
-  readonly counted: number;
+interface CurrentCapacity {
+  readonly healthy: number;
+  /**
+   * The healthy machines plus the unconfirmed ones. A machine is unconfirmed if its worker's latest changes may be
+   * missing, so its neighbours get its traffic. It still counts, so that this doubt sends no traffic to other regions.
+   */
+  readonly capacity: number;
+  /** Also includes unreachable machines, if they are getting traffic because the app has no healthy ones. */
+  readonly lastResortCapacity: number;
 }
 
-/** `departedWorkers` have been unreachable for over an hour, so their machines are no longer expected to serve. */
-export function countCapacity(
-  machines: readonly ListedMachine[],
-  departedWorkers: ReadonlySet<string>,
-): RegionCapacity {
-  const counted = countAddresses(machines.filter((machine) => isMeantToServe(machine, departedWorkers)));
-  // Demoted machines count only while the region has another machine that can take their traffic.
-  if (!machines.some(mayGetTraffic)) return { used: 0, passing: 0, demoted: 0, counted };
+export function currentCapacity(machines: readonly ListedMachine[]): CurrentCapacity {
+  // Unconfirmed machines count only while the region has another machine that can take their traffic.
+  if (!machines.some(getsTraffic)) return { healthy: 0, capacity: 0, lastResortCapacity: 0 };
 
-  const available = machines.filter((machine) => mayGetTraffic(machine) || isDemoted(machine));
-  // An app without healthy machines "fails open" to unreachable ones. They are available, but in neither list below.
-  const healthyMachines = available.filter(hasNoOutsideProblem);
-  const demotedMachines = available.filter(isDemoted);
+  const healthyMachines = machines.filter(isHealthy);
+  const unconfirmed = machines.filter(isUnconfirmed);
   const healthy = countAddresses(healthyMachines);
-  // An address that a demoted machine shares with a healthy one counts once, as healthy.
-  const passing = demotedMachines.length === 0 ? healthy : countAddresses([...healthyMachines, ...demotedMachines]);
-  return { used: available.length, passing, demoted: passing - healthy, counted };
+  return {
+    healthy,
+    capacity: unconfirmed.length === 0 ? healthy : countAddresses([...healthyMachines, ...unconfirmed]),
+    lastResortCapacity: machines.filter((machine) => getsTraffic(machine) || isUnconfirmed(machine)).length,
+  };
 }
 
-function mayGetTraffic({ isUsed }: ListedMachine): boolean {
-  return isUsed;
+function getsTraffic(machine: ListedMachine): boolean {
+  return machine.isUsed;
 }
 
-function isDemoted({ reason }: ListedMachine): boolean {
-  return reason === "unconfirmed";
+function isHealthy(machine: ListedMachine): boolean {
+  return getsTraffic(machine) && machine.reason === undefined;
 }
 
-/** `reason` names a problem outside the machine, such as a drained worker. A failed check is in `check` instead. */
-function hasNoOutsideProblem({ reason }: ListedMachine): boolean {
-  return reason === undefined;
+function isUnconfirmed(machine: ListedMachine): boolean {
+  return machine.reason === "unconfirmed";
+}
+
+/**
+ * Counts the machines that would serve if nothing had failed. With 2 healthy machines, 8 that fail their checks and 5
+ * on drained workers, that is 10. `departedWorkers` have been unreachable for over an hour, and no longer count.
+ */
+export function fullSize(machines: readonly ListedMachine[], departedWorkers: ReadonlySet<string>): number {
+  return countAddresses(machines.filter((machine) => isMeantToServe(machine, departedWorkers)));
 }
 
 function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<string>): boolean {
@@ -57,11 +56,13 @@ function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<str
   // A machine that fails its health check is also marked as not started.
   const isStoppedOnPurpose = !isStarted && !isFailing(check);
   if (isStoppedOnPurpose) return false;
-  if (hasNoOutsideProblem(machine) || isDemoted(machine)) return true;
+  if (reason === undefined || isUnconfirmed(machine)) return true;
+
   // Being unreachable is a failure. Other reasons, such as a drain, do not count as lost capacity.
   const isRegionUnreachable = reason === "region-lost";
+  if (isRegionUnreachable) return true;
   const isWorkerOrRegistrarUnreachable = canFailOpen(reason);
-  return isRegionUnreachable || (isWorkerOrRegistrarUnreachable && !departedWorkers.has(worker));
+  return isWorkerOrRegistrarUnreachable && !departedWorkers.has(worker);
 }
 
 /**

@@ -1,55 +1,45 @@
 /**
- * Tracks the leases of one worker's registrars, the processes that write and health-check its machine rows. If a lease
- * expires ("lapses"), those machines become unhealthy. A lease's name, such as `docker`, is called its source. A user's
- * scheduler holds a lease in the same way, under its own name. The worker's agent calls:
+ * Decides what a worker's agent must write to its database about leases. Every process that registers machines holds a
+ * lease: Patina's own registrars, and users' schedulers. If a lease lapses (expires), its machines become unhealthy.
  *
- * 1. `renew` for each renewal, which stays in memory, so that a healthy registrar causes no writes;
- * 2. `tick` every second. A lease expires after more than `LEASE_TICKS` (ten) ticks without a renewal;
- * 3. `due` to get the leases that differ from those in the database (`stored`), and writes them;
- * 4. `unwritten` to get the expiries that its disk has not accepted, and tells the other agents directly.
+ * Renewals stay in memory, and only changes are written, so a healthy registrar causes no writes. Throughout, `source`
+ * is a lease's name, such as `docker`, and `stored` are the leases that the database has now.
  */
 import { expiryMask } from "./expiry-mask.js";
+import { LeaseTimers } from "./lease-timers.js";
 import { isAlreadyStored, LEASE_TICKS, type RegistrarReport, type RegistrarState } from "./registrar-state.js";
 import { isSchedulerLease } from "./scheduler-leases.js";
 
-const NEVER = -Infinity;
-const AGENT_START_TICK = 0;
-
 export class RegistrarLeases {
-  /** The operating system's boot id, which tells a reboot of the host from a restart of the agent. */
-  readonly #boot: string;
-  /** The last renewal of each source since this agent started. */
-  readonly #lastRenewals = new Map<string, { readonly report: string; readonly tick: number }>();
+  readonly #timers: LeaseTimers;
   /**
-   * The names of the schedulers' leases that were on disk at startup. If the region has deleted this host's rows during
-   * a long absence, these leases must be written again, together with the machines.
+   * If this host returns from a long absence, it may learn after startup that the region has deleted its rows. These
+   * names are remembered so that the schedulers' leases are then written again, together with the machines.
    */
   readonly #schedulersAtStart: Set<string>;
-  #tick = AGENT_START_TICK;
-  #lastDiskFailureTick = NEVER;
+  #ticksSinceDiskFailure = Infinity;
 
-  /** `stored` are the leases that the agent finds on its disk at its start. */
-  constructor(boot: string, stored: readonly RegistrarState[] = []) {
-    this.#boot = boot;
+  constructor(bootId: string, stored: readonly RegistrarState[] = []) {
+    this.#timers = new LeaseTimers(bootId);
     this.#schedulersAtStart = new Set(stored.map(({ source }) => source).filter(isSchedulerLease));
   }
 
   renew(source: string, report: RegistrarReport): void {
-    this.#lastRenewals.set(source, { report: JSON.stringify(report), tick: this.#tick });
+    this.#timers.renew(source, report);
   }
 
   forget(source: string): void {
-    this.#lastRenewals.delete(source);
+    this.#timers.forget(source);
     this.#schedulersAtStart.delete(source);
   }
 
-  /** `refusesWrites` says whether the disk is rejecting writes at the moment. */
-  tick(refusesWrites = false): void {
-    this.#tick++;
-    if (refusesWrites) this.#lastDiskFailureTick = this.#tick;
+  /** The agent calls this every second. */
+  tick(isDiskFailing = false): void {
+    this.#timers.tick();
+    this.#ticksSinceDiskFailure = isDiskFailing ? 0 : this.#ticksSinceDiskFailure + 1;
   }
 
-  /** Returns the lease states that differ from `stored` and should be written now. */
+  /** Returns the lease states that should be written now. */
   due(stored: readonly RegistrarState[]): RegistrarState[] {
     const changed = this.#changedStates(stored);
     return this.mayWriteLapses ? changed : changed.filter(({ isLapsed }) => !isLapsed);
@@ -57,31 +47,22 @@ export class RegistrarLeases {
 
   /**
    * A registrar stops renewing while its writes are rejected. Once the disk works again, it gets one lease period to
-   * renew before an expiry is written.
+   * renew before a lapse is written.
    */
   get mayWriteLapses(): boolean {
     return this.#ticksSinceDiskFailure > LEASE_TICKS;
   }
 
-  get #ticksSinceDiskFailure(): number {
-    return this.#tick - this.#lastDiskFailureTick;
-  }
-
   /**
-   * Returns the expiries that are not stored yet, as a bit mask. `isPartial` says that more may follow, because a
-   * registrar still has time to reconnect to its restarted agent.
+   * Returns the lapses that are not stored yet, as a bit mask. The agent sends it directly to its peers, so that they
+   * learn of a lapse even if this disk is full. `isPartial` says that more may follow, as the agent has just started.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
-    const unstoredExpiries = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
-    const expired = unstoredExpiries.map(({ source }) => source);
-    // Each registrar has a bit. The schedulers share one, which is set only shortly after a disk failure.
-    const leases = expiryMask(expired, stored, this.#ticksSinceDiskFailure);
-    return { leases, isPartial: this.#isAwaitingReconnection(stored) };
-  }
-
-  #isAwaitingReconnection(stored: readonly RegistrarState[]): boolean {
-    const hasJustStarted = this.#tick <= LEASE_TICKS;
-    return hasJustStarted && stored.some(({ source, isLapsed }) => !isLapsed && !this.#lastRenewals.has(source));
+    const lapses = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
+    const lapsedSources = lapses.map(({ source }) => source);
+    // The mask includes schedulers only if the disk has failed recently.
+    const leases = expiryMask(lapsedSources, stored, this.#ticksSinceDiskFailure);
+    return { leases, isPartial: this.#timers.isAwaitingReconnection(stored) };
   }
 
   /** The names of the schedulers' leases, whether or not they have lapsed or been written. */
@@ -93,25 +74,13 @@ export class RegistrarLeases {
     const storedBySource = new Map(stored.map((state) => [state.source, state]));
     return this.#allSources(stored).flatMap((source) => {
       const previous = storedBySource.get(source);
-      const current = this.#currentState(source, previous);
+      const current = this.#timers.currentState(source, previous);
       return isAlreadyStored(current, previous) ? [] : [current];
     });
   }
 
   #allSources(stored: readonly RegistrarState[]): string[] {
     const storedSources = stored.map(({ source }) => source);
-    return [...new Set([...storedSources, ...this.#lastRenewals.keys(), ...this.#schedulersAtStart])];
-  }
-
-  #currentState(source: string, stored: RegistrarState | undefined): RegistrarState {
-    const renewal = this.#lastRenewals.get(source);
-    const isOverdue = this.#tick - (renewal?.tick ?? AGENT_START_TICK) > LEASE_TICKS;
-    // A stored lease survives a restart of the agent, so that the registrar has time to reconnect, but not a reboot.
-    const isCarriedOver = stored?.isLapsed === false && stored.boot === this.#boot;
-    const wasAcquired = renewal !== undefined || isCarriedOver;
-    const isLapsed = isOverdue || !wasAcquired;
-    // An expired lease keeps its stored boot id, so a reboot alone does not change its state.
-    const boot = isLapsed && stored !== undefined ? stored.boot : this.#boot;
-    return { source, isLapsed, boot, report: renewal?.report ?? stored?.report ?? "" };
+    return [...new Set([...storedSources, ...this.#timers.renewedSources(), ...this.#schedulersAtStart])];
   }
 }

@@ -1,17 +1,17 @@
 /**
- * Turns a request to Consul's catalog or health API into a `Question`, whose result `answers.ts` caches. A question has
- * two steps. `check` throws if the catalog (the agent's in-memory list of machines) lacks data that the response needs.
- * `compute` selects the matching machines, and has the route's `View` format them.
+ * The steps that the routes of Consul's catalog and health APIs share: finding the app to authorise, describing how to
+ * compute the response (a `Question`, whose result `answers.ts` caches), and adding Consul's headers.
  *
- * Consul's datacenter (`dc`) is a region. A request without one covers every region in this agent's catalog.
+ * The data comes from the catalog, the agent's in-memory list of machines. A Consul service is a Patina app, and a
+ * datacenter (`dc`) is a region. A request without a datacenter covers every region in the catalog.
  */
-import { hasTags, type MachineRow } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
 import type { Self } from "@patina/consul-protocol";
 import type { Question } from "./answer-cache.js";
 import { assertAnswerable } from "./answerable.js";
 import type { Answers } from "./answers.js";
 import type { Instance, NodeFacts } from "./documents.js";
+import { matchingMachines, selectsRegion } from "./matching-machines.js";
 import type { Query } from "./query.js";
 import { onNode, type View } from "./views.js";
 
@@ -32,76 +32,51 @@ export interface CatalogApi {
 }
 
 /**
- * For `/v1/health/node/iad-1`, `name` is `iad-1`. For `/v1/health/service/web`, both `name` and `service` are `web`.
- * The two steps are later called with `app`, the Patina app that the service's name refers to.
- */
-export function questionOf(api: CatalogApi, view: View, clientQuery: Query, name: string, service?: string): Question {
-  // Naming the agent's own datacenter is the same as naming none.
-  const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
-  return {
-    key: query.key,
-    service,
-    check: (app) => assertAnswerable(api, query, app),
-    compute: (app) => view(select(api.catalog, query, app), query, name, selectOwnNode(api, query, name)),
-  };
-}
-
-/** Lists the machines of one service, or of all, that match the query's region and tags. The views apply `filter`. */
-export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
-  const { tags } = query;
-  const canReplace = replacementRule(query);
-  const evaluatedRegion = regionToEvaluate(query);
-  const apps = service === undefined ? catalog.apps() : [service];
-  return apps.flatMap((app) =>
-    catalog
-      .machines(app, evaluatedRegion, canReplace)
-      .filter(({ region }) => selectsRegion(query, region))
-      .filter(({ row }) => hasTags(row, tags))
-      .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),
-  );
-}
-
-/**
- * The catalog takes traffic from a machine whose row may be outdated, but only if another machine can replace it.
- * Returns the test for such a replacement, or undefined if any machine will do. The client must actually receive the
- * replacement: with `?tag=primary`, a machine tagged `replica` is of no use.
- */
-function replacementRule({ tags, filter }: Query): ((row: MachineRow) => boolean) | undefined {
-  if (filter !== undefined) return () => false; // `?filter=` is applied later, and might drop any machine.
-  if (tags.length > 0) return (row) => hasTags(row, tags);
-  return undefined;
-}
-
-/**
- * Returns the region in which the catalog looks for healthy machines, or undefined for all regions. If it finds none,
- * it falls back to unreachable machines.
- */
-function regionToEvaluate({ dc, tags }: Query): string | undefined {
-  // `?tag=primary&dc=iad` must not fall back to iad's unreachable former primary while fra has the new one.
-  if (tags.length > 0) return undefined;
-  return dc;
-}
-
-/** Returns the agent's own node if the query selects it. */
-function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, name: string): NodeFacts[] {
-  if (!selectsRegion(query, ownNode.region)) return [];
-  if (catalog.regions().includes(ownNode.region)) return [ownNode];
-  // This agent is a router, which is in no region. It is listed only if the request names its node.
-  return onNode([ownNode], name);
-}
-
-/** `?node-meta=` can select only a region, because `region` is a node's only metadata key. */
-function selectsRegion({ dc, nodeMeta }: Query, region: string): boolean {
-  return (dc ?? region) === region && nodeMeta.every((pair) => pair === `region:${region}`);
-}
-
-/**
  * Returns the app for which a caller needs permission to look up `name`. Consul's names ignore case, so `web` may mean
  * the app `Web`. If that app has no machines, the name is used as given.
  */
 export function appToAuthorise(catalog: Catalog, name: string): string {
   const found = catalog.appNamed(name);
   return found === name || catalog.machines(found).length > 0 ? found : name;
+}
+
+/**
+ * `nameInPath` is the name at the end of the URL, such as `iad-1` in `/v1/health/node/iad-1`. `service` is given only
+ * if the request is about a single service.
+ */
+export function questionOf(
+  api: CatalogApi,
+  formatResponse: View,
+  clientQuery: Query,
+  nameInPath: string,
+  service?: string,
+): Question {
+  // Naming the agent's own datacenter is the same as naming none.
+  const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
+  return {
+    key: query.key,
+    service,
+    // Both callbacks receive `app`, which is `service` in the catalog's capitalisation.
+    check: (app) => assertAnswerable(api, query, app), // Throws if the catalog lacks data that the response needs.
+    compute: (app) => {
+      const machines = select(api.catalog, query, app);
+      return formatResponse(machines, query, nameInPath, selectOwnNode(api, query, nameInPath));
+    },
+  };
+}
+
+/** Lists the machines of one app, or of all, that match the query's region and tags. */
+export function select(catalog: Catalog, query: Query, app: string | undefined): Instance[] {
+  const apps = app === undefined ? catalog.apps() : [app];
+  return matchingMachines(catalog, query, apps);
+}
+
+/** Returns the agent's own node if the query selects it. */
+function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, nameInPath: string): NodeFacts[] {
+  if (!selectsRegion(query, ownNode.region)) return [];
+  if (catalog.regions().includes(ownNode.region)) return [ownNode];
+  // This agent is a global index server, which is in no region. It is listed only if the request names its node.
+  return onNode([ownNode], nameInPath);
 }
 
 /** The headers of an answer from the catalog. */

@@ -1,0 +1,78 @@
+/**
+ * Decides each host's "presence", such as `up` or `silent`, while allowing that this agent may be the isolated one.
+ *
+ * If one of 10 hosts becomes unreachable, it is `silent`, and its machines lose their traffic. If 7 do, this agent is
+ * in a "minority". An unreachable host that may still be running is then only `doubted`, and keeps its traffic.
+ * For evidence, the agent asks the global index servers (routers) for their "roll" of recently seen agents.
+ */
+import { DownHosts, type Isolation } from "./down-hosts.js";
+import { HostContact } from "./host-contact.js";
+import type { AgentSeen, ObservedHost, Presence } from "./host-states.js";
+import { checkMajority } from "./minority.js";
+import { type Roll, ROLL_CALL } from "./roll-call.js";
+
+const WAIT_FOR_ROUTERS_MS = ROLL_CALL.validMs;
+const TRANSIENT_PRESENCES: readonly Presence[] = ["awaited", "restarting", "catching-up"];
+
+export class HostPresences {
+  readonly byNode = new Map<string, Presence>();
+  readonly definitelyDown: DownHosts;
+  isolation: Isolation = { minoritySinceMs: undefined, roll: undefined };
+  /** Whether a later update may give another result even if no agent has changed. */
+  mayChangeWithTime = false;
+  readonly #contacts = new Map<string, HostContact>();
+
+  constructor(downInLastRun: readonly string[]) {
+    this.definitelyDown = new DownHosts(downInLastRun);
+  }
+
+  /** Pairs each agent with its host's new presence. */
+  update(agents: readonly AgentSeen[], nowMs: number, askRouters: () => Roll | undefined): ObservedHost[] {
+    // 1. Judge each host by this agent's own contact with it.
+    const hosts = agents.map((agent) => this.#observe(agent, nowMs));
+
+    // 2. Find out whether this agent is in a minority.
+    const { isMinority, roll, isAskingRouters } = checkMajority(hosts, askRouters);
+    const minoritySinceMs = isMinority ? (this.isolation.minoritySinceMs ?? nowMs) : undefined;
+    this.isolation = { minoritySinceMs, roll };
+    this.mayChangeWithTime = isAskingRouters;
+
+    // 3. Give the silent hosts that may still be running the benefit of the doubt.
+    for (const host of hosts) {
+      const { node } = host.agent;
+      this.definitelyDown.update(host, this.contactWith(node), this.isolation, nowMs);
+      const isUncertain = host.presence === "silent" && this.definitelyDown.mayBeRunning(host, roll);
+      if (isUncertain || TRANSIENT_PRESENCES.includes(host.presence)) this.mayChangeWithTime = true;
+      if (isUncertain && this.#getsBenefitOfDoubt(node, nowMs)) host.presence = "doubted";
+      this.byNode.set(node, host.presence);
+    }
+    return hosts;
+  }
+
+  #observe(agent: AgentSeen, nowMs: number): ObservedHost {
+    // After this agent restarts, a host that was definitely down must not get the grace period for unheard hosts.
+    const facts = this.definitelyDown.has(agent.node) ? { ...agent, wasDead: true } : agent;
+    return { agent, presence: this.contactWith(agent.node).observe(facts, nowMs) };
+  }
+
+  #getsBenefitOfDoubt(node: string, nowMs: number): boolean {
+    const { minoritySinceMs, roll } = this.isolation;
+    if (minoritySinceMs === undefined) return false;
+    const previousPresence = this.byNode.get(node);
+    if (previousPresence !== "silent") return true;
+    // When most hosts die at once, some lose their traffic before this agent notices that it is in a minority. They get
+    // it back only if a router has seen them, or if no router responds in time.
+    if (roll !== undefined) return roll.nodes.includes(node);
+    return nowMs - minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
+  }
+
+  /** Returns the record of how long the node has been unreachable, which is created on first use. */
+  contactWith(node: string): HostContact {
+    let contact = this.#contacts.get(node);
+    if (contact === undefined) {
+      contact = new HostContact();
+      this.#contacts.set(node, contact);
+    }
+    return contact;
+  }
+}

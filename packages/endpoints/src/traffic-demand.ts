@@ -1,0 +1,43 @@
+/**
+ * Estimates how many machines would serve a client if nothing had failed, so that `seats.ts` knows how much capacity to
+ * find elsewhere. Suppose that the client normally uses iad's 100 machines, iad is unreachable, and the next region has
+ * only 4. The estimate is 100: the size of the largest region that is at least as near as the one now serving.
+ */
+
+export interface SizedRegion {
+  readonly name: string;
+  /** How many of the app's machines are meant to serve there, whether or not they are healthy. */
+  readonly fullSize: number;
+  readonly isSizeUnknown: boolean;
+  /** The region is unreachable, or only just back. */
+  readonly isLost: boolean;
+  /** The region may pass traffic on even while it is reachable, if too many of its machines are unhealthy. */
+  readonly maySpill: boolean;
+  /** The more distant regions that the client prefers while this one is lost or on standby. */
+  readonly overtakenBy: readonly string[];
+}
+
+interface Demand {
+  readonly normalSize: number;
+  /** Whether the size is that of a reachable region (`spill`), or of a lost one. */
+  readonly reason: "spill" | "for-lost";
+}
+
+/** `regions` are in the client's order of preference, and `serving` is the first of them that works. */
+export function estimateDemand(regions: readonly SizedRegion[], serving: SizedRegion): Demand {
+  const servingIndex = regions.indexOf(serving);
+  const nearby = regions.filter(({ overtakenBy }, at) => at <= servingIndex || overtakenBy.includes(serving.name));
+
+  const lost = nearby.filter(({ isLost }) => isLost);
+  // A lost region of unknown size is assumed to be as large as the app's largest. Spreading a small region's traffic
+  // too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that neighbour down.
+  const lostSize = lost.some(({ isSizeUnknown }) => isSizeUnknown) ? largestSize(regions) : largestSize(lost);
+  const spillingSize = largestSize(nearby.filter(({ maySpill }) => maySpill));
+
+  if (spillingSize > lostSize) return { normalSize: spillingSize, reason: "spill" };
+  return { normalSize: lostSize, reason: "for-lost" };
+}
+
+function largestSize(regions: readonly SizedRegion[]): number {
+  return Math.max(0, ...regions.map(({ fullSize }) => fullSize));
+}

@@ -3,20 +3,18 @@
  * (an `Ask`), `elapsedMs` after the plan was made. The best available source is used:
  *
  * 1. The region's answer, unless it predates a restore from backup. Each restore increases the region's `generation`.
- * 2. For an unreachable region, its last cached answer (the source `kept`).
+ * 2. For an unreachable region, its last cached answer.
  * 3. The global index, which only says that the region has the app, and names no machines.
  *
  * In cases 2 and 3 the region is also reported as missing, so that the client knows that the result is incomplete. If
  * the data is too old for the client (`maxAgeMs`, `requireLive`), the region is only reported as missing.
  */
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
-import { AS_MINORITY } from "./near.js";
 import type { Ask, Missing, Plan } from "./lookup-plan.js";
-import type { PlacedRegion, RegionAnswer, RegionDetails } from "./placement.js";
+import type { PlacedRegion, RegionAnswer } from "./placement.js";
+import { type AnswerWithMachines, BEHIND, entryFromAnswer, entryFromCache, entryFromIndex } from "./region-entry.js";
 
 const SHORTENED = "its rows are too large to be sent in full";
-
-const BEHIND = "its agents are still catching up";
 
 /** One region's contribution to a placement. It can be both listed (`placed`) and missing, or neither. */
 type Contribution = { readonly placed?: PlacedRegion; readonly missing?: Missing };
@@ -40,37 +38,14 @@ export function contributionFromAnswer(
 }
 
 /** The region has the app. Its machines are used if they are recent enough, with a note if anything is lacking. */
-function contributionFromMachines(
-  plan: Plan,
-  ask: Ask,
-  answer: Extract<RegionAnswer, { outcome: "here" }>,
-  elapsedMs: number,
-): Contribution {
-  const { region, machines, ageMs, isBehind = false, lack: whyIncomplete } = answer;
+function contributionFromMachines(plan: Plan, ask: Ask, answer: AnswerWithMachines, elapsedMs: number): Contribution {
+  const { region, ageMs, isBehind = false, lack: whyIncomplete } = answer;
   if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, whyIncomplete ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
-  const withAllMachines: PlacedRegion = {
-    region,
-    class: ask.class, // `serving` if the index knows of a started machine, or else `standby`.
-    ageMs,
-    ...freshnessFields(ageMs, isBehind),
-    instances: machines,
-    ...presentDetails(answer),
-    ...failoverFields(ask, plan),
-  };
-  const placed = withAtMost(withAllMachines, plan.instancesMax, plan.endpointRules);
+  const placed = withAtMost(entryFromAnswer(plan, ask, answer), plan.instancesMax, plan.endpointRules);
   if (whyIncomplete === undefined) return { placed: withTruncationNote(placed) };
   // The region may have further machines, so it is reported as missing too.
   return { placed: { ...placed, note: whyIncomplete }, missing: { region, reason: whyIncomplete } };
-}
-
-/** Tells the client if a size limit has removed whole machines (`leftOut`), or some of their values (`shortened`). */
-function withTruncationNote(placed: PlacedRegion): PlacedRegion {
-  const { instances, leftOut, shortened } = placed;
-  if (leftOut !== undefined)
-    return { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` };
-  if (shortened === true) return { note: SHORTENED, ...placed }; // If `placed` already has a note, it keeps that one.
-  return placed;
 }
 
 /**
@@ -83,25 +58,12 @@ function contributionFromCache(
   { reason, last }: Extract<RegionAnswer, { outcome: "unreachable" }>,
 ): Contribution | undefined {
   if (last === undefined || plan.requireLive || last.ageMs > plan.maxAgeMs) return undefined;
-  const { region, grade } = ask; // The grade is `fresh`, `stale` or `expired`, by the region's last heartbeat.
-  const { machines, ageMs } = last;
-  const placed: PlacedRegion = {
-    region,
-    class: ask.class,
-    grade,
-    ageMs,
-    source: "kept",
-    instances: machines,
-    ...presentDetails(last),
-    ...failoverFields(ask, plan),
-    note: reason,
-  };
-  return { placed, missing: { region, reason } };
+  return { placed: entryFromCache(plan, ask, last, reason), missing: { region: ask.region, reason } };
 }
 
 /** Describes a region that did not respond from its index entry, if the caller accepts that entry's age. */
 export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Contribution {
-  const { region, grade } = ask;
+  const { region } = ask;
   // A probe asks a region for which the index does not list the app, so there is no entry to fall back on.
   if (ask.reason === "probe") return { missing: { region, reason: note } };
   const ageMs = Math.ceil(ask.ageMs + elapsedMs);
@@ -109,17 +71,7 @@ export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapse
   if (ageMs > plan.maxAgeMs) {
     return { missing: { region, reason: `${note}; the index received its last update ${Math.round(ageMs)} ms ago` } };
   }
-  const placed: PlacedRegion = {
-    region,
-    class: ask.class,
-    grade,
-    ageMs,
-    source: "index",
-    instances: [],
-    note,
-    ...failoverFields(ask, plan),
-  };
-  return { placed, missing: { region, reason: note } };
+  return { placed: entryFromIndex(plan, ask, ageMs, note), missing: { region, reason: note } };
 }
 
 /** Truncates the region to `max` machines, and keeps the healthy ones first. */
@@ -129,35 +81,11 @@ export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRul
   return instances === placed.instances ? placed : { ...placed, instances, leftOut };
 }
 
-/** Only an answer of age 0 is live. An older one counts as cached (`kept`), even though the region is reachable. */
-function freshnessFields(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
-  if (isBehind) return { grade: "stale", source: "region", note: BEHIND };
-  return ageMs === 0 ? { grade: "live", source: "region" } : { grade: "fresh", source: "kept" };
-}
-
-/** Copies the optional fields that are set, so that the result has no undefined keys. */
-function presentDetails({ hosts, moves, out, leftOut = 0, shortened, lateWorkers }: RegionDetails): RegionDetails {
-  return {
-    ...(hosts && { hosts }), // The workers that are down.
-    ...(moves && { moves }), // The machines that are moving between regions.
-    ...(out && { out }), // What is out of service, such as drained workers.
-    ...(lateWorkers && { lateWorkers }), // The workers whose machines may be out of date.
-    ...(leftOut > 0 && { leftOut }),
-    ...(shortened && { shortened }),
-  };
-}
-
-/** The fields that can move traffic to other regions. */
-function failoverFields(
-  { contact, nearerThan, isMinority }: Ask,
-  { endpointRules }: Plan,
-): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
-  const isInTrouble = contact !== undefined || isMinority === true;
-  // With `spills`, the operator also lets traffic leave a region that merely has few healthy machines.
-  const mayLoseTraffic = isInTrouble || endpointRules.spills === true;
-  return {
-    ...(contact && { contact }), // The region is `lost`, or is only just `returning`.
-    ...(isMinority && AS_MINORITY), // Most of its agents are gone. Sets `minority`, and `contact` for older agents.
-    ...(mayLoseTraffic && nearerThan && { nearerThan }), // The farther regions that would take over its traffic.
-  };
+/** Tells the client if a size limit has removed whole machines (`leftOut`), or some of their values (`shortened`). */
+function withTruncationNote(placed: PlacedRegion): PlacedRegion {
+  const { instances, leftOut, shortened } = placed;
+  if (leftOut !== undefined)
+    return { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` };
+  if (shortened === true) return { note: SHORTENED, ...placed }; // If `placed` already has a note, it keeps that one.
+  return placed;
 }

@@ -1,113 +1,70 @@
 /**
  * Changes one page of a `NameTable`. A page is a run of sorted entries, each of which omits the prefix that its name
- * shares with the previous name:
+ * shares with the previous name: after `shop`, `shot` is stored as 3 shared bytes and `t`. Inserting or removing an
+ * entry therefore also changes the start of the next entry.
  *
- *   shared length │ length of the rest │ length of the value │ rest of the name │ value
- *
- * An entry therefore has to be re-encoded when its predecessor changes. After `shop`, the name `shot` is stored as 3
- * shared bytes and `t`. If `shop` is removed from the start of the page, it becomes 0 shared bytes and `shot`.
+ * Each edit encodes its new bytes into a patch, and then splices the patch into the page.
  */
-import { append, appendLength, type Bytes, emptyBytes, PageReader, reserve } from "./page.js";
+import { encodeEntry, reencodeStart } from "./entry-encoding.js";
+import { type Bytes, emptyBytes, PageReader, reserve } from "./page.js";
 
-/** Reads the entry whose predecessor changes. `restAt`, `valueAt` and `end` are then that entry's offsets. */
-const nextEntry = new PageReader();
-/** A scratch buffer. Each edit builds its new bytes here, and then splices them into the page. */
-const patch = emptyBytes();
-
-/**
- * Inserts, replaces or removes the key's entry. `cursor` must just have searched this page for the key, with the result
- * `isFound`. The cursor then has the offset where the key belongs (`at`), and the number of bytes that the key shares
- * with its two neighbours (`sharedBefore` and `sharedAfter`).
- */
-export function edit(page: Bytes, cursor: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
-  if (value === undefined) {
-    if (isFound) remove(page, cursor, key);
-  } else if (isFound) replace(page, cursor, key, value);
-  else insert(page, cursor, key, value);
+/** The result of searching the page for a name. */
+interface Position {
+  /** The offset at which the name's entry starts, or would be inserted. */
+  readonly at: number;
+  /** The offset at which the entry ends, if it exists. */
+  readonly end: number;
+  /** How many bytes the name shares with the previous name and, for an insertion, with the next name. */
+  readonly sharedBefore: number;
+  readonly sharedAfter: number;
 }
 
-/** The entry's name stays the same, so the next entry is not affected. */
-function replace(page: Bytes, { at, end, sharedBefore }: PageReader, key: Bytes, value: Bytes): void {
-  startPatchWithEntry(sharedBefore, key, value);
-  replaceWithPatch(page, at, end);
+export function replaceEntry(page: Bytes, { at, end, sharedBefore }: Position, name: Bytes, value: Bytes): void {
+  const patch = emptyPatch();
+  encodeEntry(patch, sharedBefore, name, value);
+  splice(page, at, end, patch);
 }
 
-function insert(page: Bytes, { at, sharedBefore, sharedAfter }: PageReader, key: Bytes, value: Bytes): void {
-  startPatchWithEntry(sharedBefore, key, value);
-  const isLast = at >= page.length;
-  if (isLast) return replaceWithPatch(page, at, at);
-  nextEntry.read(page.bytes, at);
-  const unchangedFrom = patchNextEntry(sharedAfter, key);
-  replaceWithPatch(page, at, unchangedFrom);
+export function insertEntry(page: Bytes, { at, sharedBefore, sharedAfter }: Position, name: Bytes, value: Bytes): void {
+  const patch = emptyPatch();
+  encodeEntry(patch, sharedBefore, name, value);
+  const next = entryAt(page, at);
+  if (next === undefined) return splice(page, at, at, patch);
+  // Add the next entry's new start to the patch. The remainder of that entry stays in the page.
+  const unchangedFrom = reencodeStart(patch, next, sharedAfter, name);
+  splice(page, at, unchangedFrom, patch);
 }
 
-function remove(page: Bytes, { at, end, sharedBefore }: PageReader, key: Bytes): void {
-  patch.length = 0;
-  const isLast = end >= page.length;
-  if (isLast) return replaceWithPatch(page, at, end);
-  nextEntry.read(page.bytes, end);
+export function removeEntry(page: Bytes, { at, end, sharedBefore }: Position, name: Bytes): void {
+  const patch = emptyPatch();
+  const next = entryAt(page, end);
+  if (next === undefined) return splice(page, at, end, patch);
   // The two neighbours share only what both shared with the removed name.
-  const unchangedFrom = patchNextEntry(Math.min(sharedBefore, nextEntry.shared), key);
-  replaceWithPatch(page, at, unchangedFrom);
+  const sharedByNeighbours = Math.min(sharedBefore, next.shared);
+  const unchangedFrom = reencodeStart(patch, next, sharedByNeighbours, name);
+  splice(page, at, unchangedFrom, patch);
 }
 
-function startPatchWithEntry(shared: number, key: Bytes, value: Bytes): void {
-  patch.length = 0;
-  appendLengths(shared, key.length - shared, value.length);
-  append(patch, key.bytes, shared, key.length);
-  append(patch, value.bytes, 0, value.length);
-}
-
-/**
- * Re-encodes the start of `nextEntry` for a new predecessor, with which it shares `shared` bytes. The new start
- * goes into `patch`, and bytes that are no longer shared are taken from `name`. Returns the offset from which the
- * entry's old bytes can be kept.
- */
-function patchNextEntry(shared: number, name: Bytes): number {
-  const { restAt, valueAt, end, shared: oldShared } = nextEntry;
-  const nameLength = oldShared + (valueAt - restAt);
-  appendLengths(shared, nameLength - shared, end - valueAt);
-  // A longer prefix covers the first bytes of the old rest, so those are skipped.
-  if (shared >= oldShared) return restAt + (shared - oldShared);
-  // With a shorter prefix, the entry must store the bytes that it no longer shares, such as `sho` before `t`.
-  append(patch, name.bytes, shared, oldShared);
-  return restAt;
-}
-
-function appendLengths(shared: number, rest: number, value: number): void {
-  appendLength(patch, shared);
-  appendLength(patch, rest);
-  appendLength(patch, value);
-}
-
-/** Replaces the page's bytes from `start` up to `end` with `patch`. */
-function replaceWithPatch(page: Bytes, start: number, end: number): void {
+/** Replaces the page's bytes from `start` up to `end` with the patch. */
+function splice(page: Bytes, start: number, end: number, patch: Bytes): void {
   const newLength = page.length - (end - start) + patch.length;
   reserve(page, newLength);
   if (end < page.length) page.bytes.copyWithin(start + patch.length, end, page.length);
-  page.length = start; // Makes `append` write into the gap.
-  append(page, patch.bytes, 0, patch.length);
+  for (let i = 0; i < patch.length; i++) page.bytes[start + i] = patch.bytes[i] ?? 0;
   page.length = newLength;
 }
 
-/**
- * Splits off and returns the second half of a page, and writes that half's first name to `first`. A page with a single
- * entry is not split.
- */
-export function split(page: Bytes, first: Bytes): Bytes | undefined {
-  for (let at = 0; at < page.length; at = nextEntry.end) {
-    nextEntry.read(page.bytes, at);
-    nextEntry.completeName(page.bytes, first);
-    // Split before the first entry of the second half, or else before the last entry.
-    const isSplitPoint = at >= page.length / 2 || nextEntry.end >= page.length;
-    if (at === 0 || !isSplitPoint) continue;
-    patch.length = 0;
-    const unchangedFrom = patchNextEntry(0, first);
-    const bytes = new Uint8Array(patch.length + page.length - unchangedFrom);
-    bytes.set(patch.bytes.subarray(0, patch.length));
-    bytes.set(page.bytes.subarray(unchangedFrom, page.length), patch.length);
-    page.length = at;
-    return { bytes, length: bytes.length };
-  }
-  return undefined;
+// These two objects are reused only to avoid allocations. They carry nothing from one edit to the next.
+const reusedPatch = emptyBytes();
+const reusedReader = new PageReader();
+
+function emptyPatch(): Bytes {
+  reusedPatch.length = 0;
+  return reusedPatch;
+}
+
+function entryAt(page: Bytes, offset: number): PageReader | undefined {
+  if (offset >= page.length) return undefined;
+  reusedReader.read(page.bytes, offset);
+  return reusedReader;
 }

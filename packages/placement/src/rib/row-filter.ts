@@ -5,27 +5,67 @@
  * A row that an operator has switched off is ignored. A row that is invalid, or has crashed the process, is
  * quarantined. In both cases, the map keeps the row's previous content.
  */
-import { partOf } from "@patina/base";
 import type { Fib, Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
-import type { Quarantine, RowName } from "./quarantine.js";
+import type { Quarantine } from "./quarantine.js";
 import { stateOf as keyAndTimestampOf } from "./row-state.js";
-import { type Validated, REGION_NAME } from "./rows.js";
+import { hasSameChecksum, RouteChecksums } from "./route-checksums.js";
 import { switchedOff, type Switches } from "./switches.js";
 import type { CheckedRow } from "./checked-row.js";
 import type { RibOptions } from "./rib-options.js";
+
+type RowContent = Route | RegionState;
 
 export class RowFilter {
   readonly #options: RibOptions;
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
-  /** For each region, the hash buckets (`partOf(app)`) in which a route was ignored. Only `reliableSums` reads it. */
-  #ignoredParts = new Map<string, Set<number>>();
+  /** Regions verify their routes by checksums of the map, so these must know where the map differs from the rows. */
+  readonly #checksums: RouteChecksums;
 
   constructor(options: RibOptions, fib: Fib) {
     this.#options = options;
     this.#fib = fib;
     this.#quarantine = options.quarantine;
+    this.#checksums = new RouteChecksums(fib, options.quarantine);
+  }
+
+  /**
+   * Quarantines or releases the row as necessary, and returns what the map should hold: the row's content, its last
+   * valid content, or nothing. `inMap` reads what the map holds now.
+   */
+  stateToServe<T extends RowContent>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
+    const { validation } = checkedRow;
+    const isSwitchedOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
+    const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
+    if (isSwitchedOff) {
+      const previous = this.#previousState(checkedRow, inMap);
+      if (!hasSameChecksum(validation, previous)) this.#checksums.noteIgnoredRow(checkedRow);
+      return previous;
+    }
+    if (hasCrashedProcess) return this.#quarantineRow(checkedRow, "the process exited while applying this row", inMap);
+    if ("good" in validation) {
+      this.#quarantine.release(checkedRow);
+      return validation.good;
+    }
+    return this.#quarantineRow(checkedRow, validation.bad, inMap);
+  }
+
+  #previousState<T extends RowContent>(row: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
+    return inMap() ?? (this.#quarantine.lastGood(row) as T | undefined);
+  }
+
+  /** Quarantines the row, and returns its last valid content. */
+  #quarantineRow<T extends RowContent>(row: CheckedRow<T>, reason: string, inMap: () => T | undefined): T | undefined {
+    const lastGood = this.#previousState(row, inMap);
+    const { table, app, region, origin } = row;
+    const sinceMs = this.#options.wallMs();
+    const entry = { table, app, region, reason, state: keyAndTimestampOf(row), origin, sinceMs, lastGood };
+    const isNew = this.#quarantine.put(entry);
+    if (isNew) this.#options.onQuarantined(entry);
+    const isQuarantineFull = !this.#quarantine.has(row);
+    if (isQuarantineFull) this.#checksums.noteIgnoredRow(row);
+    return lastGood;
   }
 
   /** The routes that the map should have for the app, given all of the app's rows. */
@@ -37,8 +77,8 @@ export class RowFilter {
       if (route !== undefined) routes.push(route);
     }
     const switches = this.#options.switches();
-    if (switches.tables.length + switches.origins.length === 0) return routes;
-    return [...routes, ...this.#retainDeletedRoutes(app, rows, switches)];
+    const isAnythingOff = switches.tables.length + switches.origins.length > 0;
+    return isAnythingOff ? [...routes, ...this.#retainDeletedRoutes(app, rows, switches)] : routes;
   }
 
   /** While a table or region is switched off, its deletions are ignored too. Returns the routes that therefore stay. */
@@ -48,88 +88,17 @@ export class RowFilter {
       const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
       return isOff && !rows.some((row) => row.region === region);
     });
-    for (const { region } of retained) this.#noteIgnoredRow({ table: "placements", app, region });
+    for (const { region } of retained) this.#checksums.noteIgnoredRow({ table: "placements", app, region });
     return retained;
   }
 
-  /**
-   * Quarantines or releases the row as necessary, and returns what the map should hold: the row's content, its last
-   * valid content, or nothing. `inMap` reads what the map holds now.
-   */
-  stateToServe<T extends Route | RegionState>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
-    const { validation } = checkedRow;
-    const isSwitchedOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
-    const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
-    if (isSwitchedOff) {
-      const previous = this.#previousState(checkedRow, inMap);
-      if (!isSameRoute(validation, previous)) this.#noteIgnoredRow(checkedRow);
-      return previous;
-    }
-    if (hasCrashedProcess) return this.#quarantineRow(checkedRow, "the process exited while applying this row", inMap);
-    if ("good" in validation) {
-      this.#quarantine.release(checkedRow);
-      return validation.good;
-    }
-    return this.#quarantineRow(checkedRow, validation.bad, inMap);
-  }
-
-  #previousState<T extends Route | RegionState>(row: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
-    return inMap() ?? (this.#quarantine.lastGood(row) as T | undefined);
-  }
-
-  /** Quarantines the row, and returns its last valid content. */
-  #quarantineRow<T extends Route | RegionState>(
-    row: CheckedRow<T>,
-    reason: string,
-    inMap: () => T | undefined,
-  ): T | undefined {
-    const lastGood = this.#previousState(row, inMap);
-    const { table, app, region, origin } = row;
-    const sinceMs = this.#options.wallMs();
-    const entry = { table, app, region, reason, state: keyAndTimestampOf(row), origin, sinceMs, lastGood };
-    const isNew = this.#quarantine.put(entry);
-    if (isNew) this.#options.onQuarantined(entry);
-    const isQuarantineFull = !this.#quarantine.has(row);
-    if (isQuarantineFull) this.#noteIgnoredRow(row);
-    return lastGood;
-  }
-
-  /** Records a row that was kept out of the map, but is not listed in the quarantine. */
-  #noteIgnoredRow({ app, region }: RowName): void {
-    const isHeartbeat = app === undefined; // Checksums cover only routes.
-    if (isHeartbeat || !REGION_NAME.test(region)) return;
-    this.#ignoredParts.set(region, (this.#ignoredParts.get(region) ?? new Set<number>()).add(partOf(app)));
-  }
-
-  /**
-   * Returns `count` checksums, with which a region checks its routes in the index. With 8, the first covers the hash
-   * buckets 0, 8, 16 and so on.
-   *
-   * The sums come from the map, so they would look correct even if a wrong row had been kept out of it. A sum that
-   * covers an ignored or quarantined row is therefore null, which makes the region read those rows instead.
-   */
+  /** The checksums of the region's routes. Those that cover an ignored or quarantined row are null. */
   reliableSums(region: string, count: number): (number | null)[] {
-    const sums: (number | null)[] = this.#fib.sumsOf(region, count);
-    for (const part of this.#ignoredParts.get(region) ?? []) sums[part % count] = null;
-    for (const { app, region: rowRegion } of this.#quarantine.list()) {
-      if (rowRegion === region && app !== undefined) sums[partOf(app) % count] = null;
-    }
-    return sums;
+    return this.#checksums.reliableSums(region, count);
   }
 
   /** Call it before all rows are loaded again. */
   forgetIgnoredRows(): void {
-    this.#ignoredParts = new Map();
+    this.#checksums.forgetIgnoredRows();
   }
-}
-
-/** Whether the row is a valid route with the same checksum as the route that is already in the map. */
-function isSameRoute(
-  validation: Validated<Route | RegionState>,
-  retainedState: Route | RegionState | undefined,
-): boolean {
-  if ("bad" in validation || retainedState === undefined) return false;
-  // Only routes have a `class` (serving or standby). The checksum also covers `generation`, which a restore increases.
-  if (!("class" in validation.good) || !("class" in retainedState)) return false;
-  return validation.good.class === retainedState.class && validation.good.generation === retainedState.generation;
 }

@@ -57,34 +57,47 @@ export class PossibleReload {
 
   observe(poll: PollDifference, present: Items): void {
     const notReturned = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
-    // A reload returns items without losing others, whereas with many crashing services, every poll loses something.
-    const showsRestoring = notReturned.size < this.#awaitedItems.size && poll.lostCount === 0;
+    const hasAnyReturned = notReturned.size < this.#awaitedItems.size;
 
-    const startsFurtherReload = this.#tryCountFurtherReload(poll.lostCount);
-    const mayBeRemoving = this.#phase === "removing" || startsFurtherReload || poll.isCertainReload;
-    if (mayBeRemoving) {
-      // The reload explains this poll's losses too, so wait for everything that is missing.
-      this.#awaitedItems = poll.missing;
-      const hasFinishedRemoving = poll.hasGained && !startsFurtherReload;
-      this.#phase = hasFinishedRemoving ? "restoring" : "removing";
-      const showsRemoving = poll.lostCount >= LOST_AT_ONCE && !poll.hasGained;
-      this.#countPoll(showsRemoving || showsRestoring || poll.isCertainReload);
+    // The poll counts as calm, unless one of the rules below sees a sign of a reload and restarts the wait.
+    this.#calmPolls++;
+    // A reload returns items without losing others, whereas with many crashing services, every poll loses something.
+    if (hasAnyReturned && poll.lostCount === 0) this.#restartWait();
+    if (poll.isCertainReload) this.#restartWait();
+
+    if (this.#phase === "removing") this.#observeRemoving(poll);
+    else this.#observeRestoring(poll, notReturned);
+  }
+
+  /** As in 300, 120, 0. The reload explains this poll's losses too, so everything that is missing is awaited. */
+  #observeRemoving(poll: PollDifference): void {
+    this.#awaitedItems = poll.missing;
+    this.#phase = poll.hasGained ? "restoring" : "removing";
+    if (isMassLoss(poll) && !poll.hasGained) this.#restartWait();
+  }
+
+  /** As in 0, 90, 300, unless another reload interrupts. */
+  #observeRestoring(poll: PollDifference, notReturned: Items): void {
+    if (isMassLoss(poll) && this.#furtherReloads < FURTHER_RELOADS_MAX) {
+      // As in 0, 90, 10: assume that another reload has begun.
+      this.#furtherReloads++;
+      this.#observeRemoving(poll);
+      this.#phase = "removing"; // Even if the poll has also gained items.
+    } else if (poll.isCertainReload) {
+      // This cannot be a crash loop, so the limit does not apply.
+      this.#observeRemoving(poll);
     } else {
-      // The awaited set now only shrinks, so a service that keeps crashing and returning extends the wait just once.
+      // The awaited set only shrinks, so a service that keeps crashing and returning extends the wait just once.
       // New losses get their own `PossibleReload`.
       this.#awaitedItems = notReturned;
-      this.#countPoll(showsRestoring);
     }
   }
 
-  /** Returns true if this is a mass loss in the restoring phase, and may still count as the start of another reload. */
-  #tryCountFurtherReload(lostCount: number): boolean {
-    if (this.#phase === "removing" || lostCount < LOST_AT_ONCE) return false;
-    this.#furtherReloads++;
-    return this.#furtherReloads <= FURTHER_RELOADS_MAX;
+  #restartWait(): void {
+    this.#calmPolls = 0;
   }
+}
 
-  #countPoll(hasSignOfReload: boolean): void {
-    this.#calmPolls = hasSignOfReload ? 0 : this.#calmPolls + 1;
-  }
+function isMassLoss(poll: PollDifference): boolean {
+  return poll.lostCount >= LOST_AT_ONCE;
 }

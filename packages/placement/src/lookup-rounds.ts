@@ -1,0 +1,57 @@
+/**
+ * Divides the requests (`Ask`) of a router's lookup into two rounds, each of limited size. The second round is sent
+ * only if the first finds no healthy machine.
+ */
+import type { RouterConfig } from "./config.js";
+import type { Ask, ResolveOptions, RouterView } from "./lookup-plan.js";
+import { sortByPreference } from "./region-order.js";
+
+interface Candidates {
+  /** Requests to the regions for which the global index lists the app. */
+  readonly listed: readonly Ask[];
+  /** Requests to regions that might have the app although the index does not say so. */
+  readonly probes: readonly Ask[];
+}
+
+/** The requests that are sent, and the others, each with a note that says why it is skipped. */
+export interface Round {
+  readonly asks: readonly Ask[];
+  readonly skipped: readonly { readonly ask: Ask; readonly note: string }[];
+}
+
+export function chooseRounds(
+  view: RouterView,
+  app: string,
+  { listed, probes }: Candidates,
+  options: ResolveOptions,
+  config: RouterConfig,
+): { firstRound: Round; secondRound: Round } {
+  // `wait` names a write that the result must include. The index may not show it yet, so round 1 asks every region.
+  const awaitsWrite = options.wait !== undefined;
+  // An `unheard` region responds to this router, but its updates to the index do not arrive here.
+  const isUrgent = ({ region }: Ask): boolean => awaitsWrite || view.unheard?.includes(region) === true;
+  const chooseBest = (candidates: readonly Ask[], max: number): Round =>
+    limitAsks(sortByPreference(view, app, candidates, options.near), max);
+
+  // First round: the listed regions, and the probes that cannot wait.
+  const urgentProbes = chooseBest(probes.filter(isUrgent), awaitsWrite ? config.candidatesMax : config.probesMax);
+  const { asks, skipped } = chooseBest([...listed, ...urgentProbes.asks], config.candidatesMax);
+  const firstRound = { asks, skipped: [...skipped, ...urgentProbes.skipped] };
+  // Second round: all other probes.
+  const notUrgent = probes.filter((ask) => !isUrgent(ask));
+  return { firstRound, secondRound: chooseBest(notUrgent, config.probesMax) };
+}
+
+/** Selects the first `asksMax` regions that have an address, and notes why each of the others is not asked. */
+function limitAsks(ordered: readonly Ask[], asksMax: number): Round {
+  const reachable = ordered.filter(({ apis }) => apis.length > 0);
+  const asks = reachable.slice(0, asksMax);
+  const overLimit = reachable
+    .slice(asksMax)
+    .map((ask) => ({ ask, note: `not asked: more than ${asksMax} candidates` }));
+  const withoutAddress = ordered.filter(({ apis }) => apis.length === 0);
+  return {
+    asks,
+    skipped: [...overLimit, ...withoutAddress.map((ask) => ({ ask, note: "not asked: no address known" }))],
+  };
+}

@@ -1,0 +1,55 @@
+/**
+ * Decides what the result of a router's lookup says about the regions that are not asked. A region that may have the
+ * app is reported as missing, so that the client does not mistake an empty result for proof that the app is absent.
+ *
+ * A route is an index entry that says that a region runs the app. A probe is a request to a region without a route.
+ */
+import type { Route } from "./fib.js";
+import type { Missing, Plan, RouterView } from "./lookup-plan.js";
+import type { Round } from "./lookup-rounds.js";
+
+interface Lookup {
+  readonly routes: readonly Route[];
+  /** The regions to which the client has limited the lookup, if it has. */
+  readonly wanted: ReadonlySet<string> | undefined;
+  readonly firstRound: Round;
+  /** The fallback, which is sent only if the first round finds no healthy machine. It consists of probes. */
+  readonly secondRound: Round;
+}
+
+export function describeOmittedRegions(
+  view: RouterView,
+  { routes, wanted, firstRound, secondRound }: Lookup,
+): Pick<Plan, "unasked" | "unverified" | "missing"> {
+  const describedByRouteAlone = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
+
+  const alwaysMissing = probesAmong(firstRound.skipped);
+  if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, routes, wanted));
+
+  const missingIfFallbackIsNeeded = probesAmong(secondRound.skipped);
+  if (wanted === undefined) missingIfFallbackIsNeeded.push(...unpublishedRegions(view, routes));
+
+  return { unasked: describedByRouteAlone, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
+}
+
+function probesAmong(skipped: Round["skipped"]): Missing[] {
+  return skipped.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
+}
+
+/** What a lookup cannot cover if the client has limited it to the `wanted` regions. */
+function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string>): Missing[] {
+  const routed = new Set(routes.map(({ region }) => region));
+  const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));
+  const outside = [...routed].filter((region) => !wanted.has(region));
+  return [
+    ...unknown.map((region) => ({ region, reason: "unknown region" })),
+    ...outside.map((region) => ({ region, reason: "has the app, but is not among the regions asked for" })),
+  ];
+}
+
+/** The regions that the router expects, but has never heard from. */
+function unpublishedRegions(view: RouterView, routes: readonly Route[]): Missing[] {
+  const routed = new Set(routes.map(({ region }) => region));
+  const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
+  return unpublished.map((region) => ({ region, reason: "it has not published anything yet" }));
+}

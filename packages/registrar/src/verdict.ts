@@ -3,7 +3,7 @@
  * the source in which the service was discovered (such as Docker), maintenance mode, and the registrar's health checks.
  * For a stopped service, the verdict also gives the reason, which `patina apps explain` shows.
  */
-import { isFailing } from "@patina/endpoints";
+import { isFailing as isFailureCause } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
 import type { DiscoveredService } from "./listing.js";
 
@@ -36,34 +36,39 @@ export interface Verdict {
 }
 
 export function verdictOn(evidence: Evidence): Verdict {
-  const { service, maintenance } = evidence;
-  // `failure` is the output of a failed check that the source runs itself, such as Docker's HEALTHCHECK.
-  const { state = "started", failure } = service;
-  const isSimplyNotStarted = state !== "started" && failure === undefined;
-  if (isSimplyNotStarted) return { state };
-  if (maintenance !== undefined)
-    return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
-  if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
+  // The source may run a check of its own, such as Docker's HEALTHCHECK. `failure` is its output if it has failed.
+  const { state: stateAtSource = "started", failure: failureAtSource } = evidence.service;
+  const isSimplyNotStarted = stateAtSource !== "started" && failureAtSource === undefined;
+  if (isSimplyNotStarted) return { state: stateAtSource };
+  if (evidence.maintenance !== undefined)
+    return { state: "stopped", reason: { cause: `maintenance: ${evidence.maintenance}`, output: "" } };
+  if (failureAtSource !== undefined)
+    return { state: stateAtSource, reason: { cause: "HEALTHCHECK fails", output: failureAtSource } };
   return verdictOnChecks(evidence);
 }
 
-/** Judges a service that its source has started. */
 function verdictOnChecks({ checks, earlier: stateBeforeRestart, isOnlyPassing }: Evidence): Verdict {
-  // After a restart, an existing row keeps its state until its checks have results, so that no traffic is dropped.
   const isNewService = stateBeforeRestart === undefined;
-  const countedChecks = isNewService ? checks : checks.filter(({ isAwaited }) => !isAwaited);
-  const failing = countedChecks.filter(
-    ({ status }) => status === "critical" || (isOnlyPassing && status === "warning"),
-  );
+  if (isNewService) return judgeResults(checks, isOnlyPassing);
+
+  // Restarting the registrar must not stop a running service, so only the checks that have finished are judged.
+  const finishedChecks = checks.filter(({ isAwaited }) => !isAwaited);
+  const verdict = judgeResults(finishedChecks, isOnlyPassing);
+  if (verdict.state === "stopped") return verdict;
+  // Nor must it start a stopped service before all results are in.
+  const staysStopped = stateBeforeRestart !== "started" && checks.some(({ isAwaited }) => isAwaited);
+  return staysStopped ? { state: "stopped" } : verdict;
+}
+
+function judgeResults(checks: readonly SeenCheck[], isOnlyPassing: boolean): Verdict {
+  const failing = checks.filter(({ status }) => status === "critical" || (isOnlyPassing && status === "warning"));
   // Prefer a check with an output, which explains the failure. A check that has not run yet has none.
   const failed = failing.find(({ output }) => output !== "") ?? failing[0];
   if (failed !== undefined) {
     const cause = `check ${failed.name} ${failed.output === "" ? "has not passed" : "fails"}`;
     return { state: "stopped", reason: { cause, output: failed.output } };
   }
-  const isAwaitingResults = countedChecks.length < checks.length;
-  if (isAwaitingResults && stateBeforeRestart !== "started") return { state: "stopped" };
-  const warned = countedChecks.find(({ status }) => status === "warning");
+  const warned = checks.find(({ status }) => status === "warning");
   if (warned === undefined) return { state: "started" };
   const warning = `check ${warned.name} warns, and the machine keeps its traffic. Consul's ?passing would leave it out, as --only-passing does`;
   return { state: "started", warning };
@@ -71,15 +76,15 @@ function verdictOnChecks({ checks, earlier: stateBeforeRestart, isOnlyPassing }:
 
 /** Tells a failed service, whose row gets the tag `patina.failing`, from one that runs or was stopped on purpose. */
 export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredService, "state" | "isFailing">): boolean {
-  // Every reason except maintenance mode counts as a failure.
-  if (verdict.reason !== undefined) return isFailing(verdict.reason.cause);
+  // Every cause except maintenance mode is a failure.
+  if (verdict.reason !== undefined) return isFailureCause(verdict.reason.cause);
   if (verdict.state !== "stopped") return false;
-  // A source may know of a failure without giving a reason, as for a pod that is not ready.
-  if (atSource.isFailing !== undefined) return atSource.isFailing;
-  // If the source has started the service, it is stopped only because it awaits its first check. That counts as
-  // failing, so that restarting the registrar changes no row.
-  const awaitsFirstCheck = (atSource.state ?? "started") === "started";
-  return awaitsFirstCheck;
+
+  // The service is stopped without a reason. Its source may know whether it has failed, as for a pod that is not ready.
+  const { isFailing: hasFailedAtSource, state: stateAtSource = "started" } = atSource;
+  if (hasFailedAtSource !== undefined) return hasFailedAtSource;
+  // If it runs at its source, this is the `staysStopped` case above. Its row must keep the tag across the restart.
+  return stateAtSource === "started";
 }
 
 /** Keeps the first output of each cause, so that the agent need not replicate a new text after each probe. */

@@ -9,21 +9,18 @@
  *
  * The reasons for this design are in ops/decisions/0062-measure-freshness-by-replication.md.
  */
-import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
+import { hlcToMs, type NodeId, type Now } from "@patina/base";
 import type { Frame } from "@patina/gossip";
 import type { Effect } from "../protocol.js";
-import { LagEvaluator, LATE_AFTER_ROUNDS, REPORT_LIFETIME_ROUNDS } from "./lag-evaluator.js";
-import { LagReports } from "./lag-reports.js";
+import { LagEvaluator } from "./lag-evaluator.js";
 import { Lapses } from "./lapses.js";
-import { recordResponse } from "./mark-receipt.js";
+import { LATE_AFTER_ROUNDS } from "./late-member.js";
 import { sendRequests } from "./mark-requests.js";
 import { MarkResponder } from "./mark-responder.js";
 import { MeasuredMembers, type MeasuringAgent } from "./measured-members.js";
+import { PeerResponses } from "./peer-responses.js";
 import { FRESH, type Freshness } from "./verdict.js";
-
-type MarkFrame = Extract<Frame, { kind: "mark" }>;
-
-const NEW_MEMBER_LAG_ROUNDS = LATE_AFTER_ROUNDS + 2;
+import { advanceWatermarks, discountPause, updateInitialWatermark } from "./watermark-upkeep.js";
 
 export class FreshnessMonitor {
   /**
@@ -34,9 +31,10 @@ export class FreshnessMonitor {
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
   readonly #evaluator: LagEvaluator;
+  /** Responds to peers' requests. */
   readonly #responder: MarkResponder;
-  /** The lags that peers have measured for third members. */
-  readonly #lagReports = new LagReports();
+  /** Takes in the responses to this agent's requests. */
+  readonly #responses: PeerResponses;
   #lastRoundMs = 0;
 
   constructor(agent: MeasuringAgent) {
@@ -44,6 +42,7 @@ export class FreshnessMonitor {
     this.#members = new MeasuredMembers(agent);
     this.#evaluator = new LagEvaluator(agent, this.#members);
     this.#responder = new MarkResponder(agent, this.#members, this.lapses);
+    this.#responses = new PeerResponses(agent, this.#members, this.#evaluator, this.lapses);
   }
 
   get freshness(): Freshness {
@@ -84,62 +83,23 @@ export class FreshnessMonitor {
     const dueMs = this.#lastRoundMs + roundLengthMs;
     // A round that runs this late shows that the whole process was paused.
     const wasPaused = nowMs - dueMs >= LATE_AFTER_ROUNDS * roundLengthMs;
+
+    // Take stock of what has arrived since the last round.
     this.#members.update(this.freshness, nowMs);
-    this.#expireReports(nowMs);
-    this.#advanceWatermarks(nowMs);
-    if (wasPaused) this.#discountPause(nowMs - dueMs, nowMs);
+    this.#responses.expireReports(nowMs);
+    advanceWatermarks(this.#agent, this.#members, this.freshness, nowMs);
+    if (wasPaused) discountPause(this.#members, nowMs - dueMs, nowMs);
+
+    // Ask again.
     const round = { nowMs, dueMs, lastRoundMs: this.#lastRoundMs, wasPaused };
     const requests = sendRequests(this.#agent, this.#members, round);
     this.#lastRoundMs = nowMs;
     this.#responder.onRound();
+
+    // Publish which members are late.
     const events = this.#evaluator.evaluate("all", nowMs);
-    this.#updateInitialWatermark(nowMs, roundLengthMs);
+    if (this.freshness.staleSinceMs === undefined) updateInitialWatermark(this.#members, nowMs, roundLengthMs);
     return [...requests, ...events, this.#scheduleRound()];
-  }
-
-  /** Forgets what peers have reported about third members, once it can no longer be trusted. */
-  #expireReports(nowMs: number): void {
-    const { database, peers } = this.#agent;
-    const { askable } = this.#members; // The running members to which this agent keeps a stream.
-    const isResponsive = (reporter: NodeId): boolean => askable.has(reporter) && !this.freshness.late.has(reporter);
-    this.#lagReports.keep(isResponsive);
-    const isDownButStillMember = (node: NodeId): boolean =>
-      !peers.up().has(node) && database.members.roster().includes(node);
-    const oldestValidReportMs = nowMs - REPORT_LIFETIME_ROUNDS * this.#evaluator.roundLengthMs;
-    this.lapses.onRound(askable, isDownButStillMember, nowMs, oldestValidReportMs);
-  }
-
-  /** Advances the watermark of each member whose announced version has arrived by now. */
-  #advanceWatermarks(nowMs: number): void {
-    for (const [node, watermark] of this.#members.watermarks) {
-      this.#evaluator.detectExit(node, watermark);
-      const { isStale: hasReportedBeingStale } = watermark;
-      if (hasReportedBeingStale) this.#members.askNextRound(node);
-      watermark.advance(this.#agent.database.held, nowMs);
-    }
-  }
-
-  /**
-   * Keeps a pause of this process from making members look stalled (without progress for a long time). For a running
-   * member, only the pause is subtracted, because a host that pauses often would otherwise never report a stall. For a
-   * dead member the timer restarts, because it would otherwise count as stalled until the others have responded.
-   */
-  #discountPause(pauseMs: number, nowMs: number): void {
-    for (const [node, watermark] of this.#members.watermarks) {
-      const isRunning = this.#members.askable.has(node);
-      watermark.progressMs = isRunning ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
-    }
-  }
-
-  /**
-   * A new member has given no proof yet, so its watermark starts at an assumed time. While this replica is demonstrably
-   * current, that time is kept just a few rounds in the past.
-   */
-  #updateInitialWatermark(nowMs: number, roundLengthMs: number): void {
-    if (this.freshness.staleSinceMs !== undefined) return;
-    const hasProof = [...this.#members.watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
-    const isOnlyMember = this.#members.counted.length === 0;
-    if (hasProof || isOnlyMember) this.#members.assumedCurrentAtMs = nowMs - NEW_MEMBER_LAG_ROUNDS * roundLengthMs;
   }
 
   /** Responds to a peer's request. */
@@ -149,37 +109,7 @@ export class FreshnessMonitor {
 
   /** Handles a peer's response. */
   onAnswer(from: NodeId, frame: Extract<Frame, { kind: "mark" | "lapses" }>, { monotonicMs: nowMs }: Now): Effect[] {
-    // The stamp echoes the time of this agent's request, so one from the future is not a valid response.
-    if (frame.stamp > nowMs) return [];
-    if (frame.kind === "mark") return this.#onMarkFrame(from, frame, nowMs);
-    const lapsesOfOthers = frame.lapses.filter(({ node }) => node !== this.#agent.node);
-    this.lapses.onForwarded(lapsesOfOthers, frame.stamp);
-    return [];
-  }
-
-  /** The frame's first mark is about its sender. The rest pass on the sender's proofs about third members. */
-  #onMarkFrame(from: NodeId, frame: MarkFrame, nowMs: number): Effect[] {
-    const { database } = this.#agent;
-    const { stamp, marks } = frame;
-    const sender = this.#members.watermarks.get(from);
-    if (sender === undefined) return [];
-    sender.isStale = frame.isStale;
-    sender.isStuck = frame.isStuck; // The sender is unable to catch up.
-    const [senderMark] = marks;
-    if (senderMark !== undefined)
-      this.lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);
-    // The stamp was rounded down to whole milliseconds, so restore the exact time of the round.
-    const askedMs = stamp === Math.floor(this.#lastRoundMs) ? this.#lastRoundMs : stamp;
-    const state = {
-      agent: this.#agent,
-      members: this.#members,
-      evaluator: this.#evaluator,
-      lagReports: this.#lagReports,
-    };
-    recordResponse(state, { from, frame, askedMs, nowMs });
-    // Members become late only in a round, but a response can clear that immediately.
-    const concernsLateMember = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
-    return concernsLateMember ? this.#evaluator.evaluate("already-late", nowMs) : [];
+    return this.#responses.receive(from, frame, this.#lastRoundMs, nowMs);
   }
 
   /**
@@ -193,7 +123,7 @@ export class FreshnessMonitor {
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
     const isNeverAsked = delivery.isRelayed && !delivery.keepsStreamTo(node);
     const toleratedLagMs = this.#lastRoundMs - untilMs;
-    return isNeverAsked && !this.#lagReports.exceeds(node, toleratedLagMs);
+    return isNeverAsked && !this.#responses.lagReports.exceeds(node, toleratedLagMs);
   }
 
   /** Counts a piece of a peer's snapshot as progress, because the snapshot's versions are recorded only at its end. */

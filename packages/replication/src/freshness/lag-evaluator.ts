@@ -1,21 +1,18 @@
 /**
  * Lists the members whose writes are late in reaching this replica, and publishes how fresh the replica is as a result.
  *
- * In rounds of about a second, `FreshnessMonitor` asks members for the number of their latest transaction. Once that
- * transaction has arrived here, there is _proof_ that the replica was current for that member. A `Watermark` tracks one
- * member's proofs, and has the time of the last one (`currentAtMs`).
+ * `FreshnessMonitor` takes the measurements, in rounds of about a second. It keeps a watermark for each member: the
+ * time up to which this replica has all that member's writes (`currentAtMs`).
  */
 import type { NodeId } from "@patina/base";
 import type { Effect } from "../protocol.js";
+import { type Circumstances, couldHaveFetchedElsewhere, isLate } from "./late-member.js";
 import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
-import { isRefusingConnections, reachabilityOf } from "./reachability.js";
-import { FRESH, type Freshness, isSignificantChange, type LateMember, verdictOf } from "./verdict.js";
-import type { Watermark } from "./watermark.js";
+import { reachabilityOf } from "./reachability.js";
+import { ReportedLateMembers } from "./reported-late.js";
+import { isSignificantChange } from "./significant-change.js";
+import { FRESH, type Freshness, type LateMember, verdictOf } from "./verdict.js";
 
-/** A member is late once its proof is this many rounds overdue, so at 12 s if it was asked at 10 s. */
-export const LATE_AFTER_ROUNDS = 1.5;
-/** How long a peer's report about a third member stays valid. Every peer is asked again within that time. */
-export const REPORT_LIFETIME_ROUNDS = 20;
 /**
  * A large cluster asks only a sample of its members. Each late member in the sample counts double, so that an unlucky
  * sample cannot hide a network partition into two halves.
@@ -32,7 +29,7 @@ export class LagEvaluator {
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
   /** Members that this agent has no stream to, and that peers have reported as late. */
-  readonly #reportedLate = new Map<NodeId, { readonly currentAtMs: number; readonly untilMs: number }>();
+  readonly #reportedLate = new ReportedLateMembers();
 
   constructor(agent: MeasuringAgent, members: MeasuredMembers) {
     this.#agent = agent;
@@ -46,7 +43,7 @@ export class LagEvaluator {
   /** With the scope `already-late`, a measured member can stop being late, but cannot become late. */
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
     const { watermarks, askable: directPeers, counted: otherVoters } = this.#members;
-    const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#pruneAndListReportedLate(nowMs)];
+    const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
     // The whole replica is stale if most members are late, or if it has failed to fetch what a third member offers.
     const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#membersPerDirectPeer() });
     // Peers also report on their own replicas: that they are stale, or even stuck (failing to catch up).
@@ -69,76 +66,32 @@ export class LagEvaluator {
     return [{ kind: "event", event: { kind: "freshness", freshness, before } }];
   }
 
-  // The members that this agent measures itself.
-
   #measuredLateMembers(scope: "all" | "already-late", nowMs: number): LateMember[] {
+    const circumstances: Circumstances = {
+      nowMs,
+      roundLengthMs: this.roundLengthMs,
+      refusesWrites: this.#agent.database.refusesWrites === true,
+      isReplicaStale: this.freshness.staleSinceMs !== undefined,
+    };
     const late: LateMember[] = [];
     for (const [node, watermark] of this.#members.watermarks) {
       if (scope === "already-late" && !this.freshness.late.has(node)) continue;
-      if (this.#isLate(watermark, nowMs)) late.push(this.#describeLateMember(node, watermark, nowMs));
+      if (!isLate(watermark, circumstances)) continue;
+      const msWithoutProgress = nowMs - Math.max(watermark.progressMs, this.lastSnapshotPieceMs);
+      late.push({
+        node,
+        currentAtMs: watermark.currentAtMs ?? watermark.assumedMs, // Assumed until the first measurement.
+        kind: reachabilityOf(this.#agent, node, watermark, this.#members.askable),
+        isOffered: couldHaveFetchedElsewhere(watermark, circumstances),
+        isStalled: msWithoutProgress >= this.#agent.config.stalledAfterMs * this.slowdown,
+      });
     }
     return late;
   }
-
-  #isLate(watermark: Watermark, nowMs: number): boolean {
-    // A replica that cannot write assumes nothing: every member is late until it has given a proof.
-    if (this.#agent.database.refusesWrites === true && watermark.currentAtMs === undefined) return true;
-    return watermark.overdueMs(nowMs, this.roundLengthMs) >= LATE_AFTER_ROUNDS * this.roundLengthMs;
-  }
-
-  #describeLateMember(node: NodeId, watermark: Watermark, nowMs: number): LateMember {
-    const lastProgressMs = Math.max(watermark.progressMs, this.lastSnapshotPieceMs);
-    return {
-      node,
-      currentAtMs: watermark.currentAtMs ?? watermark.assumedMs, // An assumed time stands in until the first proof.
-      kind: reachabilityOf(this.#agent, node, watermark, this.#members.askable),
-      isOffered: this.#couldHaveFetchedElsewhere(watermark, nowMs),
-      isStalled: nowMs - lastProgressMs >= this.#agent.config.stalledAfterMs * this.slowdown,
-    };
-  }
-
-  /** Whether a third member has offered the missing transaction, and there has been time to fetch it from there. */
-  #couldHaveFetchedElsewhere({ offeredSinceMs }: Watermark, nowMs: number): boolean {
-    if (offeredSinceMs === undefined) return false;
-    // Fetching may take half a round. A replica that is already stale gets no such grace, or it would count as current
-    // the instant that a network partition heals.
-    const isReplicaStale = this.freshness.staleSinceMs !== undefined;
-    const halfRoundMs = LATE_AFTER_ROUNDS * this.roundLengthMs - this.roundLengthMs;
-    const graceMs = isReplicaStale ? 0 : halfRoundMs;
-    return nowMs - offeredSinceMs >= graceMs;
-  }
-
-  /** Records in the watermark whether the member's process has exited, judging by refused connections. */
-  detectExit(node: NodeId, watermark: Watermark): void {
-    if (!isRefusingConnections(this.#agent, node, watermark)) {
-      watermark.hasEnded = undefined; // Undecided until the next refusal.
-      return;
-    }
-    const wasDecidedAtEarlierRefusal = watermark.hasEnded !== undefined;
-    if (wasDecidedAtEarlierRefusal) return;
-    // An exiting process closes its streams at once, so the refusal comes before the member is late. If it went silent
-    // first, it may still be running behind a firewall that rejects packets.
-    const hasEverGivenProof = watermark.currentAtMs !== undefined;
-    const wentSilentFirst = hasEverGivenProof && this.freshness.late.has(node);
-    watermark.hasEnded = !wentSilentFirst;
-  }
-
-  // The members that peers report as late.
 
   /** Handles a peer's report of a late member. This agent checks for itself if it can, and otherwise believes it. */
   onReportedLate(node: NodeId, currentAtMs: number, nowMs: number): void {
     if (this.#members.askable.has(node)) this.#members.askNextRound(node);
-    else if (this.#agent.peers.up().has(node))
-      this.#reportedLate.set(node, { currentAtMs, untilMs: nowMs + REPORT_LIFETIME_ROUNDS * this.roundLengthMs });
-  }
-
-  /** A peer's report is dropped when it expires, or when this agent begins to measure the member itself. */
-  #pruneAndListReportedLate(nowMs: number): LateMember[] {
-    const late: LateMember[] = [];
-    for (const [node, { currentAtMs, untilMs }] of this.#reportedLate) {
-      if (nowMs > untilMs || this.#members.watermarks.has(node)) this.#reportedLate.delete(node);
-      else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
-    }
-    return late;
+    else if (this.#agent.peers.up().has(node)) this.#reportedLate.add(node, currentAtMs, nowMs, this.roundLengthMs);
   }
 }

@@ -9,36 +9,18 @@
  * This class keeps those reports: `onReport` takes them first-hand, `onForwarded` takes them second-hand, and `onRound`
  * expires them. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
  */
-import type { HeldVersions, NodeId, OriginId } from "@patina/base";
+import type { HeldVersions, NodeId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossip";
-
-/** A point in a member's writes: transaction number `head` of the database `origin`. */
-interface Version {
-  readonly origin: OriginId;
-  readonly head: number;
-}
-
-interface ReportedLapse {
-  /** A bit mask of the expired leases, with one bit for each kind of lease holder. */
-  readonly leases: number;
-  /** A lower bound for the time of the member's last report. */
-  readonly reportedMs: number;
-  /**
-   * When the member was last down. Its report stays in effect while it is down, as its agent may only be restarting.
-   */
-  readonly downMs?: number;
-  /** Set if the member has stopped reporting a lapse. The lapse ends here once this version has arrived. */
-  readonly withdrawalVersion?: Version;
-}
+import { lapsesAfterReport, type ReportedLapse, type Version } from "./lapse-report.js";
 
 export class Lapses {
-  /** The report that this member sends about its own leases. */
+  /** The report that this member sends about its own leases. `leases` is a bit mask of the lapsed ones. */
   own: LapseReport = { leases: 0, isPartial: true };
   /** The running members that this member asks directly. In a large cluster, they forward the reports of the rest. */
   asked: ReadonlySet<NodeId> = new Set();
   readonly #reports = new Map<NodeId, ReportedLapse>();
   /** Reports from before this time are neither forwarded nor accepted. */
-  #oldestMs = -Infinity;
+  #expiryCutoffMs = -Infinity;
 
   /** The bits of the lapsed leases, for each other member that has any. */
   get heard(): ReadonlyMap<NodeId, number> {
@@ -55,30 +37,9 @@ export class Lapses {
     latest: Version & { readonly atMs: number },
     held: Pick<HeldVersions, "get">,
   ): void {
-    const previous = this.#reports.get(node);
-    const oldAndNewLapses = report.leases | (previous?.leases ?? 0);
-    if (oldAndNewLapses === 0) return;
-    const omitsOldLapse = oldAndNewLapses !== report.leases;
-    // A partial report comes from an agent that has just started, and may not know of its earlier lapses.
-    const isWithdrawal = omitsOldLapse && !report.isPartial;
-    if (previous === undefined || !isWithdrawal) {
-      this.#reports.set(node, { leases: oldAndNewLapses, reportedMs: latest.atMs });
-      return;
-    }
-
-    // Suppose that the member's disk recovers. It marks a service as failed in version 7, and then withdraws the lapse.
-    // The lapse must stay in effect until version 7 has arrived here, or the failed service would get traffic.
-    const withdrawalVersion = previous.withdrawalVersion ?? latest;
-    const receivedUpTo = held.get(withdrawalVersion.origin)?.head ?? 0;
-    const isMissingEarlierWrites = receivedUpTo < withdrawalVersion.head;
-    if (isMissingEarlierWrites) {
-      this.#reports.set(node, { ...previous, leases: oldAndNewLapses, withdrawalVersion });
-      return;
-    }
-
-    // Those writes have arrived, so only the lapses in the new report remain.
-    if (report.leases === 0) this.#reports.delete(node);
-    else this.#reports.set(node, { leases: report.leases, reportedMs: latest.atMs });
+    const lapses = lapsesAfterReport(this.#reports.get(node), report, latest, held);
+    if (lapses === undefined) this.#reports.delete(node);
+    else this.#reports.set(node, lapses);
   }
 
   /** The other members' reports that this member forwards to `asker`. Expired and withdrawn reports are left out. */
@@ -86,7 +47,7 @@ export class Lapses {
     return [...this.#reports]
       .filter(
         ([node, { reportedMs, withdrawalVersion }]) =>
-          node !== asker && reportedMs >= this.#oldestMs && withdrawalVersion === undefined,
+          node !== asker && reportedMs >= this.#expiryCutoffMs && withdrawalVersion === undefined,
       )
       .slice(0, LAPSES_MAX)
       .map(([node, { leases, reportedMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - reportedMs) }));
@@ -99,7 +60,7 @@ export class Lapses {
   onForwarded(lapses: readonly ForwardedLapse[], askedMs: number): void {
     for (const { node, leases, ageMs } of lapses) {
       const reportedMs = askedMs - ageMs;
-      const isNews = reportedMs > Math.max(this.#oldestMs, this.#reports.get(node)?.reportedMs ?? -Infinity);
+      const isNews = reportedMs > Math.max(this.#expiryCutoffMs, this.#reports.get(node)?.reportedMs ?? -Infinity);
       // A member that is asked directly speaks for itself, so forwarded reports about it are ignored.
       if (isNews && leases !== 0 && !this.asked.has(node)) this.#reports.set(node, { leases, reportedMs });
     }
@@ -111,8 +72,9 @@ export class Lapses {
    */
   onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
     this.asked = asked;
-    this.#oldestMs = oldestMs;
+    this.#expiryCutoffMs = oldestMs;
     for (const [node, report] of this.#reports) {
+      // A report stays in effect while its member is down, because the agent may only be restarting.
       if (isDown(node)) {
         this.#reports.set(node, { ...report, downMs: nowMs });
         continue;

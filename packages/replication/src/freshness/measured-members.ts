@@ -3,6 +3,12 @@
  *
  * A member is asked for the number of its latest transaction. Once that transaction has arrived here, the response is a
  * proof that this replica is current with the member. The member's `Watermark` records its latest proof.
+ *
+ *   another member that       is counted   is askable   keeps its watermark
+ *   is up, with a stream      yes          yes          yes
+ *   is up, without a stream   yes          no           no      (a large cluster connects only some members)
+ *   is down                   yes          no           yes
+ *   has left the cluster      no           no           no
  */
 import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -10,6 +16,7 @@ import type { PeerSelection } from "../peer-selection.js";
 import type { DatabasePort } from "../ports.js";
 import type { Delivery } from "../streams/delivery.js";
 import type { PeerStreams } from "../streams/peer-streams.js";
+import { AskSchedule } from "./ask-schedule.js";
 import { describeDepartedMembers } from "./departed-members.js";
 import { ReturnedMembers } from "./returned-members.js";
 import type { Freshness } from "./verdict.js";
@@ -36,9 +43,7 @@ export class MeasuredMembers {
   /** For a member that has given no proof yet, the replica is assumed to be current up to this time. */
   assumedCurrentAtMs = 0;
   readonly #agent: MeasuringAgent;
-  readonly #queued = new Set<NodeId>();
-  /** The position in `askable` at which the next round's requests begin. */
-  #rotationIndex = 0;
+  readonly #schedule = new AskSchedule();
 
   constructor(agent: MeasuringAgent) {
     this.#agent = agent;
@@ -91,30 +96,14 @@ export class MeasuredMembers {
 
   /** Queues a member ahead of its turn, for example because a peer asked about it or reported it late. */
   askNextRound(node: NodeId): void {
-    this.#queued.add(node);
+    this.#schedule.queue(node);
   }
 
   /** Returns this round's members: those in `scope`, and those that owe a proof, are queued, or are down. */
   takeMembersToAsk(owingProof: readonly NodeId[], scope: "all" | "next-in-rotation"): Set<NodeId> {
-    const inScope = scope === "all" ? this.askable : this.#nextInRotation();
-    const membersToAsk = new Set([...owingProof, ...inScope]);
-    for (const node of this.counted) {
-      const isQueued = this.askable.has(node) && this.#queued.has(node);
-      // A member that is down cannot receive the request. It is included so that its proof becomes overdue.
-      if (isQueued || this.#isDown(node)) membersToAsk.add(node);
-    }
-    this.#queued.clear();
-    return membersToAsk;
-  }
-
-  /** With 20 members and `marksPerRound` of 8, the rounds ask members 1-8, then 9-16, then 17-20 and 1-4. */
-  #nextInRotation(): NodeId[] {
-    const members = [...this.askable];
-    const { marksPerRound } = this.#agent.config;
-    if (members.length <= marksPerRound) return members;
-    const start = this.#rotationIndex % members.length;
-    this.#rotationIndex = start + marksPerRound;
-    // Doubling the list lets the slice wrap around its end.
-    return [...members, ...members].slice(start, start + marksPerRound);
+    const { marksPerRound: membersPerRound } = this.#agent.config;
+    const inScope = scope === "all" ? this.askable : this.#schedule.nextInRotation(this.askable, membersPerRound);
+    const queuedOrDown = this.#schedule.takeOutOfTurn(this, (node) => this.#isDown(node));
+    return new Set([...owingProof, ...inScope, ...queuedOrDown]);
   }
 }

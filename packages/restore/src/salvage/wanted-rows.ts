@@ -1,24 +1,24 @@
 /**
  * Prepares one table's rows for `patina salvage replay`, which writes back the rows that agents saved before a restore
  * replaced their data. They are read from the temporary table `rows`, which has each row's latest saved state as JSON.
- *
- * Machines (app instances) that have moved between regions need extra care. A region keeps a JSON note about each one.
  */
 import { toValues } from "@patina/api";
 import { ACTIONS, endOfMs } from "@patina/backup";
 import type { TableSchema, SalvagedRow } from "@patina/database";
-import type { MoveNote } from "@patina/endpoints";
 import { type Database } from "@patina/sqlite";
 import type { WantedTable, WantedRow } from "../rewrite/compare.js";
 import { moveNotes, moveTimes } from "../rewrite/internal-tables.js";
 import type { LiveCluster } from "../rewrite/live-cluster.js";
+import { hasMovedAway } from "./moved-away.js";
 import { recreationTimes } from "./recreation-times.js";
 
+/** Returns the rows as they should be after the replay, and the rules for writing them. */
 export async function wantedTable(
   db: Database,
   { name: thisRegion, reader }: LiveCluster,
   table: TableSchema,
 ): Promise<WantedTable> {
+  // A region keeps a JSON note about each machine (app instance) that has moved to or from another region.
   const [noteById, noteTimeById] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
   const recreationTimeById = recreationTimes(noteById, noteTimeById);
   const selectSavedAt = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
@@ -29,20 +29,8 @@ export async function wantedTable(
     actions: ACTIONS, // A replay may insert, update and delete rows.
     mayHandOver: true, // It may also change a row's owner.
     // The saved row of a machine that has since moved away is left out, or two regions would list the machine.
-    isLaterMove: (id, noteJson) => hasMovedAway(JSON.parse(noteJson) as MoveNote, thisRegion, () => savedAtMsOf(id)),
+    isLaterMove: (id, noteJson) => hasMovedAway(noteJson, thisRegion, () => savedAtMsOf(id)),
   };
-}
-
-/** When `m1` moves from iad to fra, iad's note about it becomes `{ state: "gone", region: "fra" }`. */
-function hasMovedAway(note: MoveNote, thisRegion: string, readSavedAtMs: () => number | undefined): boolean {
-  const { state, region, life: firstMoveMs = 0 } = note;
-  if (state === "gone") return true;
-  // If `m1` is then deleted, and its id is released for a new machine, iad's note names iad itself instead.
-  const isIdReleased = region === thisRegion;
-  if (!isIdReleased) return false;
-  // A row that was saved before the move belongs to the old machine.
-  const savedAtMs = readSavedAtMs();
-  return savedAtMs !== undefined && savedAtMs < firstMoveMs;
 }
 
 function* wantedRows(
@@ -54,21 +42,15 @@ function* wantedRows(
     const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;
     const values = toValues(json);
     const key = table.key.map((name) => values[name] ?? null);
+    // A saved row normally overwrites only writes that are no newer than itself. There is one exception:
+    //   10:00  A machine moves here, and the move's note keeps a copy of its row.
+    //   11:00  The row is updated. This is the state that gets saved.
+    //   12:00  A restore loses the row, which is recreated from the copy. It only looks newer, so it is overwritten.
     const machineId = String(key[0]);
-    const overwriteUntilMs = latestWriteToOverwrite(Date.parse(at), recreationTimeById.get(machineId));
+    const recreatedAtMs = recreationTimeById.get(machineId) ?? 0;
+    const overwriteUntilMs = Math.max(Date.parse(at), recreatedAtMs);
     // `epoch` grows when the row changes owner. A later owner's writes are kept, whatever their timestamps.
-    const bounds = { until: endOfMs(overwriteUntilMs), epoch };
-    yield { key, values: deleted ? undefined : values, bounds };
+    const overwriteLimits = { until: endOfMs(overwriteUntilMs), epoch };
+    yield { key, values: deleted ? undefined : values, bounds: overwriteLimits };
   }
-}
-
-/**
- * A saved row overwrites only writes that are no newer than itself, unless the row was recreated from an old copy:
- *
- *   10:00  A machine moves here, and the move keeps a copy of its row.
- *   11:00  The row is updated. This is the state that gets saved.
- *   12:00  A restore loses the row, which is recreated from the copy. It only looks newer, so it is overwritten too.
- */
-function latestWriteToOverwrite(savedRowMs: number, recreatedMs = 0): number {
-  return Math.max(savedRowMs, recreatedMs);
 }

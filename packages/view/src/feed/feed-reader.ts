@@ -4,6 +4,7 @@
  */
 import { asAppError } from "@patina/base";
 import type { LinkRequest, Question } from "../wire/messages.js";
+import { AllAppsRequest } from "./all-apps-request.js";
 import { Outbox, type OutboxContext } from "./outbox.js";
 import type { RecentChanges } from "./recent-changes.js";
 import { Responder, type WaitOutcome } from "./responder.js";
@@ -19,8 +20,7 @@ export class FeedReader {
   readonly #context: ReaderContext;
   readonly #outbox: Outbox;
   readonly #responder: Responder;
-  /** Numbers the requests for all apps, so that a list that arrives after its request was cancelled can be ignored. */
-  #loadNumber = 0;
+  readonly #allAppsRequest: AllAppsRequest;
   /** An app's machines are sent either as whole rows, or as short records with only the subscriber's columns. */
   readonly #formats = new SubscriberFormats();
   #isClosed = false;
@@ -33,75 +33,25 @@ export class FeedReader {
       end: () => this.#disconnect(),
     });
     this.#responder = new Responder(context, this.#outbox, this.#formats);
+    this.#allAppsRequest = new AllAppsRequest(context, this.#outbox, () => this.#disconnect());
   }
 
-  /** A request's key says what it is. For example, `follow` subscribes, and `drop` unsubscribes. */
   handle(request: LinkRequest): void {
     if (this.#isClosed) return;
     const { subscriptions } = this.#outbox;
-    if ("ask" in request) this.#waitAndAnswer(request);
-    else if ("follow" in request) subscriptions.follow(request.follow, request.rows === true ? "rows" : "records");
-    else if ("drop" in request) subscriptions.drop(request.drop);
-    else if ("all" in request) this.#followAll(request.all);
-    else if ("got" in request) this.#acknowledge(request.got);
-    else if ("columns" in request) this.#setColumns(request.columns);
-    else this.#formats.apply(request); // The remaining requests filter by region, such as `{ without: "iad" }`.
-  }
-
-  /**
-   * Called when any app may have changed, as when this agent has caught up with its region. A subscriber to all apps
-   * may now hold some that are gone. Only a full reload reveals which, so it is disconnected.
-   */
-  changedAll(): void {
-    const subscribesToAllApps = this.#outbox.subscriptions.isListing;
-    if (subscribesToAllApps) this.#disconnect();
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#loadNumber++;
-    this.#outbox.close();
-    this.#context.onClosed(this);
-  }
-
-  #disconnect(): void {
-    this.close();
-    this.#context.output.end();
-  }
-
-  /**
-   * A subscriber that names its columns also understands patches, and acknowledges what it receives. It therefore gets
-   * a send window for flow control. Only the first such request counts.
-   */
-  #setColumns(columns: readonly string[]): void {
-    const { pacedOutput } = this.#outbox;
-    if (pacedOutput.window !== undefined) return;
-    this.#formats.apply({ columns });
-    pacedOutput.window = new SendWindow(this.#context.options.clock);
-  }
-
-  /** The subscriber has received everything up to this position, which makes room for further messages. */
-  #acknowledge(mark: number): void {
-    this.#outbox.pacedOutput.window?.acknowledge(mark);
-    this.#outbox.wake();
-  }
-
-  /** Starts or cancels a subscription to all apps. */
-  #followAll(isAll: boolean): void {
-    const load = ++this.#loadNumber;
-    const isStillWanted = (): boolean => load === this.#loadNumber;
-    this.#outbox.followAll(isAll);
-    if (!isAll) return;
-    const allApps = this.#context.options.source.apps?.();
-    allApps?.then(
-      (apps) => {
-        // Recently changed apps go first, because a subscriber that has switched from another agent lacks only those.
-        if (isStillWanted()) this.#outbox.load([...this.#context.recent.apps(), ...apps]);
-      },
-      () => {
-        if (isStillWanted()) this.#disconnect();
-      },
-    );
+    // `{ ask: 7, apps: ["shop"] }` is a one-off query with the id 7.
+    if ("ask" in request) return this.#waitAndAnswer(request);
+    // `{ follow: "shop" }` subscribes to an app, and `{ drop: "shop" }` unsubscribes.
+    if ("follow" in request) return subscriptions.follow(request.follow, request.rows === true ? "rows" : "records");
+    if ("drop" in request) return subscriptions.drop(request.drop);
+    // `{ all: true }` subscribes to all apps, and `{ all: false }` unsubscribes.
+    if ("all" in request) return this.#allAppsRequest.handle(request.all);
+    // `{ got: 4096 }` acknowledges everything up to that position in the stream.
+    if ("got" in request) return this.#acknowledge(request.got);
+    // `{ columns: ["id", "address"] }` opens the conversation, and chooses the columns of short records.
+    if ("columns" in request) return this.#handshake(request.columns);
+    // `{ without: "iad" }` and `{ only: "iad" }` filter by region.
+    this.#formats.apply(request);
   }
 
   /** Answers a request. If `wait` names a write, it first waits for that write to reach this agent. */
@@ -120,5 +70,41 @@ export class FeedReader {
     // switches to another agent.
     if (this.#isClosed || this.#context.output.isFull()) return;
     this.#responder.respond(question, waitOutcome);
+  }
+
+  /** An acknowledgement makes room in the send window, so the outbox may be able to continue. */
+  #acknowledge(position: number): void {
+    this.#outbox.pacedOutput.window?.acknowledge(position);
+    this.#outbox.wake();
+  }
+
+  /** Flow control starts here, because a subscriber of 0.2.0 sends neither this request nor acknowledgements. */
+  #handshake(columns: readonly string[]): void {
+    const { pacedOutput } = this.#outbox;
+    const isRepeated = pacedOutput.window !== undefined;
+    if (isRepeated) return;
+    this.#formats.apply({ columns });
+    pacedOutput.window = new SendWindow(this.#context.options.clock);
+  }
+
+  /**
+   * Called when any app may have changed, as when this agent has caught up with its region. A subscriber to all apps
+   * may now hold some that are gone. Only a full reload reveals which, so it is disconnected.
+   */
+  changedAll(): void {
+    const subscribesToAllApps = this.#outbox.subscriptions.isListing;
+    if (subscribesToAllApps) this.#disconnect();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#allAppsRequest.abandon();
+    this.#outbox.close();
+    this.#context.onClosed(this);
+  }
+
+  #disconnect(): void {
+    this.close();
+    this.#context.output.end();
   }
 }

@@ -1,0 +1,88 @@
+/**
+ * Keeps the catalog of all apps up to date with one region. The region pushes its apps over a connection (`link`) into
+ * a cache (`link.mirror`). Whenever an app changes there, this class recounts its machines and publishes the change.
+ */
+import type { Clock } from "../clock.js";
+import type { CatalogApps } from "./catalog-apps.js";
+import { RegionListing } from "./region-listing.js";
+import type { RegionReader } from "./region-reader.js";
+
+/** What all regions of one catalog share. */
+export interface SharedCatalogState {
+  readonly options: { readonly clock: Clock; readonly keepMs: number; readonly machinesMax: number };
+  readonly regions: ReadonlyMap<string, CatalogRegion>;
+  readonly apps: CatalogApps;
+  totalMachines: number;
+}
+
+export class CatalogRegion {
+  readonly reader: RegionReader;
+  /** Unlists the region if it stays unreachable for `keepMs`, or is refused for having too many machines. */
+  readonly listing: RegionListing;
+  /** The number of machines of each listed app. */
+  readonly machineCounts = new Map<string, number>();
+  /** The apps that have more machines than an agent sends. */
+  readonly truncatedApps = new Set<string>();
+  readonly #catalog: SharedCatalogState;
+
+  constructor(reader: RegionReader, catalog: SharedCatalogState) {
+    const { clock, keepMs } = catalog.options;
+    this.reader = reader;
+    this.#catalog = catalog;
+    this.listing = new RegionListing(reader.link, clock.monotonicMs(), keepMs, () => this.#updateAllApps());
+  }
+
+  subscribe(): void {
+    const { name, link, viaRouter } = this.reader;
+    // These listeners cannot be removed, so they do nothing once the region has been replaced.
+    const isInCatalog = (): boolean => this.#catalog.regions.get(name) === this;
+    const onAppChanged = (app: string): void => {
+      if (isInCatalog() && this.listing.isListed) this.#updateApp(app);
+    };
+    link.mirror.onChanged(onAppChanged);
+    viaRouter?.onChanged(onAppChanged); // A worker's second source of apps, for when its own replica is stale.
+    link.onStatusChange(() => {
+      if (isInCatalog()) this.checkLink();
+    });
+    link.followAll(true);
+  }
+
+  checkLink(): void {
+    const { reader } = this;
+    const nowMs = this.#catalog.options.clock.monotonicMs();
+    // Every app's list depends on `contact`: whether the region is live, unreachable or only just back.
+    if (reader.contact !== reader.link.contact) {
+      reader.contact = reader.link.contact;
+      for (const app of this.machineCounts.keys()) this.#catalog.apps.publishChange(app, "present");
+    }
+    this.listing.update(nowMs);
+  }
+
+  /** Adds or removes all apps, because the region has just become listed or unlisted. */
+  #updateAllApps(): void {
+    const apps = this.listing.isListed ? this.reader.link.mirror.apps() : this.machineCounts.keys();
+    for (const app of [...apps]) this.#updateApp(app);
+  }
+
+  #updateApp(app: string): void {
+    const { clock, machinesMax } = this.#catalog.options;
+    const machines = this.listing.isListed ? this.reader.machines(app) : undefined;
+    if (machines === undefined) return this.#removeApp(app);
+    this.#catalog.totalMachines += machines.instances.length - (this.machineCounts.get(app) ?? 0);
+    this.machineCounts.set(app, machines.instances.length);
+    if (machines.leftOut === undefined) this.truncatedApps.delete(app);
+    else this.truncatedApps.add(app);
+    this.#catalog.apps.publishChange(app, "present");
+    if (this.#catalog.totalMachines > machinesMax) this.listing.refuse(clock.monotonicMs());
+  }
+
+  #removeApp(app: string): void {
+    const count = this.machineCounts.get(app);
+    if (count === undefined) return;
+    this.#catalog.totalMachines -= count;
+    this.machineCounts.delete(app);
+    this.truncatedApps.delete(app);
+    const runsElsewhere = [...this.#catalog.regions.values()].some((other) => other.machineCounts.has(app));
+    this.#catalog.apps.publishChange(app, runsElsewhere ? "present" : "gone");
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Combines an app's machines from all regions of the catalog into one list, with each machine's health. Most callers
+ * get the same list, which is cached until the app changes.
+ */
+import {
+  type EndpointRules,
+  hasUnconfirmed,
+  type ListedMachine,
+  listMachines,
+  type MachineRow,
+} from "@patina/endpoints";
+import type { CatalogApps } from "./catalog-apps.js";
+import type { CatalogRegion } from "./catalog-region.js";
+import type { AppInRegion } from "./region-reader.js";
+
+/** Says which rows the caller will keep, such as those with a requested tag. The caller removes the others itself. */
+type CallerFilter = (row: MachineRow) => boolean;
+
+interface ListOptions {
+  readonly rules: EndpointRules;
+}
+
+export class MachineLists {
+  readonly #apps: CatalogApps;
+  readonly #regions: ReadonlyMap<string, CatalogRegion>;
+  readonly #options: ListOptions;
+
+  constructor(apps: CatalogApps, regions: ReadonlyMap<string, CatalogRegion>, options: ListOptions) {
+    this.#apps = apps;
+    this.#regions = regions;
+    this.#options = options;
+  }
+
+  get(app: string, onlyRegion?: string, filter?: CallerFilter): readonly ListedMachine[] {
+    const entry = this.#apps.get(app);
+    if (entry === undefined) return [];
+    // The list for a single region is never cached.
+    if (onlyRegion !== undefined) return this.#build(this.#readRegions(app), filter, onlyRegion);
+    if (filter === undefined && entry.cachedList !== undefined) return entry.cachedList;
+
+    // The filter matters only if some machine's row may be outdated ("unconfirmed"). Such a machine loses its traffic
+    // to others, but only to those that the caller will keep. This caller then needs a list of its own.
+    const byRegion = this.#readRegions(app);
+    if (filter !== undefined && hasUnconfirmed(byRegion)) return this.#build(byRegion, filter);
+    entry.cachedList ??= this.#build(byRegion, filter);
+    return entry.cachedList;
+  }
+
+  #readRegions(app: string): AppInRegion[] {
+    return [...this.#regions.values()].flatMap(({ machineCounts, reader }) =>
+      machineCounts.has(app) ? (reader.machines(app) ?? []) : [],
+    );
+  }
+
+  /** The list is sorted by region and id, because Traefik pairs two responses by position. */
+  #build(byRegion: readonly AppInRegion[], filter?: CallerFilter, onlyRegion?: string): ListedMachine[] {
+    return listMachines(byRegion, this.#options.rules, onlyRegion, filter)
+      .filter((it) => this.#regions.has(it.region)) // A machine may have moved to a region outside the catalog.
+      .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
+  }
+}
+
+function compare(a: string, b: string): number {
+  return a < b ? -1 : Number(a > b);
+}

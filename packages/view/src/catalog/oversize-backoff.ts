@@ -1,0 +1,44 @@
+/**
+ * Decides when the catalog of all apps loads a region again that had too many machines for it. The region will probably
+ * send them all in vain once more, so the pause is long.
+ */
+
+/**
+ * The pause is a multiple of the last load's duration, so that a slow connection stays free for updates to the routers'
+ * app index. A load that was rejected after 10 s is retried 200 s later.
+ */
+const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as const;
+
+export class OversizeBackoff {
+  wasEverTooLarge = false;
+  /** When the region's machines were requested. Undefined once they have arrived. */
+  #loadStartedAtMs: number | undefined;
+  #retryAtMs: number | undefined;
+
+  constructor(loadStartedAtMs: number) {
+    this.#loadStartedAtMs = loadStartedAtMs;
+  }
+
+  get isPaused(): boolean {
+    return this.#retryAtMs !== undefined;
+  }
+
+  /** Call it when the region turns out to be too large. */
+  pause(nowMs: number): void {
+    const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
+    const loadMs = nowMs - (this.#loadStartedAtMs ?? nowMs);
+    this.wasEverTooLarge = true;
+    this.#retryAtMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * loadMs));
+  }
+
+  /** Ends a pause that is over, and starts timing the next load. */
+  resumeIfDue(nowMs: number): void {
+    if (this.#retryAtMs === undefined || nowMs < this.#retryAtMs) return;
+    this.#loadStartedAtMs = nowMs;
+    this.#retryAtMs = undefined;
+  }
+
+  noteLoadFinished(): void {
+    this.#loadStartedAtMs = undefined;
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * Handles another agent's request to subscribe to all apps. It fetches the apps' names, which takes a while, and then
+ * has that subscriber's outbox send each app.
+ */
+import type { Outbox } from "./outbox.js";
+import type { RecentChanges } from "./recent-changes.js";
+import type { FeedOptions } from "./source.js";
+
+interface RequestContext {
+  readonly options: FeedOptions;
+  readonly recent: RecentChanges;
+}
+
+export class AllAppsRequest {
+  readonly #context: RequestContext;
+  readonly #outbox: Outbox;
+  readonly #disconnect: () => void;
+  /** Numbers the requests, so that names that arrive for a cancelled request can be ignored. */
+  #latestRequest = 0;
+
+  constructor(context: RequestContext, outbox: Outbox, disconnect: () => void) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#disconnect = disconnect;
+  }
+
+  /** Starts or cancels the subscription. */
+  handle(wantsAllApps: boolean): void {
+    const request = ++this.#latestRequest;
+    const isStillWanted = (): boolean => request === this.#latestRequest;
+    this.#outbox.followAll(wantsAllApps);
+    if (!wantsAllApps) return;
+    const allApps = this.#context.options.source.apps?.();
+    allApps?.then(
+      (apps) => {
+        // Recently changed apps go first, because a subscriber that has switched from another agent lacks only those.
+        if (isStillWanted()) this.#outbox.load([...this.#context.recent.apps(), ...apps]);
+      },
+      () => {
+        if (isStillWanted()) this.#disconnect();
+      },
+    );
+  }
+
+  /** Call it when the connection closes. */
+  abandon(): void {
+    this.#latestRequest++;
+  }
+}

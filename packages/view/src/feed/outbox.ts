@@ -3,14 +3,14 @@
  * an app with 10,000 machines. The outbox queues the apps, and asks a scheduler for turns, in each of which it sends a
  * few messages. Changes get `urgent` turns, and large amounts of data get `bulk` turns.
  *
- * The queue holds only names. When an app's turn comes, its message is fetched from the app's `Topic`, which all
- * subscribers share. A message that is too long to send at once becomes a transfer, and goes out piece by piece.
+ * The queue holds only names, and `AppSender` fetches an app's latest state when its turn comes. A message that is too
+ * long to send at once becomes a "transfer", and goes out piece by piece.
  */
+import { AppSender } from "./app-sender.js";
 import { FullLoad } from "./full-load.js";
 import { PacedOutput } from "./paced-output.js";
 import type { FeedOutput } from "./source.js";
-import { type Subscription, type SubscriptionContext, Subscriptions } from "./subscriptions.js";
-import type { Topic } from "./topic.js";
+import { type SubscriptionContext, Subscriptions } from "./subscriptions.js";
 import type { TopicReader } from "./topics.js";
 import { Transfers } from "./transfers.js";
 import type { TurnKind, Turns, TurnTaker } from "./turns.js";
@@ -23,6 +23,7 @@ export interface OutboxContext extends SubscriptionContext {
   readonly end: () => void;
 }
 
+/** The most apps, and the most pieces of transfers, that one turn sends. */
 const TURN_APPS = 16;
 const TURN_PIECES = 2;
 const FULL_RETRY_MS = 10;
@@ -35,6 +36,7 @@ export class Outbox implements TopicReader, TurnTaker {
   readonly #context: OutboxContext;
   readonly #queue = new UpdateQueue();
   readonly #transfers: Transfers;
+  readonly #sender: AppSender;
   /** Goes through every app once, for a subscriber that wants all apps. */
   readonly #fullLoad: FullLoad;
   #isWakeScheduled = false;
@@ -44,10 +46,20 @@ export class Outbox implements TopicReader, TurnTaker {
     this.pacedOutput = new PacedOutput(context.output);
     this.#transfers = new Transfers(this.pacedOutput);
     this.subscriptions = new Subscriptions(context, this, this.pacedOutput, this.#transfers);
-    this.#fullLoad = new FullLoad(this.pacedOutput, this.subscriptions, this.#transfers, (app) => this.#sendApp(app));
+    const { pacedOutput, subscriptions } = this;
+    this.#sender = new AppSender({
+      clock: context.options.clock,
+      connection: context.output,
+      pacedOutput,
+      subscriptions,
+      queue: this.#queue,
+      transfers: this.#transfers,
+      onTransferStarted: () => context.turns.ask(this, "bulk"),
+    });
+    this.#fullLoad = new FullLoad(pacedOutput, subscriptions, this.#transfers, (app) => this.#sender.sendApp(app));
   }
 
-  /** Queues a change that happened at `sinceMs`. `isLate` is true if the change has been held back. */
+  /** Queues a change that happened at `sinceMs`. `isLate` is true if throttling has already delayed it. */
   changed(app: string, sinceMs: number, isLate: boolean): void {
     const transfer = this.#transfers.byApp.get(app);
     if (transfer !== undefined) {
@@ -83,6 +95,31 @@ export class Outbox implements TopicReader, TurnTaker {
     this.wake();
   }
 
+  #sendUrgent(): void {
+    for (let apps = 0; apps < TURN_APPS && this.#canSend(); apps++) {
+      const app = this.#queue.nextUrgentApp();
+      if (app === undefined) break;
+      this.#sender.sendApp(app);
+    }
+  }
+
+  #sendBulk(): void {
+    for (let pieces = 0; pieces < TURN_PIECES && this.#canSend(); pieces++) {
+      if (!this.pacedOutput.hasRoomForPiece) break;
+      this.#sender.sendPiece();
+    }
+    for (let apps = 0; apps < TURN_APPS && this.#canSend(); apps++) {
+      const app = this.#queue.nextInitialState();
+      if (app !== undefined) this.#sender.sendApp(app);
+      else if (!this.#fullLoad.advance()) break;
+    }
+  }
+
+  #canSend(): boolean {
+    // There are two limits: on the data that is not yet acknowledged, and on the data queued in the connection.
+    return this.pacedOutput.hasRoomForUpdate && !this.#context.output.isFull();
+  }
+
   /** Requests turns to send, if anything is waiting and there is room for it. */
   wake(): void {
     const { output, turns } = this.#context;
@@ -96,13 +133,22 @@ export class Outbox implements TopicReader, TurnTaker {
     if (hasBulk) turns.ask(this, "bulk");
   }
 
+  #wakeLater(): void {
+    if (this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
+    this.#context.options.clock.after(FULL_RETRY_MS, () => {
+      this.#isWakeScheduled = false;
+      this.wake();
+    });
+  }
+
   /** Sends an app's pending update without waiting for a turn, because the subscriber asks for its current state. */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
-    // The topic may be holding a change back.
+    // `topics` announces changes to all outboxes, and may be throttling this app.
     this.#context.topics.flush(app);
-    if (this.#queue.has(app)) this.#sendApp(app);
-    if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `#sendApp` has refused the subscription.
+    if (this.#queue.has(app)) this.#sender.sendApp(app);
+    if (this.subscriptions.get(app) === undefined) return "unfollowed"; // It was rejected just now.
     return this.#transfers.byApp.has(app) ? "in-transfer" : "sent";
   }
 
@@ -130,93 +176,5 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#queue.clear();
     this.#transfers.byApp.clear();
     this.#fullLoad.cancel();
-  }
-
-  #canSend(): boolean {
-    // There are two limits: on the data that is not yet acknowledged, and on the data queued in the connection.
-    return this.pacedOutput.hasRoomForUpdate && !this.#context.output.isFull();
-  }
-
-  #sendUrgent(): void {
-    for (let apps = 0; apps < TURN_APPS && this.#canSend(); apps++) {
-      const app = this.#queue.nextUrgentApp();
-      if (app === undefined) break;
-      this.#sendApp(app);
-    }
-  }
-
-  #sendBulk(): void {
-    for (let pieces = 0; pieces < TURN_PIECES && this.#canSend(); pieces++) {
-      if (!this.pacedOutput.hasRoomForPiece) break;
-      this.#sendPiece();
-    }
-    for (let apps = 0; apps < TURN_APPS && this.#canSend(); apps++) {
-      const app = this.#queue.nextInitialState();
-      if (app !== undefined) this.#sendApp(app);
-      else if (!this.#fullLoad.advance()) break;
-    }
-  }
-
-  /** Takes the app out of the queue, and sends its update, or starts a transfer if the message is long. */
-  #sendApp(app: string, changedDuringTransferMs?: number): void {
-    const { subscriptions } = this;
-    const nowMs = this.#context.options.clock.monotonicMs();
-    const queuedMs = this.#queue.remove(app);
-    const subscription = subscriptions.isListing ? subscriptions.getOrAdd(app) : subscriptions.get(app);
-    if (subscription === undefined) return;
-    const topic = subscriptions.joinTopic(app, subscription);
-    if (topic === undefined) return; // The subscription was rejected, for example because there are too many.
-    if (this.#transfers.byApp.has(app)) return; // The app's previous message has to finish first.
-    const unsentSinceMs = changedDuringTransferMs ?? queuedMs ?? nowMs;
-    const isInSameProcess = this.#context.output.take !== undefined;
-    if (isInSameProcess) this.#passAsObject(app, subscription, topic);
-    else this.#sendAsText(app, subscription, topic, unsentSinceMs);
-  }
-
-  /** Sends the text that the topic has serialised once for all subscribers. */
-  #sendAsText(app: string, subscription: Subscription, topic: Topic<TopicReader>, unsentSinceMs: number): void {
-    // There is no update for an unchanged app, unless the subscriber is waiting for a reply (`mustSend`).
-    const update = topic.next(subscription.deliveredVersion, subscription.mustSend);
-    if (update === undefined) return;
-    if (typeof update.text === "string") {
-      this.pacedOutput.send(update.text);
-      return this.subscriptions.noteDelivered(app, subscription, update.version);
-    }
-    // The text is too long for one message, and comes in pieces.
-    this.#transfers.start(app, update.text, update, unsentSinceMs);
-    this.#context.turns.ask(this, "bulk");
-  }
-
-  /** A subscriber in this process needs no JSON, and shares the rows with the sender. */
-  #passAsObject(app: string, subscription: Subscription, topic: Topic<TopicReader>): void {
-    const version = topic.versionToSend(subscription.deliveredVersion, subscription.mustSend);
-    if (version === undefined) return;
-    this.#context.output.take?.(version.reply);
-    this.subscriptions.noteDelivered(app, subscription, version);
-  }
-
-  /** Sends one piece. If that finishes a transfer, any change that the transfer lacked follows at once. */
-  #sendPiece(): void {
-    const finished = this.#transfers.sendNextPiece();
-    if (finished === undefined) return;
-    const { app, version, isEarlier: wasOutdated, changedMs: changedDuringTransferMs } = finished;
-    const subscription = this.subscriptions.get(app);
-    if (subscription !== undefined && wasOutdated) {
-      // The pieces came from a cache, so the subscriber is still waiting for a patch to the current state.
-      subscription.deliveredVersion = version;
-      subscription.mustSend = true;
-    } else if (subscription !== undefined) {
-      this.subscriptions.noteDelivered(app, subscription, version);
-    }
-    if (changedDuringTransferMs !== undefined) this.#sendApp(app, changedDuringTransferMs);
-  }
-
-  #wakeLater(): void {
-    if (this.#isWakeScheduled) return;
-    this.#isWakeScheduled = true;
-    this.#context.options.clock.after(FULL_RETRY_MS, () => {
-      this.#isWakeScheduled = false;
-      this.wake();
-    });
   }
 }

@@ -7,9 +7,7 @@ import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
 import { legacyPart, shortPart } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
 import type { AppFormat } from "./source.js";
-
-/** One line of JSON, or for a long message one line per piece. The caller adds the line that ends the pieces. */
-type Text = string | readonly string[];
+import { type Text, WholeStateCache } from "./whole-state-cache.js";
 
 /** One version of the app's state, which differs from the previous version. */
 export interface AppVersion {
@@ -28,28 +26,23 @@ export interface OutgoingUpdate {
 
 /** A longer line is split into pieces, so that other apps' updates can be sent in between. */
 export const PIECE_CHARS = 16 << 10;
-/** Subscribers that arrive within this time share the pieces of one version, even if the app changes meanwhile. */
-const PIECES_KEEP_MS = 10_000;
 
 export class TopicMessages {
   readonly #app: string;
   readonly #format: AppFormat;
-  readonly #clock: Clock;
-  #cachedWholeState: Text | undefined;
-  /** By the version that a subscriber has. */
+  readonly #wholeStateCache: WholeStateCache<AppVersion>;
+  /** The patches that lead to the present version, by the version from which they start. */
   #cachedPatches: WeakMap<AppVersion, Text> | undefined;
-  /** A whole state that is so costly to serialise that it is reused for a while, even if the app changes. */
-  #recentLargeState: OutgoingUpdate | undefined;
 
   constructor(app: string, format: AppFormat, clock: Clock) {
     this.#app = app;
     this.#format = format;
-    this.#clock = clock;
+    this.#wholeStateCache = new WholeStateCache(clock);
   }
 
   /** Call it when the app has a new version. */
   invalidate(): void {
-    this.#cachedWholeState = undefined;
+    this.#wholeStateCache.invalidate();
     this.#cachedPatches = undefined;
   }
 
@@ -72,29 +65,18 @@ export class TopicMessages {
 
   /** Returns the message with the whole state, and caches it if there are other subscribers. */
   wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
-    const canBePatched = present.isBase;
-    // If 100 workers subscribe to a large, busy app within seconds, all get the same whole state, and then a patch.
-    const shared = this.#recentLargeState;
-    if (shared !== undefined && canBePatched) return { ...shared, isEarlier: shared.version !== present };
-
-    const { part, failure } = present.reply; // The app's state, or why it is unavailable.
-    const fields = { part: part && inFormat(part, this.#format), failure, base: canBePatched ? true : undefined };
-    const text = this.#cachedWholeState ?? this.#serialise(fields);
-    const update = { text, version: present, isEarlier: false };
-    if (subscriberCount > 1) this.#cacheWholeState(update);
-    return update;
+    const cached = this.#wholeStateCache.find(present);
+    // For a large app, the cache may offer an earlier version, which a patch then brings up to date.
+    if (cached !== undefined) return { ...cached, isEarlier: cached.version !== present };
+    const text = this.#serialiseWholeState(present);
+    if (subscriberCount > 1) this.#wholeStateCache.store(present, text);
+    return { text, version: present, isEarlier: false };
   }
 
-  #cacheWholeState(update: OutgoingUpdate): void {
-    const isInPieces = typeof update.text !== "string";
-    // An outdated state is useful only if a patch can bring it up to date.
-    const shouldOutliveChanges = isInPieces && update.version.isBase;
-    if (shouldOutliveChanges) {
-      this.#recentLargeState = update;
-      this.#clock.after(PIECES_KEEP_MS, () => (this.#recentLargeState = undefined));
-    } else {
-      this.#cachedWholeState = update.text;
-    }
+  #serialiseWholeState({ reply, isBase }: AppVersion): Text {
+    const { part, failure } = reply; // The app's state, or why it is unavailable.
+    const fields = { part: part && inFormat(part, this.#format), failure, base: isBase ? true : undefined };
+    return this.#serialise(fields);
   }
 
   /** Equal states give an empty patch, because the subscriber still expects a reply. */

@@ -4,10 +4,10 @@
  *
  * 1. `changed` puts the app into a backlog.
  * 2. When the backlog reaches the app, its topics read it again, and their subscribers queue an update.
- * 3. The app then has a cooldown in proportion to the work that this took. After 50 ms of work, further changes wait
- *    for 200 ms. A large app that changes constantly therefore slows only itself.
+ * 3. If that was costly, `Cooldowns` holds back the app's next change for a while.
  */
 import { Backlog } from "../backlog.js";
+import { Cooldowns } from "./cooldowns.js";
 import type { FeedOptions, AppFormat } from "./source.js";
 import { Topic } from "./topic.js";
 
@@ -18,18 +18,8 @@ export interface TopicReader {
   mayBegin(app: string): void;
 }
 
-/** An app's cooldown is this multiple of its last update's work, to which each subscriber adds about `READER_MS`. */
-const COOLDOWN_FACTOR = 4;
+/** The estimated work that each subscriber adds to an update. */
 const READER_MS = 0.04;
-/** A shorter cooldown is skipped, because the backlog's pause for all apps covers it. */
-const COOLDOWN_MIN_MS = 20;
-/** On an overloaded host all work is slow, so only an app that is really large gets a cooldown of seconds. */
-const COOLDOWN_MAX_MS = { usual: 400, large: 4000 };
-const LARGE_MACHINES = 5000;
-
-/** When the first change that an app's subscribers have not received was made, if there is such a change. */
-type WaitingSinceMs = number | undefined;
-const NO_CHANGE_WAITING = undefined;
 
 export class Topics {
   /** The subscribers that list all apps. They belong to no topic, and are told of every app's changes. */
@@ -37,8 +27,7 @@ export class Topics {
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
   readonly #backlog: Backlog;
-  /** The apps in their cooldown. Their changes wait here instead of in the backlog. */
-  readonly #coolingDown = new Map<string, WaitingSinceMs>();
+  readonly #cooldowns: Cooldowns;
   /**
    * The apps that have changed, but whose new state the source cannot give yet, for example because a router still
    * waits for a region. This map schedules nothing: it only keeps the time of the first change for `waiting`.
@@ -52,6 +41,7 @@ export class Topics {
       rests: true, // The backlog pauses between its rounds, but passes on an isolated change at once.
       work: (app, sinceMs) => this.#passOnChange(app, sinceMs, "on-time"),
     });
+    this.#cooldowns = new Cooldowns(options.clock, (app, sinceMs) => this.#passOnChange(app, sinceMs, "late"));
   }
 
   /** How long the oldest change in the backlog has waited. */
@@ -60,8 +50,8 @@ export class Topics {
   }
 
   /** The apps whose changes wait outside the backlog, and which `lagMs` therefore does not cover. */
-  *waiting(): Iterable<readonly [app: string, WaitingSinceMs]> {
-    yield* this.#coolingDown;
+  *waiting(): Iterable<readonly [app: string, sinceMs: number | undefined]> {
+    yield* this.#cooldowns.heldSinceByApp;
     yield* this.#waitingForSource;
   }
 
@@ -94,16 +84,9 @@ export class Topics {
       if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
     }
     const needsUpdate = this.listers.size > 0 || topics.some(hasInitialState);
-    if (needsUpdate) this.#queueUpdate(app);
-  }
-
-  #queueUpdate(app: string): void {
-    if (this.#coolingDown.has(app)) {
-      const firstChangeMs = this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs();
-      this.#coolingDown.set(app, firstChangeMs);
-    } else {
-      this.#backlog.add(app);
-    }
+    if (!needsUpdate) return;
+    if (this.#cooldowns.has(app)) this.#cooldowns.holdChange(app);
+    else this.#backlog.add(app);
   }
 
   changedAll(): void {
@@ -112,13 +95,13 @@ export class Topics {
 
   /** Passes on a waiting change immediately, because a subscriber has asked for the app's current state. */
   flush(app: string): void {
-    const sinceMs = this.#backlog.take(app) ?? this.#coolingDown.get(app);
+    const sinceMs = this.#backlog.take(app) ?? this.#cooldowns.heldSinceByApp.get(app);
     if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, "late");
   }
 
   close(): void {
     this.#backlog.clear();
-    this.#coolingDown.clear();
+    this.#cooldowns.clear();
   }
 
   /** Step 2: reads a changed app again, and notifies its subscribers. */
@@ -134,7 +117,7 @@ export class Topics {
     }
     this.#noteIfWaitingForSource(app, topics, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
-    this.#startCooldown(app, topics, workMs);
+    this.#cooldowns.noteUpdate(app, workMs, topics); // Step 3.
   }
 
   /** A topic `isWithheld` if the source could not give its new state. */
@@ -143,33 +126,8 @@ export class Topics {
     if (!keepsEarlierState) this.#waitingForSource.delete(app);
     else if (!this.#waitingForSource.has(app)) this.#waitingForSource.set(app, sinceMs);
   }
-
-  /** Step 3: holds back the app's further changes, if this one was costly. */
-  #startCooldown(app: string, topics: readonly Topic<TopicReader>[], workMs: number): void {
-    const wasCoolingDown = this.#coolingDown.has(app);
-    if (wasCoolingDown) {
-      // `flush` has passed on the waiting change early. The cooldown continues with its original timer.
-      this.#coolingDown.set(app, NO_CHANGE_WAITING);
-      return;
-    }
-    const cooldownMs = cooldownAfter(workMs, topics);
-    if (cooldownMs < COOLDOWN_MIN_MS) return;
-    this.#coolingDown.set(app, NO_CHANGE_WAITING);
-    this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));
-  }
-
-  #endCooldown(app: string): void {
-    const sinceMs = this.#coolingDown.get(app);
-    this.#coolingDown.delete(app);
-    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, "late");
-  }
 }
 
 function hasInitialState(topic: Topic<TopicReader>): boolean {
   return topic.isRead;
-}
-
-function cooldownAfter(workMs: number, topics: readonly Topic<TopicReader>[]): number {
-  const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
-  return Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
 }

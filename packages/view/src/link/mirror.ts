@@ -1,28 +1,25 @@
 /**
  * Caches the apps that another agent (the primary) pushes to this one. One app's state is called a "part". `Link` owns
- * the connection, and calls the methods here, which come in four groups:
+ * the connection, and calls the methods here, which come in three groups:
  *
  * 1. Subscribing, either to one app by name (`follow`) or to all apps (`followAll`).
  * 2. Storing what the primary sends (`take`).
  * 3. Failing over (`detach`, then `attach`). The parts stay cached, but are stale until the new primary sends them.
- * 4. Saying how old the cached data may be (`ageMs`).
+ *
+ * The base class, `MirrorAges`, says how old the cached data may be.
  */
-import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
+import type { AppReply, LinkRequest } from "../wire/messages.js";
 import { AppRetries } from "./app-retries.js";
-import { ReportedLags } from "./reported-lags.js";
+import { type EntryAge, MirrorAges } from "./mirror-ages.js";
 import { Resumption } from "./resumption.js";
 
-export interface MirrorEntry<Part> {
+export interface MirrorEntry<Part> extends EntryAge {
   /** Undefined until the app's initial state arrives. */
   part: Part | undefined;
   /** Why the agent cannot send the app's state. `part` is then an earlier state. */
   failure: string | undefined;
-  /** When `part` was last known to be current; undefined while the primary keeps it current. */
-  staleSinceMs: number | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
-  /** Set while the primary sends this app more slowly than the rest: the time up to which `part` is current. */
-  lateSinceMs: number | undefined;
   /** False for an app that is here only because of a subscription to all apps. */
   isFollowed: boolean;
   /** Since when whole rows have been wanted. Undefined while short records (only the endpoint columns) are enough. */
@@ -51,39 +48,37 @@ export interface MirrorOptions<Part> {
   readonly merge?: (next: Part, before: PreviousPart<Part>) => Part;
 }
 
-export class Mirror<Part> {
+export class Mirror<Part> extends MirrorAges {
   readonly #options: MirrorOptions<Part>;
-  readonly #entries = new Map<string, MirrorEntry<Part>>();
+  protected readonly entries = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #sendToPrimary: ((request: LinkRequest) => void) | undefined;
   /** Requests the subscribed apps from a new primary, in batches of `resumingMax`. */
-  readonly #resumption: Resumption;
+  protected readonly resumption: Resumption;
   readonly #retries = new AppRetries((app) => this.#sendFollow(app));
-  readonly #lags = new ReportedLags();
   #followsAllApps = false;
-  /** The primary has sent every change up to this time. */
-  currentAtMs = -Infinity;
   /** The number of machines in all cached parts. */
   machines = 0;
   /** The subscription to all apps has delivered every app at least once. */
   isWhole = false;
 
   constructor(options: MirrorOptions<Part>) {
+    super();
     this.#options = options;
-    this.#resumption = new Resumption(options.resumingMax, this.#entries, (app) => this.#sendFollow(app));
+    this.resumption = new Resumption(options.resumingMax, this.entries, (app) => this.#sendFollow(app));
   }
 
   get isInUse(): boolean {
-    return this.#followsAllApps || this.#entries.size > 0;
+    return this.#followsAllApps || this.entries.size > 0;
   }
 
   get(app: string): Readonly<MirrorEntry<Part>> | undefined {
-    return this.#entries.get(app);
+    return this.entries.get(app);
   }
 
   apps(): Iterable<string> {
-    return this.#entries.keys();
+    return this.entries.keys();
   }
 
   onChanged(listener: (app: string) => void): void {
@@ -97,7 +92,7 @@ export class Mirror<Part> {
   // 1. Subscribing.
 
   follows(app: string, wantsRows: boolean): boolean {
-    const entry = this.#entries.get(app);
+    const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return false;
     const followsRows = entry.rowsSinceMs !== undefined;
     return followsRows === wantsRows;
@@ -108,7 +103,7 @@ export class Mirror<Part> {
    * format arrives.
    */
   follow(app: string, wantsRows: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
-    const entry = this.#entries.get(app) ?? this.#add(app, nowMs);
+    const entry = this.entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
     entry.rowsSinceMs = wantsRows ? nowMs : undefined;
     // A saved entry's times are copied directly, but its part goes through `#setPart`, which counts the machines.
@@ -120,13 +115,13 @@ export class Mirror<Part> {
   }
 
   drop(app: string): void {
-    const entry = this.#entries.get(app);
+    const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return;
     entry.isFollowed = false;
     this.#retries.delete(app);
     this.#options.tellAll({ drop: app });
     this.#forgetUnlessWanted(app, entry);
-    this.#resumption.finish(app);
+    this.resumption.finish(app);
   }
 
   followAll(isAll: boolean): void {
@@ -135,7 +130,7 @@ export class Mirror<Part> {
     this.isWhole = false;
     if (isAll) this.#sendToPrimary?.({ all: true });
     else this.#options.tellAll({ all: false });
-    for (const [app, entry] of this.#entries) this.#forgetUnlessWanted(app, entry);
+    for (const [app, entry] of this.entries) this.#forgetUnlessWanted(app, entry);
   }
 
   #add(app: string, nowMs: number): MirrorEntry<Part> {
@@ -148,7 +143,7 @@ export class Mirror<Part> {
       isFollowed: false,
       rowsSinceMs: undefined,
     };
-    this.#entries.set(app, entry);
+    this.entries.set(app, entry);
     return entry;
   }
 
@@ -157,11 +152,11 @@ export class Mirror<Part> {
     const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
     if (belongsInListOfAllApps) return;
     this.#setPart(entry, undefined);
-    this.#entries.delete(app);
+    this.entries.delete(app);
   }
 
   #sendFollow(app: string): void {
-    const wantsRows = this.#entries.get(app)?.rowsSinceMs !== undefined;
+    const wantsRows = this.entries.get(app)?.rowsSinceMs !== undefined;
     this.#sendToPrimary?.(wantsRows ? { follow: app, rows: true } : { follow: app });
   }
 
@@ -169,12 +164,12 @@ export class Mirror<Part> {
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
-    this.#resumption.finish(app);
-    const entry = this.#entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
+    this.resumption.finish(app);
+    const entry = this.entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
     if (entry === undefined) return; // It was dropped meanwhile.
     if (part === undefined) {
       entry.failure = failure ?? "its agent sent no state";
-      if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
+      this.markStale(entry);
       if (entry.isFollowed) this.#retries.add(app, nowMs);
     } else {
       this.#storeArrived(entry, part, nowMs);
@@ -218,36 +213,35 @@ export class Mirror<Part> {
 
   /** Call it when the link loses its primary. All parts are kept, and start to age. */
   detach(): void {
-    this.#resumption.interrupt(this.currentAtMs);
+    this.resumption.interrupt(this.currentAtMs);
     this.#sendToPrimary = undefined;
-    for (const entry of this.#entries.values())
-      if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
+    for (const entry of this.entries.values()) this.markStale(entry);
   }
 
   /** Starts requesting all subscribed apps from a new primary. */
   attach(send: (request: LinkRequest) => void): void {
     this.#sendToPrimary = send;
-    this.#resumption.start();
+    this.resumption.start();
     if (this.#followsAllApps) send({ all: true });
   }
 
   /** Requests these apps ahead of their turn, if they have not arrived from the primary. */
   prioritize(apps: readonly string[]): void {
     for (const app of apps) {
-      const entry = this.#entries.get(app);
+      const entry = this.entries.get(app);
       if (entry?.isFollowed !== true) continue;
-      if (isAwaitingNewPrimary(entry)) this.#resumption.requestEarly(app);
+      if (isAwaitingNewPrimary(entry)) this.resumption.requestEarly(app);
     }
   }
 
   /** Some apps still wait to be requested from the primary. */
   get isResuming(): boolean {
-    return this.#resumption.hasQueuedApps;
+    return this.resumption.hasQueuedApps;
   }
 
   /** The primary has sent every subscribed app. */
   get hasResumed(): boolean {
-    return this.#resumption.interruptedAtMs === undefined;
+    return this.resumption.interruptedAtMs === undefined;
   }
 
   /**
@@ -255,7 +249,7 @@ export class Mirror<Part> {
    * growing.
    */
   takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
-    const entry = this.#entries.get(app);
+    const entry = this.entries.get(app);
     if (part === undefined || entry?.isFollowed !== true) return;
     const isStale = entry.staleSinceMs !== undefined;
     if (!isStale) return;
@@ -267,56 +261,12 @@ export class Mirror<Part> {
   takeWhole(): void {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
-    for (const [app, entry] of this.#entries) {
+    for (const [app, entry] of this.entries) {
       if (entry.isFollowed || !isAwaitingNewPrimary(entry)) continue;
       this.#setPart(entry, undefined);
-      this.#entries.delete(app);
+      this.entries.delete(app);
       this.notify(app);
     }
-  }
-
-  // 4. The age of the cached data.
-
-  /** Handles a ping's response. If a ping sent at 1000 ms reports a lag of 20 ms, the cache is current up to 980 ms. */
-  confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
-    const confirmedAtMs = sentMs - lagMs;
-    this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
-    this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
-    this.#lags.replaceLateApps(late, sentMs, this.#entries);
-  }
-
-  /**
-   * The time up to which an entry is current. Most entries share the mirror's time. An entry has its own if it no
-   * longer gets updates (stale), or gets them more slowly than the rest (late).
-   */
-  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<MirrorEntry<Part>>): number {
-    return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
-  }
-
-  /** The most by which the entry can be out of date. */
-  ageMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
-    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
-  }
-
-  /** What to add to `ageMs` for a region whose changes the primary reports as slower than the rest. */
-  slowerMs(region: string): number {
-    return this.#lags.extraMsByRegion?.get(region) ?? 0;
-  }
-
-  /** The time up to which all apps except `lateApps` are current. */
-  get allCurrentAtMs(): number {
-    // After a switch of primary, the whole cache counts as old until only a few apps (stragglers) have yet to arrive.
-    if (this.#resumption.hasOnlyStragglers) return this.currentAtMs;
-    return this.#resumption.interruptedAtMs ?? this.currentAtMs;
-  }
-
-  /** The apps that are older than the rest: the stragglers, and those that the primary reports as late. */
-  lateApps(): (readonly [app: string, currentAtMs: number])[] {
-    const stragglers = this.#resumption.hasOnlyStragglers ? this.#resumption.inFlight : [];
-    return [...new Set([...this.#lags.lateApps, ...stragglers])].flatMap((app) => {
-      const entry = this.#entries.get(app);
-      return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
-    });
   }
 }
 

@@ -1,11 +1,7 @@
 /**
  * Collects what each region has told a router about one app, while the router builds its cached result for that app
- * (the snapshot). Nothing is requested here: the connection (link) to each region caches the app's state (`part`) in
- * its `mirror`. If `shop` runs in iad and fra, `add` is called for both, and finds each to be one of these:
- *
- * - Awaited: its state was requested less than `firstReplyMs` ago, and has not arrived.
- * - Live: it is sending its changes, and the cached state is its answer.
- * - Unreachable: its answer has the reason, and its last known machines for up to `silentKeepMs`.
+ * (the snapshot). If `shop` runs in iad and fra, `add` is called for both. Nothing is requested here, because the
+ * connection (link) to each region caches the app's state in its `mirror`.
  */
 import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
 import type { Composed, Need } from "../app-snapshot.js";
@@ -13,18 +9,9 @@ import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { MirrorEntry } from "../link/mirror.js";
 import { regionAgeOf } from "../sources/ages.js";
-import {
-  agesOf,
-  answerOf,
-  keptUntilMs,
-  NOT_AWAITED,
-  partFor,
-  type RegionLink,
-  rowsAwaitedUntilMs,
-  unreachable,
-  whyReplaced,
-} from "../sources/region-answers.js";
+import { agesOf, answerOf, keptUntilMs, partFor, type RegionLink, unreachable } from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
+import { availabilityOf } from "./region-availability.js";
 
 export interface CollectOptions {
   readonly clock: Clock;
@@ -39,6 +26,7 @@ const AWAITED = "its first answer is on its way";
 export class CollectedRegions {
   /** For each live or unreachable region: its machines, that it lacks the app, or why it cannot be reached. */
   readonly answers: RegionAnswer[] = [];
+  /** The regions from which the app has only just been requested, and whose reply may still arrive. */
   readonly awaited = new Set<string>();
   /** For each live region, a function that computes the age of its data. */
   readonly liveAges: Composed["ageMs"][] = [];
@@ -55,29 +43,25 @@ export class CollectedRegions {
     this.#options = options;
   }
 
-  /** `ask` names the region, and its generation: a number that increases when it is restored from a backup. */
+  /** `ask` is the region's entry in the lookup's list of regions to ask. */
   add(ask: Ask, link: RegionLink): void {
-    const { clock } = this.#options;
+    const { clock, viewConfig } = this.#options;
     const entry = link.mirror.get(this.#app);
     const nowMs = clock.monotonicMs();
     if (entry === undefined) return; // The link is not subscribed to the app.
-    // The state is stale if its changes have stopped arriving, or if it predates the region's last restore.
-    const { part: appState } = entry;
-    const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, appState);
-
-    const waitUntilMs = this.#waitUntilMs(link, entry, staleReason);
-    if (nowMs < waitUntilMs) {
-      this.awaited.add(ask.region);
-      return this.expireBy(waitUntilMs);
-    }
-
-    if (staleReason === undefined && appState !== undefined) {
-      this.#addLive(ask.region, link, entry, appState, nowMs);
-    } else {
-      this.#addUnreachable(ask, link, staleReason ?? "no answer", nowMs);
+    const availability = availabilityOf({ ask, link, entry }, this.#need, viewConfig.firstReplyMs, nowMs);
+    switch (availability.kind) {
+      case "awaited":
+        this.awaited.add(ask.region);
+        return this.expireBy(availability.untilMs);
+      case "live":
+        return this.#addLive(ask.region, link, entry, availability.appState, nowMs);
+      case "unreachable":
+        return this.#addUnreachable(ask, link, availability.reason, nowMs);
     }
   }
 
+  /** The region is sending its changes, so the cached state is its answer. */
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
     const agentDelays = agesOf(link, entry, nowMs); // How far the responding agent is behind its own region.
     const stateForCaller = partFor(this.#need, appState); // Flags incomplete rows if the caller needs whole ones.
@@ -88,6 +72,7 @@ export class CollectedRegions {
     this.liveAges.push(computeAge);
   }
 
+  /** The answer includes the region's last known machines for up to `silentKeepMs`. The snapshot expires with them. */
   #addUnreachable(ask: Ask, link: RegionLink, reason: string, nowMs: number): void {
     const { config } = this.#options;
     const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
@@ -97,16 +82,6 @@ export class CollectedRegions {
     if (lastKnownMachines === undefined) return;
     const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1;
     this.expireBy(machinesExpireAtMs);
-  }
-
-  /** Until when the region counts as awaited. `NOT_AWAITED` is a time that has always passed. */
-  #waitUntilMs(link: RegionLink, entry: CacheEntry, staleReason: string | undefined): number {
-    const { firstReplyMs } = this.#options.viewConfig;
-    // Until the app's initial state arrives, `atMs` is when it was requested.
-    if (link.isAwaited(entry)) return entry.atMs + firstReplyMs;
-    // A live region may have sent only some columns so far. A caller that needs whole rows waits for the rest.
-    if (this.#need === "rows" && staleReason === undefined) return rowsAwaitedUntilMs(entry, firstReplyMs);
-    return NOT_AWAITED;
   }
 
   expireBy(atMs: number): void {

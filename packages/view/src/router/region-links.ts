@@ -3,24 +3,14 @@
  * (`map()`). The router fetches the apps' machines over its own connection (link) to the region's agents.
  *
  * A lookup's result can change although no app has: if fra's heartbeats stop, fra is ranked lower. So four times a
- * second, `reconcile` looks for such changes, and tells the listeners which cached apps to rebuild. It detects a change
- * by comparing a string of the relevant values (a fingerprint) with the previous one.
+ * second, `reconcile` looks for such changes, and tells the listeners which cached apps to rebuild.
  */
-import {
-  gradeOf,
-  isPartial,
-  type Location,
-  type RouterConfig,
-  type RouterView,
-  rttRank,
-  type Switches,
-} from "@patina/placement";
-import type { Cancel, Clock } from "../clock.js";
-import type { LinkConfig } from "../config.js";
-import { Link } from "../link/link.js";
-import type { Connect, RegionPart } from "../wire/messages.js";
+import { gradeOf, isPartial, type Location, type RouterView } from "@patina/placement";
+import type { Cancel } from "../clock.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
-import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
+import type { RegionLink } from "../sources/region-answers.js";
+import { createRegionLink, type RegionLinkOptions } from "./create-region-link.js";
+import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { RegionLocations } from "./region-locations.js";
 import { type Unheard, UnheardRegions } from "./unheard-regions.js";
 
@@ -33,26 +23,15 @@ export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complet
   readonly isStale?: boolean;
 }
 
-export interface RegionLinksOptions {
-  readonly clock: Clock;
-  readonly config: RouterConfig;
-  readonly linkConfig: LinkConfig;
-  readonly connect: Connect<RegionPart>;
+export interface RegionLinksOptions extends RegionLinkOptions {
   readonly map: () => RouterMap;
-  /** The operator's kill switches. Their `features` are those that are turned off. */
-  readonly switches: () => Switches;
-  readonly onUpdate?: () => void;
 }
 
 interface Linked {
   readonly link: RegionLink;
-  /** What the last `reconcile` saw of the region. */
-  agentsFingerprint: string;
-  rankFingerprint: string;
+  /** Pings the link, or has its apps rebuilt, when the region's heartbeats change. */
+  readonly heartbeatWatch: HeartbeatWatch;
 }
-
-type LastHeartbeat = ReturnType<RouterView["regions"]["get"]>;
-type HeartbeatGrade = ReturnType<typeof gradeOf>["grade"];
 
 const CHECK_EVERY_MS = 250;
 
@@ -61,7 +40,7 @@ export class RegionLinks {
   readonly #linked = new Map<string, Linked>();
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
-  /** A fingerprint of everything that decides for which regions the index can be trusted. */
+  /** Everything that decides for which regions the index can be trusted, as one string that is easy to compare. */
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
   /**
@@ -145,7 +124,7 @@ export class RegionLinks {
     for (const region of regions) {
       const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);
       const linked = this.#linked.get(region) ?? this.#openLink(region);
-      this.#updateLink(linked, view.regions.get(region), heartbeatGrade);
+      linked.heartbeatWatch.check(view.regions.get(region), heartbeatGrade);
       const hasAllApps = heartbeatGrade === "fresh" && seemsFullyIndexed(view, region, linked.link);
       reliability.push(region, view.regions.has(region), hasAllApps);
     }
@@ -161,34 +140,6 @@ export class RegionLinks {
     for (const { link } of this.#linked.values()) link.close();
   }
 
-  /** Reacts to a region's last heartbeat. `grade` says how recent that heartbeat is. */
-  #updateLink(linked: Linked, heartbeat: LastHeartbeat, grade: HeartbeatGrade): void {
-    const { link } = linked;
-    startGracePeriodIfRestored(link, heartbeat);
-
-    // Test the link at once if the region was restored, has other agents, or its heartbeats have stopped or resumed.
-    const agentsFingerprint = JSON.stringify([heartbeat?.generation, heartbeat?.apis, grade === "fresh"]);
-    if (agentsFingerprint !== linked.agentsFingerprint && heartbeat !== undefined) ping(link);
-
-    // Rebuild the region's apps if it may now rank differently among the regions.
-    const rankFingerprint = JSON.stringify([heartbeat?.generation, grade, rttRank(link.rttMs)]);
-    if (rankFingerprint !== linked.rankFingerprint) this.#invalidateApps(link);
-    linked.agentsFingerprint = agentsFingerprint;
-    linked.rankFingerprint = rankFingerprint;
-  }
-
-  /**
-   * Whether the region, and not this router, is at fault. No router has received its heartbeat recently, although this
-   * router can reach the other routers and has had steady contact with another region.
-   */
-  #isRegionAtFault(region: string): boolean {
-    const { clock, config, linkConfig, map } = this.#options;
-    const { regions, isStale = false } = map();
-    const { ageMs } = gradeOf(regions.get(region), clock.now(), config);
-    const hasSteadyLink = [...this.#linked.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
-    return hasSteadyLink && !isStale && ageMs >= linkConfig.lostAfterMs;
-  }
-
   #notifyIfReliabilityChanged(reliability: string): void {
     if (reliability === this.#reliabilityFingerprint) return;
     this.#reliabilityFingerprint = reliability;
@@ -197,22 +148,10 @@ export class RegionLinks {
   }
 
   #openLink(region: string): Linked {
-    const { clock, linkConfig: config, connect, map, switches, onUpdate } = this.#options;
-    const link: RegionLink = new Link({
-      clock,
-      config,
-      connect,
-      onUpdate,
-      columns: this.columns,
-      isRegionSilent: () => this.#isRegionAtFault(region),
-      sizeOf: sizeOfRegionPart,
-      agents: () => map().regions.get(region)?.apis ?? [],
-      generation: () => map().regions.get(region)?.generation ?? 0,
-      mayHedge: () => !switches().features.includes("hedge"),
-    });
+    const link = createRegionLink(region, this.columns, this.#options, this.#linked);
     link.mirror.onChanged((app) => this.#notify(app));
     link.onStatusChange(() => this.#invalidateApps(link));
-    const linked = { link, agentsFingerprint: "", rankFingerprint: "" };
+    const linked = { link, heartbeatWatch: new HeartbeatWatch(link, () => this.#invalidateApps(link)) };
     this.#linked.set(region, linked);
     for (const listener of this.#regionListeners) listener(region, link);
     return linked;
@@ -238,17 +177,4 @@ export class RegionLinks {
 /** The index has as many apps as the region's heartbeat counts, and the link sees no silence or lag in the region. */
 function seemsFullyIndexed(view: RouterView, region: string, link: RegionLink): boolean {
   return !isPartial(view, region) && !link.isIndexUnreliable;
-}
-
-/**
- * A restore raises a region's generation, and its old machines stay listed for a grace period. The link starts that
- * period when it is first asked for its end, which would otherwise wait for a lookup.
- */
-function startGracePeriodIfRestored(link: RegionLink, heartbeat: LastHeartbeat): void {
-  link.handoverEndMs(heartbeat?.generation ?? 0);
-}
-
-/** Tests the link with a request that names no app. */
-function ping(link: RegionLink): void {
-  link.ask(undefined, () => undefined);
 }

@@ -1,0 +1,80 @@
+/**
+ * Tracks whether a link to another cluster has an outage, which means that none of its agents (peers) responds. One
+ * request's failure is recorded for the whole link, so that later callers are spared from running into it. The primary
+ * is the peer that the link is using.
+ */
+import { ContactWatch } from "./contact.js";
+import type { LinkOptions } from "./options.js";
+import { type Peers, SILENT } from "./peers.js";
+import type { Round } from "./round.js";
+
+interface Failure {
+  readonly reason: string;
+  readonly atMs: number;
+  readonly kind: "timed-out" | "refused";
+}
+
+export class Outages<Part> {
+  /** The last failed request of the present outage, or undefined if there is no outage. */
+  current: Failure | undefined;
+  /** Declares a region lost after a long time without contact. Only a router's link to a region has it. */
+  readonly contactWatch: ContactWatch | undefined;
+  readonly #options: LinkOptions<Part>;
+  readonly #peers: Peers<Part>;
+
+  constructor(options: LinkOptions<Part>, peers: Peers<Part>) {
+    this.#options = options;
+    this.#peers = peers;
+    this.contactWatch = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
+  }
+
+  /** Classifies a failed request by the peers that it has `tried`, and those whose response is still `awaited`. */
+  failureKindOf({ awaited, tried }: Round<Part>): Failure["kind"] {
+    if (awaited.size > 0) return "timed-out";
+    // The link itself closes connections that stay silent. That continues a timeout, and is no refusal.
+    const continuesTimeout = this.current?.kind === "timed-out" && [...tried].every((it) => it.failure === SILENT);
+    return continuesTimeout ? "timed-out" : "refused";
+  }
+
+  /** A failed request starts an outage only if the primary is unresponsive too. Returns whether the status changed. */
+  noteFailure(failure: Failure): boolean {
+    const wasWorking = this.current === undefined;
+    if (!this.#peers.isPrimaryResponsive(failure.atMs, this.#options.config.failAfterMs)) this.current = failure;
+    if (this.current === undefined) return false;
+    const hasContactChanged = this.#updateContact();
+    return hasContactChanged || wasWorking;
+  }
+
+  /** A response of the primary ends any outage. Returns whether the status changed. */
+  noteResponse(): boolean {
+    const endsOutage = this.current !== undefined;
+    this.current = undefined;
+    const hasContactChanged = this.#updateContact();
+    return endsOutage || hasContactChanged;
+  }
+
+  /** Informs `contactWatch`, and returns whether its opinion of the region has changed. */
+  #updateContact(): boolean {
+    const watch = this.contactWatch;
+    if (watch === undefined) return false;
+    const { verdict: verdictBefore, isMinority: wasMinority } = watch;
+    const { primary } = this.#peers;
+    // A response counts as contact only if the agent has its region's rows, and knows which members are running.
+    if (this.current === undefined && primary?.speaksForRegion === true) {
+      const reachesOnlyMinority = primary.hasRollCall;
+      watch.noteContact(this.#options.clock.monotonicMs(), reachesOnlyMinority);
+    } else {
+      this.#noteNoContact(watch);
+    }
+    return watch.verdict !== verdictBefore || watch.isMinority !== wasMinority;
+  }
+
+  #noteNoContact(watch: ContactWatch): void {
+    const { clock, config } = this.#options;
+    // A refused connection is noticed at once, whereas a timeout means that the outage began earlier.
+    const noticedAfterMs = this.current?.kind === "timed-out" ? config.failAfterMs : 0;
+    // The trouble is in the region and not at this router if an agent responds, or if no router hears the region.
+    const isRegionAtFault = (): boolean => this.current === undefined || this.#options.isRegionSilent?.() === true;
+    watch.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
+  }
+}

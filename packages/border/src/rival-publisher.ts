@@ -1,8 +1,10 @@
 /**
- * Detects a "rival": an agent that publishes this region's apps to the routers from the other side of a network
- * partition. A publisher sends heartbeats to the routers, so a rival is an agent that keeps sending them although it is
- * not a live member here. `OtherAgents` passes in a router's last heartbeat. Agents are identified by URL (`api`).
+ * Detects a network partition within a region. Normally one agent, the publisher, sends the region's heartbeats to the
+ * routers. If an agent keeps sending them although it is not a live member here, it is a "rival": the publisher of the
+ * other side. Agents are identified by their URLs.
  */
+import { RecentMembers } from "./recent-members.js";
+import { hasKeptPublishing, type Suspect } from "./rival-suspect.js";
 
 interface LastHeartbeat {
   /** Undefined if the router has no heartbeat. */
@@ -12,73 +14,55 @@ interface LastHeartbeat {
   readonly alternatesWith: string | undefined;
 }
 
-/**
- * How long a rival, or a member's joining or leaving, is remembered. Two publishers overwrite each other's heartbeat,
- * so a router that reports only the last one does not show the rival at every check.
- */
+/** How long a rival or a former member is remembered. */
 const REMEMBERED_MS = 60_000;
 
-/** A heartbeat's age is only as exact as two hosts' clocks. */
-const MARGIN_MS = 5000;
-
-/** An agent that has sent a heartbeat although it is not a live member here. */
-interface Candidate {
-  readonly api: string;
-  /** When it was first suspected. A heartbeat after this time confirms that it is a rival. */
-  readonly sinceMs: number;
-  /** The time of its last heartbeat. */
-  beatMs: number;
-}
-
 export class RivalPublisher {
-  #candidate: Candidate | undefined;
-  /** When each agent last joined or left, by its URL. Entries older than a minute are dropped. */
-  readonly #metMs = new Map<string, number>();
-  /** When `update` last ran. `confirmed` uses it as the current time. */
+  /** The latest agent that has sent a heartbeat without being a live member. */
+  #candidate: Suspect | undefined;
+  readonly #recentMembers = new RecentMembers(REMEMBERED_MS);
   #updatedMs = 0;
 
-  update({ publisher, ageMs, alternatesWith }: LastHeartbeat, liveMembers: ReadonlySet<string>, nowMs: number): void {
-    this.#updatedMs = nowMs;
-    if (this.#candidate !== undefined && liveMembers.has(this.#candidate.api)) this.#candidate = undefined;
-
-    const isOutsider = (api: string | undefined): api is string => api !== undefined && !liveMembers.has(api);
-
-    // If the router sees two agents taking turns, an outsider among them is a rival at once. The exception is one that
-    // was just here, because a publisher that restarts and then stops or crashes causes the same pattern.
-    if (alternatesWith !== undefined) {
-      const rival = [alternatesWith, publisher].filter(isOutsider).find((api) => !this.#wasHereRecently(api, nowMs));
-      if (rival !== undefined) return this.#confirmAtOnce(rival, nowMs);
-    }
-    if (isOutsider(publisher)) this.#recordOutsidersHeartbeat(publisher, nowMs - ageMs, nowMs);
-  }
-
-  #confirmAtOnce(api: string, nowMs: number): void {
-    // Treat the agent as if it had always been suspected, so that this heartbeat already counts as the confirmation.
-    this.#candidate = { api, sinceMs: -Infinity, beatMs: nowMs };
-  }
-
-  /** One heartbeat only makes its sender a candidate, because it may have died since. A later one confirms it. */
-  #recordOutsidersHeartbeat(publisher: string, beatMs: number, nowMs: number): void {
-    if (this.#candidate?.api === publisher) this.#candidate.beatMs = beatMs;
-    else this.#candidate = { api: publisher, sinceMs: nowMs, beatMs };
-  }
-
-  /** The rival's URL, if there is a rival. */
-  get confirmed(): string | undefined {
-    if (this.#candidate === undefined) return undefined;
-    const { api, sinceMs: suspectedAtMs, beatMs: lastHeartbeatMs } = this.#candidate;
-    const hasPublishedAgain = lastHeartbeatMs > suspectedAtMs + MARGIN_MS;
-    const isRecent = this.#updatedMs - lastHeartbeatMs < REMEMBERED_MS;
-    return hasPublishedAgain && isRecent ? api : undefined;
-  }
-
   /** Call it when a member joins, or a live one leaves. */
-  noteMet(api: string, nowMs: number): void {
-    for (const met of this.#metMs.keys()) if (!this.#wasHereRecently(met, nowMs)) this.#metMs.delete(met);
-    this.#metMs.set(api, nowMs);
+  noteMet(url: string, nowMs: number): void {
+    this.#recentMembers.add(url, nowMs);
   }
 
-  #wasHereRecently(api: string, nowMs: number): boolean {
-    return nowMs - (this.#metMs.get(api) ?? -Infinity) < REMEMBERED_MS;
+  /** Call it with the region's last heartbeat, as a router reports it. */
+  update(heartbeat: LastHeartbeat, liveMembers: ReadonlySet<string>, nowMs: number): void {
+    this.#updatedMs = nowMs;
+    if (this.#candidate !== undefined && liveMembers.has(this.#candidate.url)) this.#candidate = undefined;
+
+    const alternating = this.#findAlternatingOutsider(heartbeat, liveMembers, nowMs);
+    if (alternating !== undefined) {
+      this.#candidate = { url: alternating, suspectedAtMs: nowMs, lastHeartbeatMs: nowMs, wasSeenAlternating: true };
+      return;
+    }
+
+    const { publisher, ageMs } = heartbeat;
+    if (publisher === undefined || liveMembers.has(publisher)) return;
+    const lastHeartbeatMs = nowMs - ageMs;
+    if (this.#candidate?.url === publisher) this.#candidate.lastHeartbeatMs = lastHeartbeatMs;
+    else this.#candidate = { url: publisher, suspectedAtMs: nowMs, lastHeartbeatMs, wasSeenAlternating: false };
+  }
+
+  /** If the router sees two agents taking turns, returns one of them that is not a member here. */
+  #findAlternatingOutsider(
+    { publisher, alternatesWith }: LastHeartbeat,
+    liveMembers: ReadonlySet<string>,
+    nowMs: number,
+  ): string | undefined {
+    if (alternatesWith === undefined) return undefined;
+    // A recent member does not count, because a publisher that restarts and then stops causes the same pattern.
+    const isOrWasMember = (url: string): boolean => liveMembers.has(url) || this.#recentMembers.has(url, nowMs);
+    return [alternatesWith, publisher].find((url) => url !== undefined && !isOrWasMember(url));
+  }
+
+  /** The rival's URL, if there was a rival at the last `update`. */
+  get confirmed(): string | undefined {
+    if (this.#candidate === undefined || !hasKeptPublishing(this.#candidate)) return undefined;
+    // Two publishers overwrite each other's heartbeat, so the rival does not appear in every update.
+    const isRecent = this.#updatedMs - this.#candidate.lastHeartbeatMs < REMEMBERED_MS;
+    return isRecent ? this.#candidate.url : undefined;
   }
 }

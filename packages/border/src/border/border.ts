@@ -5,7 +5,7 @@
  * Every regional agent runs a `Border`, but only one publishes. The class does no I/O: its driver calls `handle`,
  * performs the returned effects, and reports their results as further inputs.
  */
-import { isUpFor, type Now, unreachable, usableApi } from "@patina/base";
+import { type Now, unreachable } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
 import { AuditRounds } from "./audit-rounds.js";
 import { type BorderConfig, checkBorderConfig } from "./config.js";
@@ -15,7 +15,8 @@ import { PublisherFailover } from "./publisher-failover.js";
 import type { RegionView } from "./region-view.js";
 import { Auditor } from "./auditor.js";
 import { EffectQueue } from "./effect-queue.js";
-import { Election } from "./election.js";
+import { heartbeatOf } from "./heartbeat.js";
+import { RoleReview } from "./role-review.js";
 import { SummaryKeeper } from "./summary-keeper.js";
 
 export interface BorderOptions {
@@ -37,8 +38,8 @@ export class Border {
   readonly #failover: PublisherFailover;
   readonly #rounds: AuditRounds;
   readonly #effects = new EffectQueue();
-  /** Elects the first live agent in hash order, or its stand-in. */
-  readonly #election: Election;
+  /** Decides whether this agent publishes, and whether it keeps a summary. */
+  readonly #role: RoleReview;
   /** Examines touched apps when the `look` timer fires. Its `state` is undefined if this agent keeps no summary. */
   readonly #keeper: SummaryKeeper;
   /** Regularly compares the index with the summary, and repairs the differences. */
@@ -46,7 +47,6 @@ export class Border {
   #isPublishing = false;
   /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
   #isCatchingUp = false;
-  #roleReviewedMs = -Infinity;
 
   constructor({ view, generation, globals, config }: BorderOptions) {
     checkBorderConfig(config);
@@ -56,48 +56,16 @@ export class Border {
     this.#outbox = new Outbox(config, globals);
     this.#failover = new PublisherFailover(config, view.api);
     this.#rounds = new AuditRounds(config);
-    this.#election = new Election(view, config, this.#failover);
     this.#keeper = new SummaryKeeper(view, generation, config, this.#outbox, this.#rounds, this.#effects);
+    this.#role = new RoleReview({
+      view,
+      config,
+      failover: this.#failover,
+      keeper: this.#keeper,
+      outbox: this.#outbox,
+      effects: this.#effects,
+    });
     this.#auditor = new Auditor(config, this.#keeper, this.#outbox, this.#rounds, this.#effects);
-  }
-
-  get isPublishing(): boolean {
-    return this.#isPublishing;
-  }
-
-  get keepsSummary(): boolean {
-    return this.#keeper.state !== undefined;
-  }
-
-  /** Touched apps that have not been examined yet. */
-  get touchedCount(): number {
-    return this.#keeper.state?.pending.waiting ?? 0;
-  }
-
-  get counts(): BorderCounts {
-    const { transitions, repaired, held } = this.#keeper.counts;
-    const { rowsSent: published, rowsUnanswered: unanswered, size: waiting } = this.#outbox;
-    return {
-      transitions,
-      repaired,
-      published,
-      unanswered,
-      waiting,
-      held,
-      audits: this.#rounds.finished,
-    };
-  }
-
-  /** The apps that routers would reject, with the reasons. It is empty unless this agent keeps the summary. */
-  get unpublishable(): ReadonlyMap<string, string> {
-    return this.#keeper.state?.pending.unpublishable ?? new Map();
-  }
-
-  /**
-   * Whether the index should list the app as `serving`, as `standby`, or not at all (undefined).
-   */
-  advertised(app: string): PlacementClass | undefined {
-    return this.#keeper.advertised(app);
   }
 
   handle(input: BorderInput, now: Now): BorderEffect[] {
@@ -116,7 +84,7 @@ export class Border {
       case "look":
         return this.#examineApps(now);
       case "region-changed":
-        return this.#scheduleRoleReview(now);
+        return this.#role.reviewSoon(now);
       case "wake":
         return this.#onWake(input.timer, now);
 
@@ -151,33 +119,12 @@ export class Border {
     }
   }
 
-  #start(now: Now): void {
-    this.#roleReviewedMs = now.monotonicMs;
-    this.#keeper.keepSummary(this.#election.isAmongFirst(), now);
-    this.#examineApps(now);
-    this.#effects.wakeAfter("role", this.#config.roleMs, now);
-  }
-
-  /** The delay lets a burst of changes be examined together. */
-  #scheduleExamination(changedApps: readonly string[], now: Now): void {
-    if (this.#keeper.state === undefined) return;
-    this.#keeper.state.pending.touch(changedApps);
-    const delayMs = this.#isPublishing ? this.#config.gatherMs : this.#config.restingGatherMs;
-    this.#effects.wakeAfter("look", delayMs, now);
-  }
-
-  #scheduleRoleReview(now: Now): void {
-    const { gatherMs: shortestDelayMs, roleMs: shortestIntervalMs } = this.#config;
-    const untilReviewAllowedMs = this.#roleReviewedMs + shortestIntervalMs - now.monotonicMs;
-    this.#effects.wakeAfter("role", Math.max(shortestDelayMs, untilReviewAllowedMs), now);
-  }
-
   #onWake(timer: BorderTimer, now: Now): void {
     // Ignore a timer that has been cancelled or replaced.
     if ("atMs" in timer && !this.#effects.acceptTimer(timer.kind, timer.atMs)) return;
     switch (timer.kind) {
       case "look":
-        this.#keeper.reviewDefinition(now); // Touches all apps if the schema's definition of an app has changed.
+        this.#keeper.queueAllAppsIfRedefined(now);
         return this.#examineApps(now);
       case "role":
         return this.#reviewRole(now);
@@ -192,15 +139,18 @@ export class Border {
     }
   }
 
-  /** A heartbeat tells a router that the region is alive, and where its agents are. */
-  #onHeartbeatDue(now: Now): void {
-    // Check the role again, because an agent can stop counting as synced without any event.
-    this.#reviewRole(now);
-    if (!this.#isPublishing) return;
-    // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
-    if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#requestLastHeartbeat();
-    else this.#sendHeartbeat();
-    this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
+  #start(now: Now): void {
+    this.#role.start(now);
+    this.#examineApps(now);
+    this.#effects.wakeAfter("role", this.#config.roleMs, now);
+  }
+
+  /** The delay lets a burst of changes be examined together. */
+  #scheduleExamination(changedApps: readonly string[], now: Now): void {
+    if (this.#keeper.state === undefined) return;
+    this.#keeper.state.pending.touch(changedApps);
+    const delayMs = this.#isPublishing ? this.#config.gatherMs : this.#config.restingGatherMs;
+    this.#effects.wakeAfter("look", delayMs, now);
   }
 
   /** Examines some of the touched apps. After the last one, a newly elected agent can start publishing. */
@@ -211,46 +161,12 @@ export class Border {
     if (this.#isCatchingUp) this.#reviewRole(now);
   }
 
-  /** Decides whether this agent publishes, and whether it keeps a summary. */
   #reviewRole(now: Now): void {
-    this.#roleReviewedMs = now.monotonicMs;
-    const { hasSynced } = this.#view;
-    const schemaDefinesApps = this.#view.definition !== undefined;
-    // An agent that has not synced with its peers has incomplete data, and would withdraw apps that exist.
-    const isEligible = hasSynced && schemaDefinesApps;
-    if (!isEligible) this.#failover.reset();
-    const isElected = isEligible && this.#runElection(now);
-
-    // The next few agents in the election's order keep a summary too, so that they can take over at once.
-    const mayHaveToStandIn = this.#failover.isAlarmed;
-    const needsSummary = isElected || mayHaveToStandIn || this.#election.isAmongFirst();
-    this.#keeper.keepSummary(needsSummary, now);
-
-    if (!isEligible) this.#pollUntilEligible(hasSynced, now);
-    this.#effects.wakeAt("role", this.#failover.nextCheckMs, now);
-    this.#assumeRole(isElected, now);
-  }
-
-  /** No event announces a late schema, or that an agent without peers now counts as synced. */
-  #pollUntilEligible(hasSynced: boolean, now: Now): void {
-    const { auditMs: schemaPollMs, roleMs: syncPollMs } = this.#config;
-    this.#effects.wakeAfter("role", hasSynced ? schemaPollMs : syncPollMs, now);
-  }
-
-  /** A newly elected agent first examines its remaining apps, after which `#examineApps` repeats the review. */
-  #assumeRole(isElected: boolean, now: Now): void {
+    const isElected = this.#role.review({ isPublishing: this.#isPublishing, hasRouters: this.#hasRouters }, now);
+    // A newly elected agent first examines its remaining apps, after which `#examineApps` repeats the review.
     this.#isCatchingUp = isElected && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
     else if (isElected !== this.#isPublishing) this.#setPublishing(isElected, now);
-  }
-
-  /** When a standalone region gets its first routers, its publisher is elected anew, to start heartbeats and audits. */
-  #onRouterCount(count: number, now: Now): void {
-    this.#outbox.useGlobals(count);
-    if (this.#hasRouters || count === 0) return;
-    this.#hasRouters = true;
-    if (this.#isPublishing) this.#setPublishing(false, now);
-    this.#effects.wakeAfter("role", this.#config.gatherMs, now);
   }
 
   #setPublishing(publishing: boolean, now: Now): void {
@@ -264,29 +180,30 @@ export class Border {
     this.#auditor.audit(now);
   }
 
-  #runElection(now: Now): boolean {
-    const appCount = this.#keeper.state?.summary.appCount ?? 0;
-    const situation = { isPublishing: this.#isPublishing, hasRouters: this.#hasRouters, appCount };
-    const { isElected, isHeartbeatCheckDue } = this.#election.decide(situation, now);
-    if (isHeartbeatCheckDue) this.#requestLastHeartbeat();
-    return isElected;
-  }
-
-  /** Asks a router for the region's last heartbeat, which messages call its "standing". */
-  #requestLastHeartbeat(): void {
-    this.#effects.push({ kind: "read-standing", to: this.#outbox.preferred });
+  /** A heartbeat tells a router that the region is alive, and where its agents are. */
+  #onHeartbeatDue(now: Now): void {
+    // Check the role again, because an agent can stop counting as synced without any event.
+    this.#reviewRole(now);
+    if (!this.#isPublishing) return;
+    // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
+    if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#role.requestLastHeartbeat();
+    else this.#sendHeartbeat();
+    this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
   }
 
   #sendHeartbeat(): void {
     if (!this.#isPublishing || !this.#hasRouters || this.#keeper.state === undefined) return;
-    const { appCount, overflow } = this.#keeper.state.summary;
-    const alive = this.#view.members().filter(({ state }) => isUpFor("work", state));
-    const agentUrls = [this.#view.api, ...alive.map(({ api }) => api)];
-    const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
-    const latestWrite = this.#view.regionHighWater();
-    const appsBeyondLimit = overflow.size;
-    const beat = { highWater: latestWrite, apis, agents: agentUrls.length, apps: appCount + appsBeyondLimit };
+    const beat = heartbeatOf(this.#view, this.#keeper.state.summary, this.#config.apisMax);
     this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferred, beat });
+  }
+
+  /** When a standalone region gets its first routers, its publisher is elected anew, to start heartbeats and audits. */
+  #onRouterCount(count: number, now: Now): void {
+    this.#outbox.useGlobals(count);
+    if (this.#hasRouters || count === 0) return;
+    this.#hasRouters = true;
+    if (this.#isPublishing) this.#setPublishing(false, now);
+    this.#effects.wakeAfter("role", this.#config.gatherMs, now);
   }
 
   /** A router has reported wrong rows, so the next audit is brought forward to repair them. */
@@ -295,5 +212,36 @@ export class Border {
     // Null stands for the region's heartbeat row.
     if (apps.includes(null)) this.#sendHeartbeat();
     this.#auditor.auditSoon(now);
+  }
+
+  get isPublishing(): boolean {
+    return this.#isPublishing;
+  }
+
+  get keepsSummary(): boolean {
+    return this.#keeper.state !== undefined;
+  }
+
+  /** Touched apps that have not been examined yet. */
+  get touchedCount(): number {
+    return this.#keeper.state?.pending.waiting ?? 0;
+  }
+
+  get counts(): BorderCounts {
+    const { transitions, repaired, held } = this.#keeper.counts;
+    const { rowsSent: published, rowsUnanswered: unanswered, size: waiting } = this.#outbox;
+    return { transitions, repaired, published, unanswered, waiting, held, audits: this.#rounds.finished };
+  }
+
+  /** The apps that routers would reject, with the reasons. It is empty unless this agent keeps the summary. */
+  get unpublishable(): ReadonlyMap<string, string> {
+    return this.#keeper.state?.pending.unpublishable ?? new Map();
+  }
+
+  /**
+   * Whether the index should list the app as `serving`, as `standby`, or not at all (undefined).
+   */
+  advertised(app: string): PlacementClass | undefined {
+    return this.#keeper.advertised(app);
   }
 }

@@ -1,9 +1,8 @@
 /**
  * Keeps the summary of a region's apps up to date. The summary has one row per app with its class (serving or standby),
- * and one agent of the region, the publisher, sends it to the global index.
+ * and one agent of the region, the publisher, sends it to the global index. A change takes this path:
  *
- * An app whose rows change is queued as `pending`. `examineSomeApps` reads the classes of some pending apps, and
- * `stepSummary` puts the resulting changes into the outbox, which sends them to the index.
+ *   the app's rows change ─► `pending` ─► `examineSomeApps` ─► `stepSummary` ─► outbox ─► global index
  */
 import { appNameProblem, type Now } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -22,7 +21,7 @@ export class SummaryKeeper {
   readonly #generation: number;
   readonly #config: BorderConfig;
   readonly #outbox: Outbox;
-  /** The audits, which compare the index with the summary, and repair the rows that differ. */
+  /** Knows whether an audit is running. An audit reads the index back, and repairs the rows that differ. */
   readonly #rounds: AuditRounds;
   readonly #effects: EffectQueue;
   /** The summary, its pending apps and its audit. Set only on the publisher, and on the agents next in line. */
@@ -46,21 +45,46 @@ export class SummaryKeeper {
     this.#effects = effects;
   }
 
-  /** Examines a batch of apps when the `look` timer fires. `highWater` is the latest timestamp of an app's rows. */
+  /** Begins to build the summary from the region's data, unless it exists already. */
+  ensureSummary(now: Now): void {
+    this.#state ??= newPublisherState(this.#view, this.#generation, this.#config);
+    this.queueAllAppsIfRedefined(now);
+  }
+
+  discardSummary(): void {
+    const { transitions, repaired } = this.counts;
+    Object.assign(this.#discardedCounts, { transitions, repaired });
+    this.#state = undefined;
+  }
+
+  /** Users define in SQL which rows make up an app. If this summary has not seen that SQL, all apps become pending. */
+  queueAllAppsIfRedefined(now: Now): void {
+    if (this.#state === undefined) return;
+    const { pending, summary } = this.#state;
+    // The apps that are already known must be examined too, because they may no longer exist.
+    const publishedApps = summary.apps();
+    const appsWaitingForRoom = summary.overflow.apps(); // A region may publish only a limited number of apps.
+    const hasQueuedAllApps = pending.review(publishedApps, appsWaitingForRoom);
+    // The `look` timer calls `examineSomeApps`.
+    if (hasQueuedAllApps) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
+  }
+
+  /** Reads the classes of a batch of pending apps from the database, and passes the changes to the summary. */
   examineSomeApps(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
-    for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
-      if (cls === "unreadable") {
+    for (const { app, class: appClass } of pending.examine(this.#config.appsPerLook)) {
+      if (appClass === "unreadable") {
         // The schema's definition of an app fails on this app's rows.
         this.#effects.push({ kind: "unreadable", app });
         continue;
       }
       // A vanished app is always passed on, because the summary may still list it as waiting for room in the index.
-      const hasVanished = cls === undefined;
-      const previousClass = summary.classOf(app);
-      if (hasVanished || cls !== previousClass)
-        this.stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
+      const hasVanished = appClass === undefined;
+      const isUnchanged = !hasVanished && appClass === summary.classOf(app);
+      if (isUnchanged) continue;
+      const changedAt = this.#view.highWater(app);
+      this.stepSummary({ kind: "observed", app, class: appClass, highWater: changedAt }, now);
     }
   }
 
@@ -73,7 +97,9 @@ export class SummaryKeeper {
         case "publish":
         case "withdraw": {
           const { app, highWater } = effect;
-          this.#exemptFromRunningAudit(indexAudit, app);
+          // A running audit may still see the app's old row in the index, and must not try to repair it.
+          const isAuditRunning = this.#rounds.underWay !== undefined;
+          if (isAuditRunning) indexAudit.onPublished(app);
           this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
           break;
         }
@@ -89,11 +115,6 @@ export class SummaryKeeper {
     }
   }
 
-  /** An audit that is reading the index right now may still see the app's old row, and must not try to repair it. */
-  #exemptFromRunningAudit(audit: PublisherState["indexAudit"], app: string): void {
-    if (this.#rounds.underWay !== undefined) audit.onPublished(app);
-  }
-
   get state(): PublisherState | undefined {
     return this.#state;
   }
@@ -106,35 +127,14 @@ export class SummaryKeeper {
     return { transitions, repaired, held: counts?.held ?? 0 };
   }
 
-  /** The class that the index should have for the app. Without a complete summary, the region's rows are read. */
+  /** The class that the index should have for the app. */
   advertised(app: string): PlacementClass | undefined {
     const summarized = this.#state?.summary.advertised(app);
     const isSummaryComplete = this.#state?.pending.waiting === 0;
     if (summarized !== undefined || isSummaryComplete) return summarized;
+    // The app may not have been examined yet, so read its class from the database.
     if (appNameProblem(app) !== undefined) return undefined;
-    const cls = this.#view.classOf(app);
-    return cls === "unreadable" ? undefined : cls;
-  }
-
-  /** Begins to build the summary from the region's data, or drops it. */
-  keepSummary(isWanted: boolean, now: Now): void {
-    if (isWanted) this.#state ??= newPublisherState(this.#view, this.#generation, this.#config);
-    else {
-      const { transitions, repaired } = this.counts;
-      Object.assign(this.#discardedCounts, { transitions, repaired });
-      this.#state = undefined;
-    }
-    this.reviewDefinition(now);
-  }
-
-  /** The schema defines which rows make up an app. If that definition has changed, all apps become pending. */
-  reviewDefinition(now: Now): void {
-    if (this.#state === undefined) return;
-    const { pending, summary } = this.#state;
-    // The apps of the old definition must be examined too, because they may no longer exist.
-    const publishedApps = summary.apps();
-    const appsOverRegionLimit = summary.overflow.apps();
-    const hasDefinitionChanged = pending.review(publishedApps, appsOverRegionLimit);
-    if (hasDefinitionChanged) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
+    const appClass = this.#view.classOf(app);
+    return appClass === "unreadable" ? undefined : appClass;
   }
 }

@@ -7,16 +7,15 @@
  * outside the store. Root therefore opens one folder after the other without following symbolic links.
  */
 import { constants, existsSync, type Stats } from "node:fs";
-import { type FileHandle, lstat, mkdir, open, rmdir, stat } from "node:fs/promises";
+import { type FileHandle, mkdir, open, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
-import { type Access, accessIn, followsDefaultAcl, isShared, isWritableOnlyByRoot, modesOf } from "./access.js";
+import { type Access, accessIn, followsDefaultAcl, isShared, modesOf } from "./access.js";
 import { mkdirInChild } from "./mkdir-in-child.js";
+import { OPEN_FOLDER, openAsRoot } from "./open-as-root.js";
 
 /** Linux shows each open descriptor here. Unlike a folder's real path, such a path cannot be redirected by a link. */
 export const DESCRIPTORS = "/proc/self/fd";
-
-const OPEN_FOLDER = constants.O_RDONLY | constants.O_DIRECTORY;
 
 /** The mode that is passed to mkdir. The process's umask still applies to it. */
 const USUAL_FOLDER_MODE = 0o770;
@@ -54,17 +53,25 @@ export async function inFolder<T>(
   if (await isMissingFromSharedFolder(storeDir))
     return inFolder(dirname(storeDir), [basename(storeDir), ...segments], work);
   await makeDirectory(storeDir);
-  const top = isSuperuser ? await openFolder(storeDir, storeDir, OPEN_FOLDER) : await folderAt(storeDir);
+  if (!isSuperuser) return walkDown(await folderAt(storeDir), segments, work);
+  const top = await folderFromHandle(await open(storeDir, OPEN_FOLDER), storeDir);
   return walkDown(top, segments, work);
+}
+
+/** Whether `path` does not exist yet, and the nearest folder above it is shared. */
+async function isMissingFromSharedFolder(path: string): Promise<boolean> {
+  if (await exists(path)) return false;
+  const parent = await unlessAbsent(stat(dirname(path)));
+  return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
 }
 
 /** Enters or creates one folder after the other, runs `work` in the last, and closes them all. */
 async function walkDown<T>(top: Folder, segments: readonly string[], work: (folder: Folder) => Promise<T>): Promise<T> {
   let folder = top;
   try {
-    for (const name of segments) {
+    for (const segment of segments) {
       const parent = folder;
-      folder = (await unlessAbsent(enter(parent, name))) ?? (await createAndEnter(parent, name));
+      folder = (await unlessAbsent(enter(parent, segment))) ?? (await createAndEnter(parent, segment));
       await parent.handle?.close();
     }
     return await work(folder);
@@ -72,6 +79,30 @@ async function walkDown<T>(top: Folder, segments: readonly string[], work: (fold
     throw withFolderName(error, folder);
   } finally {
     await folder.handle?.close();
+  }
+}
+
+async function enter(parent: Folder, segment: string): Promise<Folder> {
+  const path = join(parent.path, segment);
+  if (!isOpenedByRoot(parent)) return folderAt(path);
+  const displayPath = join(parent.name, segment);
+  return folderFromHandle(await openAsRoot(parent.stats, path, displayPath), displayPath);
+}
+
+function isOpenedByRoot({ handle }: Folder): boolean {
+  return handle !== undefined;
+}
+
+async function folderAt(path: string): Promise<Folder> {
+  return { path, name: path, stats: await stat(path), handle: undefined };
+}
+
+async function folderFromHandle(handle: FileHandle, displayPath: string): Promise<Folder> {
+  try {
+    return { path: `${DESCRIPTORS}/${handle.fd}`, name: displayPath, stats: await handle.stat(), handle };
+  } catch (error) {
+    await handle.close();
+    throw error;
   }
 }
 
@@ -86,64 +117,19 @@ export function withFolderName(error: unknown, { path, name }: Pick<Folder, "pat
   return error;
 }
 
-/** Whether `path` does not exist yet, and the nearest folder above it is shared. */
-async function isMissingFromSharedFolder(path: string): Promise<boolean> {
-  if (await exists(path)) return false;
-  const parent = await unlessAbsent(stat(dirname(path)));
-  return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
-}
+// Creating a missing folder.
 
-function isOpenedByRoot({ handle }: Folder): boolean {
-  return handle !== undefined;
-}
-
-async function folderAt(path: string): Promise<Folder> {
-  return { path, name: path, stats: await stat(path), handle: undefined };
-}
-
-async function openFolder(path: string, displayPath: string, flags: number): Promise<Folder> {
-  const handle = await open(path, flags);
-  try {
-    return { path: `${DESCRIPTORS}/${handle.fd}`, name: displayPath, stats: await handle.stat(), handle };
-  } catch (error) {
-    await handle.close();
-    throw error;
-  }
-}
-
-/** Opens a subfolder. Root follows a symbolic link only if no other user could have put it there. */
-async function enter(parent: Folder, name: string): Promise<Folder> {
-  const path = join(parent.path, name);
-  const displayPath = join(parent.name, name);
-  if (!isOpenedByRoot(parent)) return folderAt(path);
-  if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, displayPath, OPEN_FOLDER);
-  try {
-    return await openFolder(path, displayPath, OPEN_FOLDER | constants.O_NOFOLLOW);
-  } catch (cause) {
-    const isLink = isErrno(cause, "ELOOP", "ENOTDIR") && (await lstat(path)).isSymbolicLink();
-    if (!isLink) throw cause;
-    const message = `${displayPath} is a symbolic link, which root does not follow in a store that other users can change`;
-    throw Object.assign(new Error(message, { cause }), { code: "ELOOP" });
-  }
-}
-
-async function createAndEnter(parent: Folder, name: string): Promise<Folder> {
-  const access = accessOf(parent);
+async function createAndEnter(parent: Folder, segment: string): Promise<Folder> {
+  const access = accessOf(parent); // Undefined unless the parent is shared, or root writes for another user.
   // Only a child process can create a folder with another owner or umask atomically, so that is tried first.
-  const isCreated = access !== undefined && (await mkdirInChild(parent, name, access));
-  if (!isCreated) await mkdirInThisProcess(parent, name, access);
+  const isCreated = access !== undefined && (await mkdirInChild(parent, segment, access));
+  if (!isCreated) await mkdirInThisProcess(parent, segment, access);
   await syncPath(parent.path);
-  return enter(parent, name);
+  return enter(parent, segment);
 }
 
-/** Returns the access for a new entry in the folder, or undefined if this process's own user and umask will do. */
-export function accessOf(folder: Folder): Access | undefined {
-  const maySetOwners = isOpenedByRoot(folder);
-  return accessIn(folder.stats, maySetOwners);
-}
-
-async function mkdirInThisProcess(parent: Folder, name: string, access: Access | undefined): Promise<void> {
-  const path = join(parent.path, name);
+async function mkdirInThisProcess(parent: Folder, segment: string, access: Access | undefined): Promise<void> {
+  const path = join(parent.path, segment);
   try {
     await mkdir(path, USUAL_FOLDER_MODE);
   } catch (error) {
@@ -155,7 +141,7 @@ async function mkdirInThisProcess(parent: Folder, name: string, access: Access |
   // The folder could not be shared. Keeping it would lock the other hosts out permanently, whereas a failed write is
   // retried.
   await rmdir(path);
-  throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, name)} for the store's group`);
+  throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, segment)} for the store's group`);
 }
 
 /** Applies `access` to a new folder. Returns false if the folder should be shared, but still is not. */
@@ -167,6 +153,14 @@ async function tryGrantingFolder(path: string, access: Access): Promise<boolean>
   } finally {
     await handle.close();
   }
+}
+
+// Giving a new file or folder the owner, group and mode of its parent.
+
+/** Returns the access for a new entry in the folder, or undefined if this process's own user and umask will do. */
+export function accessOf(folder: Folder): Access | undefined {
+  const maySetOwners = isOpenedByRoot(folder);
+  return accessIn(folder.stats, maySetOwners);
 }
 
 /** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */

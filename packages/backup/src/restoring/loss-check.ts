@@ -1,0 +1,47 @@
+/**
+ * Keeps a starting agent from accepting data loss on its own. If damaged checkpoints make some backed-up writes
+ * unreadable, the agent may start only if a running member (one of its seeds) can supply them. Otherwise these checks
+ * throw `checkpoint-damaged`. A chain is a full checkpoint and its deltas.
+ */
+import { messageOf } from "@patina/base";
+import { type ChainSearch, isDamage, type Chain, noteLostWrites, type ObjectStore } from "@patina/checkpoint";
+import { refuseLoss } from "./refused-loss.js";
+import { isAnyRunning } from "./running-seeds.js";
+import type { StartOptions } from "./start-options.js";
+
+export interface LossCheck {
+  readonly start: StartOptions;
+  readonly objects: ObjectStore;
+  /** Knows which checkpoints have proved to be damaged. */
+  readonly search: ChainSearch;
+  /** False if a running seed might still have the data from before an operator's restore. */
+  readonly mayCopyFromSeeds: boolean;
+}
+
+/** Throws if restoring only these chains would lose writes, and records those writes in the store for the members. */
+export async function requireNoLoss({ start, objects, search }: LossCheck, restored: readonly Chain[]): Promise<void> {
+  const losses = await search.lossesOf(restored);
+  for (const tip of search.lostTips) {
+    await noteLostWrites(objects, tip, "damaged").catch((thrown: unknown) =>
+      start.say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
+    );
+  }
+  refuseLoss(start.cluster, losses);
+}
+
+/** If a seed is running, incomplete chains are still worth restoring, because the seed may be behind the store. */
+export async function requireNoLossOrRunningSeed(check: LossCheck, restored: readonly Chain[]): Promise<void> {
+  try {
+    await requireNoLoss(check, restored);
+  } catch (thrown) {
+    await rethrowUnlessSeedHasData(check, thrown);
+  }
+}
+
+/** Rethrows the error, unless it is about damage and a running member can supply the data. */
+export async function rethrowUnlessSeedHasData({ start, mayCopyFromSeeds }: LossCheck, thrown: unknown): Promise<void> {
+  if (!isDamage(thrown)) throw thrown;
+  const canCopy = mayCopyFromSeeds && (await isAnyRunning(start.seeds ?? []));
+  if (!canCopy) throw thrown;
+  start.onDamaged?.(thrown.message);
+}

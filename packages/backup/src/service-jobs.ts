@@ -1,0 +1,92 @@
+/**
+ * Runs an agent's heavy backup work outside the main thread, and announces the results to the other members. A base (a
+ * full checkpoint) and a drill (a test restore) each run in a child process. Deltas, the incremental checkpoints, are
+ * read in a worker thread.
+ */
+import { DEFAULT_SCHEDULE, type Manifest, type Proof } from "@patina/checkpoint";
+import { OneShotProcess } from "@patina/system";
+import { announce, announceVerified } from "./announce.js";
+import { DrillRunner } from "./drill/drill-runner.js";
+import type { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
+import type { BaseRequest } from "./taking/base.js";
+import { DeltaThread } from "./taking/delta-thread.js";
+import { watchDivergence } from "./taking/divergence.js";
+import { CheckpointWriter } from "./taking/taking.js";
+import type { BackupContext } from "./service-context.js";
+
+export class BackupJobs {
+  readonly writer: CheckpointWriter;
+  readonly deltaThread: DeltaThread;
+  readonly #context: BackupContext;
+  readonly #drillRunner: DrillRunner;
+  readonly #baseProcess = new OneShotProcess<BaseRequest>(
+    new URL("./taking/base.worker.js", import.meta.url),
+    "taking a base",
+  );
+
+  /** `lostWrites` returns the watch that checks, before a checkpoint, whether this agent lacks backed-up writes. */
+  constructor(context: BackupContext, lostWrites: () => LostWritesWatch) {
+    const { database, databasePath, nodeDir, nodeId, location } = context.options;
+    const cluster = database.cluster.name;
+    this.#context = context;
+    this.deltaThread = new DeltaThread(databasePath);
+    this.writer = this.#createWriter(lostWrites);
+    this.#drillRunner = new DrillRunner({ cluster, nodeDir, nodeId, livePath: databasePath }, location);
+  }
+
+  async takeAndAnnounceBase(): Promise<Manifest> {
+    const manifest = await this.writer.base();
+    await this.announceTaken(manifest);
+    return manifest;
+  }
+
+  async announceTaken(manifest: Manifest): Promise<void> {
+    const { driver, database, log } = this.#context.options;
+    await announce(driver, database, manifest);
+    log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
+  }
+
+  async runAndAnnounceDrill(id: string): Promise<Proof> {
+    const { driver, database, log } = this.#context.options;
+    await this.#context.ownership.permit();
+    const proof = await this.#drillRunner.run(id);
+    this.#context.status.onDrilled(proof);
+    await announceVerified(driver, database, proof);
+    log.info(
+      { checkpoint: proof.checkpoint, tookMs: proof.tookMs, bytes: proof.bytes },
+      "checkpoint verified by a test restore",
+    );
+    return proof;
+  }
+
+  async close(): Promise<void> {
+    await this.#drillRunner.close();
+    await this.#baseProcess.close();
+    await this.deltaThread.close();
+  }
+
+  #createWriter(lostWrites: () => LostWritesWatch): CheckpointWriter {
+    const { driver, log, location, databasePath, claimant: currentIdentity } = this.#context.options;
+    return new CheckpointWriter({
+      ...this.#context.options,
+      authority: () => currentIdentity().issuer, // The CA of this agent's certificate.
+      deltas: this.deltaThread,
+      divergence: watchDivergence(driver, this.#context.clock),
+      takeBase: async (request) => {
+        // The child process opens the store without the write guard, so check the ownership here, bypassing its cache.
+        await this.#context.ownership.permit("afresh");
+        const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
+        return this.#context.status.watchBase(checkpointId);
+      },
+      beforeTaking: async () => lostWrites().ensureChecked(),
+      heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
+      onVanished: (checkpoint) => {
+        lostWrites().reset();
+        log.error(
+          { checkpoint },
+          "a checkpoint is missing from the object store or damaged, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
+        );
+      },
+    });
+  }
+}

@@ -1,0 +1,15 @@
+/** Builds the heartbeat with which a region tells a router that it is alive, and where its agents are. */
+import { isUpFor, usableApi } from "@patina/base";
+import type { Summary } from "../summary.js";
+import type { Heartbeat } from "./messages.js";
+import type { RegionView } from "./region-view.js";
+
+/** `summary` is the region's list of apps. At most `apisMax` URLs are listed, beginning with this agent's. */
+export function heartbeatOf(view: RegionView, summary: Summary, apisMax: number): Heartbeat {
+  const alive = view.members().filter(({ state }) => isUpFor("work", state));
+  const agentUrls = [view.api, ...alive.map(({ api }) => api)];
+  const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, apisMax);
+  const latestWrite = view.regionHighWater();
+  const appsBeyondLimit = summary.overflow.size;
+  return { highWater: latestWrite, apis, agents: agentUrls.length, apps: summary.appCount + appsBeyondLimit };
+}

@@ -1,0 +1,80 @@
+/**
+ * Decides which rows of the global index a region's publishing agent may correct. Suppose the index says that `shop`
+ * runs in this region, but this agent's database has no such app. Either the row is stale, or `shop` is so new that it
+ * has not replicated here yet. A row whose timestamp (`highWater`) is older than the local data is therefore corrected
+ * at once, and a newer row only after the change behind it has had time to arrive.
+ */
+import type { Hlc, Now } from "@patina/base";
+import type { IndexRow } from "../summary-messages.js";
+import type { Summary } from "../summary.js";
+import type { BorderConfig } from "./config.js";
+import type { IndexedRow } from "./messages.js";
+import { isWaitOver, type NewerRow, presenceLevel } from "./newer-rows.js";
+import type { RegionView } from "./region-view.js";
+
+/**
+ * A correction overwrites a row by adding one tick to its timestamp. A row that is at most this many ticks ahead of the
+ * local data counts as an earlier correction, because a real change is hardly ever that close.
+ */
+const CORRECTIONS_MAX = 64n;
+
+export interface LocalRegion {
+  readonly view: RegionView;
+  /** This agent's list of the region's apps. An app's class is `serving`, `standby`, or undefined if it is absent. */
+  readonly summary: Summary;
+  /** Increases each time the region is restored from a backup. */
+  readonly generation: number;
+  readonly config: BorderConfig;
+}
+
+interface Verdict {
+  /** The timestamp for the correction. `Summary` leaves the row alone if this is earlier than the row's own. */
+  readonly correctionTime: Hlc;
+  /** Set if the row is newer than the local data. It records when the wait for the change began. */
+  readonly wait?: NewerRow;
+}
+
+/** Returns the rows for `Summary`, which makes the corrections, and each app's wait, for the next comparison. */
+export function compareRows(
+  local: LocalRegion,
+  indexRows: readonly IndexedRow[],
+  earlierWaits: ReadonlyMap<string, NewerRow>,
+  now: Now,
+): { rows: IndexRow[]; waits: Map<string, NewerRow> } {
+  const waits = new Map<string, NewerRow>();
+  const rows = indexRows.map((row): IndexRow => {
+    const { app } = row;
+    const predatesRestore = row.generation < local.generation;
+    // Nearly all rows are correct. A row from before a restore is still published once more, because an agent of the
+    // old generation could otherwise overwrite it.
+    if (row.class === local.summary.classOf(app)) return { app, class: row.class, isOutdated: predatesRestore };
+
+    // A row from before a restore contains nothing that this agent could have missed.
+    const indexTime = predatesRestore ? 0n : row.highWater;
+    const { correctionTime, wait } = judgeDifference(local, row, indexTime, earlierWaits.get(app), now);
+    if (wait !== undefined) waits.set(app, wait);
+    return { app, class: row.class, highWater: indexTime, detailHighWater: correctionTime };
+  });
+  return { rows, waits };
+}
+
+function judgeDifference(
+  local: LocalRegion,
+  row: IndexedRow,
+  indexTime: Hlc,
+  earlierWait: NewerRow | undefined,
+  now: Now,
+): Verdict {
+  const localTime = local.view.highWater(row.app);
+  if (indexTime < localTime) return { correctionTime: localTime };
+
+  const justAfterRow = indexTime + 1n;
+  const isEarlierCorrection = indexTime - localTime <= CORRECTIONS_MAX;
+  if (isEarlierCorrection) return { correctionTime: justAfterRow };
+
+  // The row is really newer. The wait for its change starts now, unless an earlier comparison saw the same row.
+  const wait = earlierWait?.highWater === indexTime ? earlierWait : { highWater: indexTime, sinceMs: now.monotonicMs };
+  const showsLessThanRuns = presenceLevel(local.summary.classOf(row.app)) > presenceLevel(row.class);
+  if (isWaitOver(local, wait, showsLessThanRuns, now)) return { correctionTime: justAfterRow, wait };
+  return { correctionTime: localTime, wait }; // This is earlier than the row, which therefore stays.
+}

@@ -7,12 +7,12 @@
 import { isUpFor, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { everySeconds, newSeed, systemNow } from "@patina/system";
+import { isLagMeasured, isSoleMember, isUpToDate, type Peer } from "./replica-knowledge.js";
 
 /** How many peers one check asks. */
 const PEERS_ASKED_MAX = 4;
 /** A confirmed setting is rechecked this often, because a new router introduces itself to only some of the workers. */
 const CHECK_EVERY_MS = 5000;
-const AS_SOON_AS_POSSIBLE = -Infinity;
 
 export interface StandaloneCheckOptions {
   readonly agent: Pick<
@@ -26,9 +26,6 @@ export interface StandaloneCheckOptions {
   /** Receives whether the checks have passed. The caller trusts the setting only if it still knows no router. */
   readonly onResult: (isConfirmed: boolean) => void;
 }
-
-type Agent = StandaloneCheckOptions["agent"];
-type Peer = ReturnType<Agent["members"]>[number];
 
 /** Runs until the agent stops. */
 export function checkStandalone(options: StandaloneCheckOptions): void {
@@ -44,9 +41,9 @@ export function checkStandalone(options: StandaloneCheckOptions): void {
 class StandaloneCheck {
   readonly #options: StandaloneCheckOptions;
   readonly #rng = new Rng(newSeed());
-  #nextCheckMs = AS_SOON_AS_POSSIBLE;
+  /** Set once a peer has responded, and cleared whenever the replica is stale. */
+  #confirmation: { readonly recheckAtMs: number } | undefined;
   #isAsking = false;
-  #hasPeerConfirmed = false;
 
   constructor(options: StandaloneCheckOptions) {
     this.#options = options;
@@ -55,61 +52,40 @@ class StandaloneCheck {
   async run(): Promise<void> {
     const { agent, isStandalone, onResult } = this.#options;
     if (!isStandalone()) return;
-    if (!isUpToDate(agent)) return this.#withdrawConfirmation();
-    if (this.#isAsking || systemNow().monotonicMs < this.#nextCheckMs) return;
-    // These are the peers that may be running, including suspected ones.
-    const peers = agent.members().filter(({ state }) => isUpFor("presence", state));
-    if (peers.length === 0) return this.#decideWithoutPeers();
-    if (!this.#hasPeerConfirmed) onResult(false); // Distrust the setting until a peer has responded.
-    await this.#askForRouters(peers);
+    if (!isUpToDate(agent)) {
+      this.#confirmation = undefined;
+      return onResult(false);
+    }
+    if (!this.#isTimeToAsk()) return;
+
+    const runningPeers = agent.members().filter(({ state }) => isUpFor("presence", state)); // Includes suspected ones.
+    if (this.#confirmation === undefined) {
+      // Only a region's sole member needs no confirmation. Peers that seem stopped may be running behind a partition.
+      const isAloneInRegion = runningPeers.length === 0 && isSoleMember(agent);
+      onResult(isAloneInRegion);
+    }
+    if (runningPeers.length > 0) await this.#askForRouters(runningPeers);
   }
 
-  /** Only a region's sole member needs no confirmation. Stopped peers may be running again behind a partition. */
-  #decideWithoutPeers(): void {
-    const { agent, onResult } = this.#options;
-    if (this.#hasPeerConfirmed) return;
-    onResult(isSoleMember(agent));
+  #isTimeToAsk(): boolean {
+    if (this.#isAsking) return false;
+    return this.#confirmation === undefined || systemNow().monotonicMs >= this.#confirmation.recheckAtMs;
   }
 
   async #askForRouters(peers: readonly Peer[]): Promise<void> {
-    const { agent, learnFrom } = this.#options;
+    const { agent, learnFrom, onResult } = this.#options;
     this.#isAsking = true;
     const chosenPeers = this.#rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
     const responded = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
     this.#isAsking = false;
-    if (!responded.includes(true) || !isUpToDate(agent)) return;
+    if (!responded.includes(true)) return;
+    if (!isUpToDate(agent)) return; // The replica became stale during the requests.
+
     // A region's first host has no seeds to wait for, so it seems up to date as soon as it starts. The first
     // confirmation therefore waits until the replication lag has really been measured.
-    if (this.#hasPeerConfirmed || isLagMeasured(agent, peers)) this.#confirm();
+    const isFirstConfirmation = this.#confirmation === undefined;
+    if (isFirstConfirmation && !isLagMeasured(agent, peers)) return;
+    this.#confirmation = { recheckAtMs: systemNow().monotonicMs + CHECK_EVERY_MS };
+    onResult(true);
   }
-
-  #confirm(): void {
-    this.#hasPeerConfirmed = true;
-    this.#nextCheckMs = systemNow().monotonicMs + CHECK_EVERY_MS;
-    this.#options.onResult(true);
-  }
-
-  #withdrawConfirmation(): void {
-    this.#hasPeerConfirmed = false;
-    this.#nextCheckMs = AS_SOON_AS_POSSIBLE;
-    this.#options.onResult(false);
-  }
-}
-
-function isUpToDate(agent: Agent): boolean {
-  return agent.hasSynced && agent.freshness.staleSinceMs === undefined;
-}
-
-/** The roster lists the region's members whether they are running or not. */
-function isSoleMember(agent: Agent): boolean {
-  return agent.database.members.roster().every((node) => node === agent.nodeId);
-}
-
-/** Whether this worker knows, for each other member, either that it has that member's writes or that they are late. */
-function isLagMeasured(agent: Agent, peers: readonly Peer[]): boolean {
-  const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
-  // A member counts if the database has not recorded it as gone, or if gossip shows it as running.
-  const members = [...agent.database.members.voters(), ...peers.map(({ nodeId }) => nodeId)];
-  const membersToMeasure = members.filter((node) => node !== agent.nodeId && !stopped.has(node));
-  return membersToMeasure.every((node) => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node));
 }

@@ -5,12 +5,13 @@
  *   10:05   The old host drains itself and shuts down. The new host clears that drain, evicts the old agent, and
  *           records that it has taken over.
  *
- * Drains and takeovers are stored in `database.orders`, the replicated administrative records about each worker.
+ * From 10:00, both hosts _have_ the name, but only one _holds_ it: the one that took over last, or else the oldest.
  */
 import type { RowWrite } from "@patina/base";
 import { holderAt, withTakeover } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
+import { shutdownCleanup } from "./shutdown-cleanup.js";
 
 interface TakeoverContext {
   readonly daemon: Pick<HostAgent, "database" | "nodeId" | "now">;
@@ -23,66 +24,44 @@ interface TakeoverContext {
 }
 
 export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrite[] {
-  const { worker, hosts } = context;
-  const { database, nodeId } = context.daemon;
-  const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
+  const { daemon, worker, hosts, runningDuplicates } = context;
+  const ownHost = hosts.find(({ nodes }) => nodes.includes(daemon.nodeId));
   if (ownHost === undefined) return [];
-  const { gotNameAtMs } = ownTenure(context);
-  const otherNodes = hosts.flatMap((host) => (host === ownHost ? [] : host.nodes));
-  // Several hosts can use a name, but only one holds it: the host with the latest takeover, or else the oldest.
-  const alreadyHoldsName = holderAt(hosts, Infinity) === ownHost;
-  const isTakingOver = !alreadyHoldsName && mayTakeOver(context);
-  const cleanupWrites = shutdownCleanup(context, otherNodes, gotNameAtMs);
-  if (!isTakingOver) return cleanupWrites;
+  const { gotNameAtMs, hasTakenOverBefore } = readTenure(context);
 
-  // A host's `tenure` record has the time when it got the name (10:00 above), and the times of its takeovers (10:05).
-  const takeoverTimes = withTakeover(ownHost, nowMs);
-  const tenureWrite = database.orders.ordering(worker, `tenure/${nodeId}` as const, gotNameAtMs, takeoverTimes);
-  return [...cleanupWrites, tenureWrite];
+  const otherNodes = hosts.filter((host) => host !== ownHost).flatMap(({ nodes }) => nodes);
+  const cleanup = runningDuplicates.length === 0 ? shutdownCleanup(daemon, { worker, otherNodes, gotNameAtMs }) : [];
+
+  const latestHolder = holderAt(hosts, Infinity);
+  if (latestHolder === ownHost) return cleanup;
+  // Any stop of the older hosts is enough, even a restart: a machine assigned to the name meanwhile is meant for us.
+  if (mayOlderHostBeRunning(context)) return cleanup;
+  // A second takeover needs more proof. Two hosts that can reach the region, but not each other, would otherwise pass
+  // the name back and forth.
+  if (hasTakenOverBefore && !areOlderHostsRecordedAsGone(context)) return cleanup;
+
+  const takeoverTimes = withTakeover(ownHost, nowMs); // Appends the present time.
+  return [...cleanup, tenureWrite(context, gotNameAtMs, takeoverTimes)];
 }
 
-/** Reads this host's `tenure` record. Without one, the host has always had the name. */
-function ownTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number; hasTakenOverBefore: boolean } {
+/** This host's replicated `tenure` record says when it got the name (10:00 above), and when it took over (10:05). */
+function readTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number; hasTakenOverBefore: boolean } {
   const tenure = daemon.database.orders.of(worker)[`tenure/${daemon.nodeId}`];
+  const gotNameAtMs = tenure?.atMs ?? 0; // Without a record, the host has always had the name.
   const takeoverTimes = tenure?.detail ?? [];
-  return { gotNameAtMs: tenure?.atMs ?? 0, hasTakenOverBefore: takeoverTimes.length > 0 };
+  return { gotNameAtMs, hasTakenOverBefore: takeoverTimes.length > 0 };
 }
 
-/**
- * This host may take over once the agents of all hosts that got the name earlier have stopped. Even a restart counts,
- * because a machine that is assigned to the name in the meantime is meant for this host.
- */
-function mayTakeOver(context: TakeoverContext): boolean {
-  const { workers, runningDuplicates } = context;
-  const { database } = context.daemon;
-  const { olderNodes } = workers;
-  // An `awaited` host has not been heard from yet, and is still within its grace period.
-  const mayRun = (node: string): boolean => runningDuplicates.includes(node) || workers.stateOf(node) === "awaited";
-  if (olderNodes.some(mayRun)) return false;
-  if (!ownTenure(context).hasTakenOverBefore) return true;
-  // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
-  // each other, would otherwise pass the name back and forth.
-  const isGone = (node: string): boolean =>
-    database.members.departure(node) !== undefined || !database.members.roster().includes(node);
-  return olderNodes.every(isGone);
+function tenureWrite({ daemon, worker }: TakeoverContext, gotNameAtMs: number, takeoverTimes: number[]): RowWrite {
+  return daemon.database.orders.ordering(worker, `tenure/${daemon.nodeId}` as const, gotNameAtMs, takeoverTimes);
 }
 
-/**
- * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
- * not apply to this host, and nobody needs to wait for the other agent to restart.
- */
-function shutdownCleanup(context: TakeoverContext, otherNodes: readonly string[], gotNameAtMs: number): RowWrite[] {
-  const { daemon, worker, runningDuplicates } = context;
-  const { orders, members } = daemon.database;
-  const { shutdown } = orders.of(worker);
-  if (shutdown === undefined || runningDuplicates.length > 0) return [];
-  // A shutdown record from an earlier release does not say which node shut down. If it predates this host's use of the
-  // name, it cannot be this host's, and is applied to all the others.
-  const { detail: recordedNode, atMs: shutdownMs } = shutdown;
-  const predatesThisHost = shutdownMs < gotNameAtMs;
-  const shutDownNodes = otherNodes.filter((node) => (recordedNode === "" ? predatesThisHost : node === recordedNode));
-  if (shutDownNodes.length === 0) return [];
-  const evictions = shutDownNodes.flatMap((node) => members.eviction(node) ?? []);
-  const clearDrain = orders.lifting(worker, "shutdown", daemon.now().wallMs);
-  return [clearDrain, ...evictions];
+/** `olderNodes` got the name before this host. An `awaited` node is not yet heard from, but within its grace period. */
+function mayOlderHostBeRunning({ workers, runningDuplicates }: TakeoverContext): boolean {
+  return workers.olderNodes.some((node) => runningDuplicates.includes(node) || workers.stateOf(node) === "awaited");
+}
+
+function areOlderHostsRecordedAsGone({ daemon, workers }: TakeoverContext): boolean {
+  const { members } = daemon.database;
+  return workers.olderNodes.every((node) => members.departure(node) !== undefined || !members.roster().includes(node));
 }

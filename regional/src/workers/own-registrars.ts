@@ -1,13 +1,7 @@
 /**
- * A process that registers machines keeps renewing a lease at an agent, much like a TTL check in Consul. If it crashes,
- * the lease expires ("lapses"), and its machines count as unhealthy. This class holds the leases renewed at this agent:
- *
- * - A worker lease is renewed by `patina register` (a "registrar") or by a scheduler, and is stored under this worker.
- * - A Kubernetes lease covers a cluster or a namespace. It can move between agents, and is stored under `NO_WORKER`.
- *
- * A lease's name is called its `source`. Routine renewals stay in memory. The agent writes a replicated row only when a
- * lease begins, expires or resumes, or when the report that comes with a renewal changes. `registrars.writing` and
- * `registrars.forgetting` build the writes that store and delete such a row.
+ * A process that registers machines (a "registrar") keeps renewing a lease at an agent, much like a TTL check in
+ * Consul. If it crashes, the lease expires, and its machines count as unhealthy. This class holds the leases that are
+ * renewed at this agent, and keeps their rows in the replicated `registrars` table up to date.
  */
 import type { RowWrite } from "@patina/base";
 import {
@@ -16,133 +10,89 @@ import {
   type Holders,
   isSchedulerLease,
   NO_WORKER,
-  RegistrarLeases,
   type RegistrarReport,
-  type RegistrarState,
 } from "@patina/endpoints";
-import { bootId } from "@patina/system";
 import type { HostAgent } from "../machines/host-agent.js";
 import { ExpiryExchange } from "./expiry-exchange.js";
 import { kubernetesLeaseDeletions, renewKubernetesLease } from "./kubernetes-lease-rows.js";
-import { SchedulerLeases } from "./scheduler-leases.js";
-import { writeRows } from "./write-rows.js";
+import { WorkerLeases } from "./worker-leases.js";
+import { WriteQueue } from "./write-queue.js";
 
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
-  readonly #workerLeases: RegistrarLeases;
-  /** The extra rules for those worker leases that belong to schedulers, such as the limit on their number. */
-  readonly #schedulerRules: SchedulerLeases;
-  /** Tells peers of the expiries that this agent could not write, and collects theirs. */
-  readonly #expiryExchange: ExpiryExchange;
+  readonly #queue: WriteQueue;
+  /** The leases for machines on this worker, held by `patina register` or by a user's scheduler. */
+  readonly #workerLeases: WorkerLeases;
+  /** The leases for a Kubernetes cluster or namespace. They can move between agents, so they belong to `NO_WORKER`. */
   readonly #kubernetesLeases: ClusterLeases;
   /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
   readonly #holders: Holders;
-  #writeQueue: Promise<void> = Promise.resolve();
+  readonly #expiryExchange: ExpiryExchange;
 
   constructor(daemon: HostAgent, holders: Holders) {
     this.#daemon = daemon;
     this.#holders = holders;
+    this.#queue = new WriteQueue(daemon);
     this.#expiryExchange = new ExpiryExchange(daemon);
-    this.#workerLeases = new RegistrarLeases(bootId() ?? "", this.#storedWorkerLeases());
-    this.#schedulerRules = new SchedulerLeases(daemon, this.#workerLeases);
+    this.#workerLeases = new WorkerLeases(daemon, this.#queue);
     this.#kubernetesLeases = new ClusterLeases(daemon.database.owners.self.worker);
   }
 
   /** Renews a lease. The promise resolves once any resulting change has been written. */
-  async renew(source: string, report: RegistrarReport): Promise<void> {
-    if (!isKubernetesLease(source)) return this.#renewWorkerLease(source, report);
-    return this.#enqueueRows(() => renewKubernetesLease(this.#daemon, this.#kubernetesLeases, source, report));
-  }
-
-  async #renewWorkerLease(source: string, report: RegistrarReport): Promise<void> {
-    // Renew in memory at once, so that this lease does not expire while it is queued behind another's slow write.
-    const needsLimitCheckFirst = this.#schedulerRules.isNew(source);
-    if (!needsLimitCheckFirst) this.#workerLeases.renew(source, report);
-    return this.#enqueue(() => this.#admitAndStoreWorkerLease(source, report));
-  }
-
-  /** A scheduler's new lease begins only here, and only if there is room for it and its row can be written. */
-  async #admitAndStoreWorkerLease(source: string, report: RegistrarReport): Promise<void> {
-    const isNewSchedulerLease = this.#schedulerRules.isNew(source); // This may have changed in the queue.
-    if (isNewSchedulerLease) await this.#schedulerRules.makeRoom();
-    this.#workerLeases.renew(source, report); // For any other lease, this second renewal does no harm.
-    await writeRows(this.#daemon, this.#dueWritesOfLease(source)).catch((thrown: unknown) => {
-      if (isNewSchedulerLease) this.#workerLeases.forget(source);
-      throw thrown;
-    });
-  }
-
-  /** A renewal writes only its own lease, so that another lease's pending write cannot make it fail. */
-  #dueWritesOfLease(source: string): RowWrite[] {
-    const { registrars, owners } = this.#daemon.database;
-    const due = this.#workerLeases.due(this.#storedWorkerLeases()).filter((state) => state.source === source);
-    return due.map((state) => registrars.writing(owners.self.worker, state));
+  async renew(leaseName: string, report: RegistrarReport): Promise<void> {
+    if (!isKubernetesLease(leaseName)) return this.#workerLeases.renew(leaseName, report);
+    return this.#queue.write(() => renewKubernetesLease(this.#daemon, this.#kubernetesLeases, leaseName, report));
   }
 
   /**
-   * Releases a lease. Unless `isForced`, it throws for a scheduler's expired lease that still covers rows, because
-   * those machines would become healthy again.
+   * Releases a lease. Unless `isForced`, it throws for a scheduler's expired lease that still has machines, because
+   * they would become healthy again.
    */
-  async forget(source: string, isForced = false): Promise<void> {
-    const { registrars, owners } = this.#daemon.database;
-    if (isSchedulerLease(source)) return this.#enqueue(async () => this.#schedulerRules.release(source, { isForced }));
-    this.#workerLeases.forget(source);
-    if (isKubernetesLease(source)) return this.#enqueueRows(() => kubernetesLeaseDeletions(registrars, source));
-    return this.#enqueueRows(() => [registrars.forgetting(owners.self.worker, source)]);
+  async forget(leaseName: string, isForced = false): Promise<void> {
+    if (isSchedulerLease(leaseName)) return this.#workerLeases.releaseSchedulerLease(leaseName, isForced);
+    this.#workerLeases.inMemory.forget(leaseName);
+    return this.#queue.write(() => this.#rowDeletions(leaseName));
   }
 
-  /**
-   * Ages the leases, and writes any expiries. Call it every second. Returns, by node, the leases that count as expired
-   * although their agent could not write the expiry.
-   */
+  #rowDeletions(leaseName: string): RowWrite[] {
+    const { registrars, owners } = this.#daemon.database;
+    if (isKubernetesLease(leaseName)) return kubernetesLeaseDeletions(registrars, leaseName);
+    return [registrars.forgetting(owners.self.worker, leaseName)];
+  }
+
+  /** Ages the leases, and writes any expiries. Call it every second. */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { database } = this.#daemon;
-    this.#workerLeases.tick(database.refusesWrites);
+    this.#workerLeases.inMemory.tick(database.refusesWrites);
     this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
-    if (!database.refusesWrites) this.#writeDue();
-    return this.#expiryExchange.exchange(this.#workerLeases.unwritten(this.#storedWorkerLeases()));
+    if (!database.refusesWrites) this.#writeChanges();
+    // An agent that cannot write an expiry tells its peers instead. The result has all such expired leases, by node.
+    return this.#expiryExchange.exchange(this.#workerLeases.unwrittenExpiries());
   }
 
-  #writeDue(): void {
-    if (this.#dueWrites().length === 0) return;
-    this.#enqueueRows(() => this.#dueWrites()).catch((err: unknown) =>
-      this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"),
-    );
+  #writeChanges(): void {
+    const dueWrites = (): RowWrite[] => {
+      const kubernetesWrites = this.#dueKubernetesWrites();
+      return [...this.#workerLeases.dueWrites(), ...kubernetesWrites];
+    };
+    if (dueWrites().length === 0) return;
+    this.#queue
+      .write(dueWrites)
+      .catch((err: unknown) => this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"));
   }
 
-  /** The writes that bring the leases' rows up to date with their state in memory. */
-  #dueWrites(): RowWrite[] {
-    const { registrars, owners } = this.#daemon.database;
-    const { worker } = owners.self;
-    // An agent that has not caught up must not expire a Kubernetes lease, which may long since have moved to another
-    // agent. `mayWriteLapses` is false for one lease period after a disk failure, so that registrars can renew first.
-    const kubernetesStates =
-      this.#daemon.hasSynced && this.#workerLeases.mayWriteLapses
-        ? this.#kubernetesLeases.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
-        : [];
-    return [
-      ...this.#workerLeases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
-      ...kubernetesStates.map((state) => registrars.writing(NO_WORKER, state)),
-    ];
-  }
-
-  #storedWorkerLeases(): RegistrarState[] {
-    const { registrars, owners } = this.#daemon.database;
-    return registrars.of(owners.self.worker);
-  }
-
-  async #enqueueRows(decide: () => readonly RowWrite[]): Promise<void> {
-    return this.#enqueue(async () => writeRows(this.#daemon, decide()));
-  }
-
-  /** Runs writes one at a time, so that each is computed from the result of the previous one. */
-  async #enqueue(write: () => Promise<void>): Promise<void> {
-    const written = this.#writeQueue.then(write);
-    this.#writeQueue = written.catch(() => undefined); // The caller gets the error.
-    await written;
+  #dueKubernetesWrites(): RowWrite[] {
+    // An agent that has not caught up must not expire a lease, which may long since have moved to another agent.
+    if (!this.#daemon.hasSynced) return [];
+    // After a disk failure, all registrars get one lease period in which to renew.
+    const isInGracePeriod = !this.#workerLeases.inMemory.mayWriteLapses;
+    if (isInGracePeriod) return [];
+    const { registrars } = this.#daemon.database;
+    const changes = this.#kubernetesLeases.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs);
+    return changes.map((lease) => registrars.writing(NO_WORKER, lease));
   }
 }
 
-function isKubernetesLease(source: string): boolean {
-  return clusterOfSource(source) !== undefined;
+function isKubernetesLease(leaseName: string): boolean {
+  return clusterOfSource(leaseName) !== undefined;
 }

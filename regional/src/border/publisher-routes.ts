@@ -1,0 +1,35 @@
+/**
+ * The HTTP routes of the publisher (the "border"), which tells the routers which apps this region has. The routers are
+ * the global tier: they keep the index from apps to regions.
+ */
+import { bodyOf, leaseOf as callerOf, serve } from "@patina/api";
+import { API } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import type { Hono } from "hono";
+import type { Routers } from "../routers/routers.js";
+import type { BorderDriver } from "./border-driver.js";
+
+interface Parts {
+  readonly daemon: Daemon;
+  readonly border: BorderDriver;
+  readonly routers: Routers;
+}
+
+export function addPublisherRoutes(app: Hono, { daemon, border, routers }: Parts): void {
+  const { name: region, generation } = daemon.database.cluster;
+  serve(app, API.getBorder, () => ({ region, generation, ...border.counts }));
+  // "Doubts" are index rows that a router believes to be wrong. `taken` says whether this agent will repair them.
+  serve(app, API.reportDoubts, async (c) => {
+    return { taken: border.onWrongRows((await bodyOf(c, API.reportDoubts)).rows) };
+  });
+  serve(app, API.introduceRouters, async (c) => {
+    routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
+    return { global: routers.inOrder(region) };
+  });
+  // If too many apps vanish at once, the publisher withdraws them from the routers only after an operator confirms it.
+  serve(app, API.confirmWithdrawals, async (c) => {
+    const confirmed = border.confirmWithdrawals();
+    await daemon.events.done(callerOf(c), { action: "withdraw", subject: `apps of ${region}` }, `${confirmed} apps`);
+    return { confirmed };
+  });
+}

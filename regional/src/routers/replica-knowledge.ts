@@ -1,0 +1,28 @@
+/** Tells how well a worker knows the rest of its region, before it concludes that the fleet has no routers. */
+import type { Daemon } from "@patina/daemon";
+
+type Agent = Pick<Daemon, "freshness" | "hasCaughtUpWith" | "hasSynced" | "members" | "nodeId" | "database">;
+export type Peer = ReturnType<Agent["members"]>[number];
+
+export function isUpToDate(agent: Agent): boolean {
+  return agent.hasSynced && agent.freshness.staleSinceMs === undefined;
+}
+
+/** The roster lists the region's members whether they are running or not. */
+export function isSoleMember(agent: Agent): boolean {
+  return agent.database.members.roster().every((node) => node === agent.nodeId);
+}
+
+/** Whether this worker knows, for each other member, either that it has that member's writes or that they are late. */
+export function isLagMeasured(agent: Agent, runningPeers: readonly Peer[]): boolean {
+  const isMeasured = (node: string): boolean => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node);
+  return othersThatMayRun(agent, runningPeers).every(isMeasured);
+}
+
+/** A member may be running if the database or gossip says so, unless it has announced that it left. */
+function othersThatMayRun(agent: Agent, runningPeers: readonly Peer[]): string[] {
+  const left = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
+  const presentInDatabase = agent.database.members.voters();
+  const presentInGossip = runningPeers.map(({ nodeId }) => nodeId);
+  return [...presentInDatabase, ...presentInGossip].filter((node) => node !== agent.nodeId && !left.has(node));
+}

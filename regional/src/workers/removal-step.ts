@@ -1,0 +1,48 @@
+/**
+ * Writes one step of the automatic removal of an absent host. A replicated record tracks the progress:
+ *
+ * 1. At first, it only says how long the host has been absent.
+ * 2. At the region's limit, `isRemoved` is set. The host is evicted, and its machines are hidden.
+ * 3. Three days later, `droppedIn` is set, and the host's rows are deleted.
+ *
+ * The host may still be running behind a network partition, so it can revert every step when it returns.
+ */
+import type { RowWrite } from "@patina/base";
+import { PATINA } from "@patina/daemon";
+import type { AbsenceRecord } from "@patina/endpoints";
+import type { HostAgent } from "../machines/host-agent.js";
+import type { Workers } from "../machines/workers.js";
+import type { AbsentWorkerHost } from "./absent-hosts.js";
+import { deleteHostRows } from "./removed-host-rows.js";
+import { writeRows } from "./write-rows.js";
+
+export async function writeRemovalStep(
+  daemon: HostAgent,
+  workers: Workers,
+  host: AbsentWorkerHost,
+  next: AbsenceRecord,
+): Promise<void> {
+  const { worker, record: previous } = host;
+  // `droppedIn` also changes after each restore of the region, because a restore may bring deleted rows back.
+  const isDeletionDue = next.droppedIn !== previous?.droppedIn;
+  // The host's rows are deleted at once. Its leases are deleted below, in one transaction with the new record.
+  const leaseDeletions = isDeletionDue ? await deleteHostRows(daemon, workers, host) : [];
+  const records = recordWrites(daemon, host, next);
+  const evictions = next.isRemoved === true ? evictionWrites(daemon, host) : [];
+  await writeRows(daemon, [...records, ...evictions, ...leaseDeletions]);
+
+  const isNewlyRemoved = next.isRemoved !== previous?.isRemoved;
+  if (!isNewlyRemoved) return;
+  daemon.log.info({ worker }, "removed a worker that has stayed away");
+  await daemon.events.done(PATINA, { action: "remove", subject: worker }, "it stayed away, so its rows are hidden");
+}
+
+/** A host may have had several node ids, and the same record is stored for each. */
+function recordWrites(daemon: HostAgent, { worker, nodes }: AbsentWorkerHost, record: AbsenceRecord): RowWrite[] {
+  const adminRecords = daemon.database.orders;
+  return nodes.map((node) => adminRecords.ordering(worker, `absence/${node}`, daemon.now().wallMs, record));
+}
+
+function evictionWrites({ database }: HostAgent, { nodes }: AbsentWorkerHost): RowWrite[] {
+  return nodes.flatMap((node) => database.members.eviction(node) ?? []);
+}

@@ -1,29 +1,20 @@
 /**
  * Plans how to finish or cancel ("settle") a machine's move between regions after an interruption or a restore. It
- * works from the note in which each region records its part of the move, such as "leaving for fra". The state in the
- * machine's latest note decides what happens to a move from iad to fra:
- *
- * - `leaving`, in iad: the machine never arrived, so the move is cancelled.
- * - `here`, in fra: the machine has arrived, so the move is finished.
- * - `gone`, in iad: if fra has lost the arrival, for example in a restore, the arrival is repeated.
- *
- * The row in iad is deleted only if fra itself shows that it has the machine, or deleted it after a finished move.
- * Unclear cases are left to the operator.
+ * works from the note in which each region records its part of the move, such as "leaving for fra". A plan is either
+ * the next step, or an obstacle, such as a region that has not responded or a case that the operator must decide.
  */
+import { cancelMove } from "./cancel-move.js";
+import { findDuplicates } from "./duplicate-machines.js";
 import { finishMove } from "./finish-move.js";
 import type { MachineAt } from "./in-region.js";
-import { hasUnexpiredNotedRow, type NotedAt } from "./lives.js";
+import type { NotedAt } from "./lives.js";
 import { recoverArrival } from "./lost-arrival.js";
 import type { Settling } from "./settling.js";
-import { keepMachineAt } from "./steps.js";
 import { Survey } from "./survey.js";
 
-/**
- * Returns the next step, or else what keeps a move open. Returns undefined if all moves of this id are finished.
- * `places` has the row and the note of one machine id in each region that was read. `isWhole` means that all were read.
- */
-export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
-  const survey = new Survey(places, isWhole); // Answers questions about all these rows and notes together.
+/** `regions` has each region's row and note for one machine id. Returns undefined if all its moves are finished. */
+export function planSettling(regions: readonly MachineAt[], hasReadAllRegions: boolean): Settling | undefined {
+  const survey = new Survey(regions, hasReadAllRegions); // A combined view of these rows and notes.
   // An id can be reused, so the notes may be about several machines (the id's "lives").
   const latestNoteOfEachMachine = survey.heads();
   return settleLives(survey, latestNoteOfEachMachine) ?? findDuplicates(survey);
@@ -31,36 +22,25 @@ export function planSettling(places: readonly MachineAt[], isWhole: boolean): Se
 
 /** Makes a plan for each machine, and returns the first that is a step to take, or else the first obstacle. */
 export function settleLives(survey: Survey, latestNotes: readonly NotedAt[]): Settling | undefined {
-  const plannerByState = { leaving: cancel, gone: recoverArrival, here: finishMove };
-  // Lost arrivals go first. The only sign of one is that fra has no note as new as iad's, so any other step that wrote
-  // a note in fra would hide it.
+  const plans = lostArrivalsFirst(survey, latestNotes).flatMap((latest) => planForMachine(survey, latest) ?? []);
+  return plans.find(({ kind }) => kind === "step") ?? plans[0];
+}
+
+/** The machine's latest note shows how far its move got. The comments describe a move from iad to fra. */
+function planForMachine(survey: Survey, latest: NotedAt): Settling | undefined {
+  switch (latest.note.state) {
+    case "leaving": // iad has announced the move, but the machine never arrived.
+      return cancelMove(survey, latest);
+    case "here": // fra itself shows that the machine has arrived, which is required before iad deletes its row.
+      return finishMove(survey, latest);
+    case "gone": // iad has deleted its row. If fra has lost the arrival, for example in a restore, it is repeated.
+      return recoverArrival(survey, latest);
+  }
+}
+
+/** The only sign of a lost arrival is that fra has no note as new as iad's, so any other step in fra would hide it. */
+function lostArrivalsFirst(survey: Survey, latestNotes: readonly NotedAt[]): NotedAt[] {
   const lost = latestNotes.filter((it) => survey.isArrivalLost(it));
   const others = latestNotes.filter((it) => !lost.includes(it));
-  const outcomes = [...lost, ...others].flatMap((it) => plannerByState[it.note.state](survey, it) ?? []);
-  return outcomes.find(({ kind }) => kind === "step") ?? outcomes[0];
-}
-
-/** The machine has not arrived at its destination, so it stays where it is. */
-function cancel(survey: Survey, source: NotedAt): Settling {
-  const destination = source.note.region;
-  const hasReadDestination = survey.isWhole || survey.at(destination) !== undefined;
-  if (!hasReadDestination) return { kind: "unread" }; // The machine may have arrived after all.
-  // The source replaces "leaving for fra" with "here, from fra", as if the machine had come back.
-  const regionWithLatestNote = source;
-  const regionToStayIn = source;
-  return keepMachineAt(survey, regionWithLatestNote, regionToStayIn, destination);
-}
-
-/**
- * Detects a machine that has ended up in two regions. For example, it moved from iad to fra, a restore brought its row
- * back in iad, and that row then moved to syd.
- */
-function findDuplicates(survey: Survey): Settling | undefined {
-  const currentRows = survey.machines(); // This omits the old rows that moves have left behind.
-  // Notes expire, so a row that still has its note has moved recently.
-  const recentlyMoved = currentRows.filter(hasUnexpiredNotedRow);
-  const hasTwinInSameApp = (row: MachineAt): boolean => recentlyMoved.some((it) => it !== row && it.app === row.app);
-  const duplicates = recentlyMoved.filter(hasTwinInSameApp);
-  if (duplicates.length === 0) return undefined;
-  return { kind: "ambiguous", regions: duplicates.map(({ region }) => region) };
+  return [...lost, ...others];
 }

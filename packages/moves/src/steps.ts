@@ -1,18 +1,18 @@
 /**
  * Builds the steps of a machine's move between regions. Regions share no transaction, so a move takes four steps. Each
- * also writes a note beside that region's row, with a `state` and the other `region`. From iad to fra:
+ * step also records the progress in a note beside that region's row. From iad to fra:
  *
- *   step     effect                   note
- *   leave    iad announces the move   leaving, fra
- *   arrive   fra creates its row      here, iad, and `open`: the move is unfinished, so the note must not expire
- *   depart   iad deletes its row      gone, fra
- *   stay     fra finishes the move    here, iad
+ *   leave    iad announces the move   { state: "leaving", region: "fra" }
+ *   arrive   fra creates its row      { state: "here", region: "iad", open: true }
+ *   depart   iad deletes its row      { state: "gone", region: "fra" }
+ *   stay     fra finishes the move    { state: "here", region: "iad" }
  *
- * Each later move has a higher `number`. The note with the highest decides which region's row lookups use.
+ * `open` means that the move is unfinished. Moves are numbered, and lookups follow the note with the highest `number`.
  */
 import type { MachineRow, MoveNote, RegionNote } from "@patina/endpoints";
+import { expectedRow } from "./expected-row.js";
 import type { MachineAt, RowRead } from "./in-region.js";
-import { type NotedAt, appOfNote, hasNotedRow } from "./lives.js";
+import { type NotedAt, appOfNote } from "./lives.js";
 import type { Survey } from "./survey.js";
 
 /** One transaction in `region`. It is rejected if that region's row or note has changed since it was read. */
@@ -23,9 +23,9 @@ export type MoveStep = {
   /** The row on which the step was planned, or null if the region had none. */
   readonly read: RowRead;
 } & (
-  | { /** These change the note only. */ readonly kind: "leave" | "stay" }
+  | { readonly kind: "leave" | "stay" } // These only write the note.
   | { readonly kind: "arrive"; readonly row: MachineRow }
-  | { /** Deletes the row. */ readonly kind: "depart" }
+  | { readonly kind: "depart" }
 );
 
 /** What a planner returns if it has found a next step, rather than an obstacle. */
@@ -38,36 +38,24 @@ export function step(next: MoveStep): Stepping {
   return { kind: "step", step: next };
 }
 
-/**
- * Builds the fields that all steps share. `place` is one region's row and note, as they were read.
- */
+/** Builds the fields that all steps share. `place` is one region's row and note, as they were read. */
 export function stepAt(
   place: MachineAt,
   app: string | undefined,
   options?: { readonly toleratesUpdates: boolean },
 ): Pick<MoveStep, "region" | "app" | "read"> {
-  // Workers may update a moving machine, so by default, a row that already has its note may change before the step.
-  const toleratesUpdates = options?.toleratesUpdates ?? hasNotedRow(place);
-  return { region: place.region, app, read: expectedRow(place, toleratesUpdates) };
+  return { region: place.region, app, read: expectedRow(place, options?.toleratesUpdates) };
 }
 
-/** What must still be true of the row when the step runs. */
-function expectedRow(place: MachineAt, toleratesUpdates: boolean): RowRead {
-  if (place.row === undefined) return null;
-  const app = place.app ?? "";
-  return toleratesUpdates ? { app } : { app, writtenMs: place.writtenMs };
-}
-
-/**
- * Builds a machine's first note. Ids can be reused, so notes also identify their machine by the time of this note
- * (`life`) and by the region that it first left (`origin`).
- */
+/** Builds the note for a machine that has none yet. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
-  const firstNotedMs = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
-  const note = { number, state, region: otherRegion, life: firstNotedMs };
-  if (state === "leaving") return { ...note, origin: place.region };
-  // This machine is not moving. It needs a note only to supersede the notes of an earlier machine with the same id.
-  return note;
+  const { nowMs: regionClockMs, writtenMs: rowWrittenMs } = place;
+  // Ids can be reused, so the time of a machine's first note (`life`) tells it apart from others with the same id.
+  const life = Math.max(regionClockMs ?? 0, rowWrittenMs ?? 0);
+  const note = { number, state, region: otherRegion, life };
+  // `origin` is the region that the machine first left. A machine that is not leaving has none: it gets a note only to
+  // supersede those of an earlier machine with its id.
+  return state === "leaving" ? { ...note, origin: place.region } : note;
 }
 
 /** Builds a later note about the same machine, which therefore keeps `life` and `origin`. */
@@ -83,11 +71,11 @@ export function followingNote(
 }
 
 /**
- * Makes lookups use the row in `place`, by recording a new move to there that supersedes the machine's `latest` note.
+ * Makes lookups use the row in `home`, by recording a new move to there, which supersedes the machine's latest note.
  * For example, to cancel a move from iad to fra, iad notes "here, from fra", as if the machine had come back.
- * `survey` is what was read from the regions, and supplies the next move number.
  */
-export function keepMachineAt(survey: Survey, latest: NotedAt, place: MachineAt, from: string): Stepping {
-  const note = { ...followingNote(latest, survey.nextNumber, "here", from), open: true } as const;
-  return step({ ...stepAt(place, appOfNote(latest)), kind: "stay", note });
+export function keepMachineAt(allRegions: Survey, latestNote: NotedAt, home: MachineAt, fromRegion: string): Stepping {
+  const arrivalNote = followingNote(latestNote, allRegions.nextNumber, "here", fromRegion);
+  // The row is already there, so only the note is written. While it is `open`, it cannot expire.
+  return step({ ...stepAt(home, appOfNote(latestNote)), kind: "stay", note: { ...arrivalNote, open: true } });
 }

@@ -1,17 +1,17 @@
 /**
  * Combines what all regions have for one machine id, so that the next step of a move can be planned. Each region (a
- * "place") may have a row, and a numbered move note with the state `leaving`, `gone` or `here`. After a move from iad
- * to fra, for example, iad has the note `gone` with `region: "fra"`, and fra has the row and the note `here`.
+ * "place") may have the machine's row, and a note about its last move. After a move from iad to fra, the places are:
  *
- * An id can be reused, so the notes may be about several machines. Each machine's latest note says where it is now.
+ *   { region: "iad",      note: { number: 1, state: "gone", region: "fra" } }
+ *   { region: "fra", row, note: { number: 1, state: "here", region: "iad" } }
  */
 import { homeOf, latestFirst, type RegionNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
-import { appOfNote, hasExpired, isNoted, isRowOf, isSameApp, isSameMachine, type NotedAt } from "./lives.js";
-import { isNeededByLookups } from "./needed-notes.js";
+import { isNoted, isRowOf, isSameMachine, type NotedAt } from "./lives.js";
+import { isReservedForOtherApp } from "./reserved-notes.js";
 
 export class Survey {
-  /** One entry for each region that has answered: its name (`region`), and its `row` and `note` if it has them. */
+  /** One entry for each region that has answered. */
   readonly places: readonly MachineAt[];
   /** Every region of the fleet has answered. */
   readonly isWhole: boolean;
@@ -28,11 +28,12 @@ export class Survey {
     return this.places.find((place) => place.region === region);
   }
 
+  /** The number for the next move. */
   get nextNumber(): number {
     return (this.notes[0]?.note.number ?? 0) + 1;
   }
 
-  /** The latest note of each machine that has had this id, from the oldest to the newest. */
+  /** An id can be reused. This returns the latest note of each machine that has had it, with the oldest first. */
   heads(): NotedAt[] {
     const isLatest = (noted: NotedAt): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
     return this.notes.filter(isLatest).reverse();
@@ -57,19 +58,9 @@ export class Survey {
     return (destination.note?.number ?? 0) < note.number;
   }
 
-  /**
-   * Whether an app other than `app` still needs this region's note. Two apps can use the same machine id, but a region
-   * has only one note per id, so a move of `app` would overwrite the other app's note.
-   */
+  /** Whether a move of `app` must leave this region's note alone, because another app with the same id needs it. */
   isReserved(place: MachineAt, app: string | undefined): boolean {
-    // A note expires a week after its move has finished, and then reserves nothing.
-    const isOfOtherApp = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
-
-    // A move whose arrival was lost must be repeated, and a new note at either of its ends would hide that.
     const movesToRepeat = this.heads().filter((latest) => this.isArrivalLost(latest));
-    const startsOrEndsHere = (source: NotedAt): boolean => source === place || source.note.region === place.region;
-    if (movesToRepeat.filter(startsOrEndsHere).some(isOfOtherApp)) return true;
-
-    return isNoted(place) && isOfOtherApp(place) && isNeededByLookups(place, this.notes);
+    return isReservedForOtherApp(place, app, { allNotes: this.notes, movesToRepeat });
   }
 }

@@ -7,21 +7,16 @@
  * marks the note in fra as finished, and the last round finds nothing to do.
  */
 import { must } from "@patina/base";
-import { WORKER_COLUMN } from "@patina/endpoints";
 import { type MoveStep, planSettling } from "@patina/moves";
+import { type MachineKey, performStep, toMachineAt, readMoveState, type Region, STEPS_MAX } from "./move-regions.js";
+import { connectionForStep } from "./move-step-agent.js";
 import {
-  atOwner,
-  atWorker,
-  type MoveState,
-  type MachineKey,
-  performStep,
-  toMachineAt,
-  readMoveState,
-  type Region,
-  STEPS_MAX,
-} from "./move-regions.js";
-import { type MoveProblem, SETTLE, problemOfPlan, lostRowProblem, describeMissingStep } from "./open-move-problems.js";
-import type { RegionConnections } from "./region-connections.js";
+  type MoveProblem,
+  SETTLE as ADVICE_TO_SETTLE,
+  problemOfPlan,
+  lostRowProblem,
+  describeMissingStep,
+} from "./open-move-problems.js";
 import type { SettleRun } from "./settle-run.js";
 
 /**
@@ -44,52 +39,27 @@ export async function settleOne(
     if (plan.kind !== "step") return problemOfPlan(plan, key);
 
     const { step } = plan;
-    const ownerConnection = await connectionForStep(step, key, regions, states, connections);
-    if (ownerConnection === undefined) {
-      // The step would restore a lost row, but the row's worker is down. Only `--abandon` may give the row up.
-      if (abandons !== true) return lostRowProblem(step, key);
-      if (!mayWrite) return dryRunProblem(step);
-      const noteOnlyStep: MoveStep = { ...step, kind: "stay" };
+    const index = regions.findIndex(({ name }) => name === step.region);
+    const readFrom = must(regions[index], "the region of a step");
+    const writeTo = await connectionForStep(step, key, readFrom, states[index], connections);
+    // A lost row cannot be restored while its worker is down. Only `--abandon` may give the row up.
+    if (writeTo === "worker-down" && abandons !== true) return lostRowProblem(step, key);
+    if (!mayWrite) return { problem: describeMissingStep(step), remedy: ADVICE_TO_SETTLE };
+
+    if (writeTo === "worker-down") {
+      const noteOnlyStep = abandoningRow(step);
       if (await performStep(noteOnlyStep, key, regions, states)) taken.push(noteOnlyStep);
-      continue;
+    } else if (writeTo.client.url === readFrom.client.url) {
+      if (await performStep(step, key, regions, states)) taken.push(step);
+    } else {
+      // A step must be based on the state at the agent that performs it, so the next round reads from that agent.
+      regions = regions.with(index, writeTo);
     }
-    if (!mayWrite) return dryRunProblem(step);
-
-    const regionIndex = regions.findIndex(({ name }) => name === step.region);
-    const wasReadAtOwner = regions[regionIndex]?.client.url === ownerConnection.client.url;
-    if (!wasReadAtOwner) {
-      // Read again at the owner, because a step must be based on the state at the agent that performs it.
-      regions = regions.with(regionIndex, ownerConnection);
-      continue;
-    }
-    if (await performStep(step, key, regions, states)) taken.push(step);
   }
-  return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
+  return { problem: "it keeps changing", remedy: `Another client may be moving it. ${ADVICE_TO_SETTLE}` };
 }
 
-function dryRunProblem(step: MoveStep): MoveProblem {
-  return { problem: describeMissingStep(step), remedy: SETTLE };
-}
-
-/**
- * Returns a connection to the agent that must perform the step. Returns undefined if the step would
- * restore a row to a worker that is down.
- */
-async function connectionForStep(
-  step: MoveStep,
-  key: MachineKey,
-  regions: readonly Region[],
-  states: readonly MoveState[],
-  { failed }: RegionConnections,
-): Promise<Region | undefined> {
-  const at = regions.findIndex(({ name }) => name === step.region);
-  const region = must(regions[at], "the region of a step");
-  // Prefer the row's owner, unless its agent has already failed in this run.
-  if (step.kind !== "arrive") {
-    const owner = await atOwner(region, key);
-    return failed.has(owner.client.url) ? region : owner;
-  }
-  // `arrive` restores a row, which only its own worker's agent may write. Any agent may write a row without a worker.
-  const worker = step.row[states[at]?.worker_column ?? WORKER_COLUMN];
-  return typeof worker === "string" && worker !== "" ? atWorker(region, worker) : region;
+/** A `stay` step writes only the move note, and not the row. */
+function abandoningRow(step: MoveStep): MoveStep {
+  return { ...step, kind: "stay" };
 }

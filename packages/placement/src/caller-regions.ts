@@ -2,9 +2,10 @@
  * Ranks an app's regions for one client (the "caller"), and divides the client's traffic among them. Healthy and near
  * regions come first. A "lost" region, with which the routers have no contact, ranks behind live ones.
  */
-import { type EndpointRules, canFailOpen, sharesOf } from "@patina/endpoints";
 import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
 import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-question.js";
+import { selectMachines } from "./caller-machines.js";
+import { divideTraffic } from "./caller-shares.js";
 import { type RankedRegion, rankRegions } from "./ranked-regions.js";
 
 /**
@@ -24,30 +25,17 @@ export function listRegions(
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => regionWithoutOwnReport(region, machinesOf(region)));
   const regions = withUnusedLostRegionsLast([...ranked, ...moveDestinations], candidates);
-  return withShares(regions, question, viewpoint.rules);
-}
-
-/**
- * Filters by tags. A machine whose data is too old is kept but not used, because it still counts towards its region's
- * capacity.
- */
-function selectMachines(
-  region: string,
-  all: readonly Candidate[],
-  { tags = [], tooOld }: Question,
-): readonly Candidate[] {
-  const hasTags = ({ endpoint }: Candidate): boolean =>
-    tags.every((wanted) => endpoint.tags?.some((tag) => tag.toLowerCase() === wanted) === true);
-  const tagged = tags.length === 0 ? all : all.filter(hasTags);
-  // `tooOld` names the data that exceeds the caller's `max_age`. An entry without `workers` covers the whole region.
-  const old = tooOld?.find((it) => it.region === region);
-  if (old === undefined) return tagged;
-  const isOld = ({ worker = "" }: Candidate): boolean => old.workers?.includes(worker) ?? true;
-  return tagged.map((it) => (isOld(it) ? { ...it, isUsed: false, isTooOld: true } : it));
+  return divideTraffic(regions, question, viewpoint.rules);
 }
 
 function regionWithoutOwnReport(region: string, machines: readonly Candidate[]): RankedRegion {
-  return { region, isUnheard: true, isUncounted: false, nearerThan: [], machines };
+  return {
+    region,
+    isUnheard: true, // There is no current data from the region itself.
+    isUncounted: false, // Its machines are known, so they can be counted.
+    nearerThan: [], // Its distance is not compared with that of other regions.
+    machines,
+  };
 }
 
 /**
@@ -57,33 +45,4 @@ function regionWithoutOwnReport(region: string, machines: readonly Candidate[]):
 function withUnusedLostRegionsLast(regions: RankedRegion[], candidates: Candidates): RankedRegion[] {
   const isMarkedLost = ({ region }: RankedRegion): boolean => candidates.get(region)?.some(isOfLostRegion) ?? false;
   return regions.sort((a, b) => Number(isMarkedLost(a)) - Number(isMarkedLost(b)));
-}
-
-/**
- * Keeps the regions that the caller asks for, and adds their shares of the traffic, counted in `seats`. With `spills`,
- * a region whose machines are mostly unhealthy shares its traffic with the next nearest regions.
- */
-function withShares(
-  all: readonly RankedRegion[],
-  question: Question,
-  { spills = false }: EndpointRules,
-): ListedRegion[] {
-  const firstWithTraffic = () => sharesOf(all, spills).find(({ seats }) => seats > 0)?.region;
-  // The caller may ask for only the first region that gets traffic, for a list of regions, or by default for all.
-  const names = question.regions === "first" ? [firstWithTraffic() ?? all[0]?.region] : question.regions;
-  const regions = names === undefined ? all : all.filter(({ region }) => names.includes(region));
-  // `sharesOf` returns one share for each region, in the same order.
-  return sharesOf(regions, spills).map((share, index) => {
-    const machines = regions[index]?.machines ?? [];
-    const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
-    return {
-      used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
-      lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
-      // The worker or registrar of these machines is unreachable.
-      silent: unused.filter(({ reason }) => canFailOpen(reason)).map(({ endpoint }) => endpoint),
-      // The worker of these machines is not confirmed to be running.
-      demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
-      ...share,
-    };
-  });
 }

@@ -7,14 +7,16 @@
  * or as the index has it, with its age. The result is `absent` only if every region that could have the app responded.
  */
 import type { Now } from "@patina/base";
-import type { Ask, Plan } from "./lookup-plan.js";
+import { collectRegions } from "./collect-regions.js";
+import type { Plan } from "./lookup-plan.js";
 import type { Correction, PlacedRegion, Placement, RegionAnswer } from "./placement.js";
-import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
 import { hasHealthyMachine, reportedMachines } from "./reported-machines.js";
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
-  const { regions, missing } = collectRegions(plan, answers, now);
+  const isFallbackNeeded = hasFallbackRegions(plan) && needsFallback(plan, answers);
+  const { regions, missing } = collectRegions(plan, firstByRegion(answers), isFallbackNeeded, now);
+
   // For read-your-writes, a client can name a write in `wait`. One of the regions must then confirm that it has it.
   const awaitsWrite = plan.wait !== undefined;
   const lacksAwaitedWrite = awaitsWrite && !answers.some(includesAwaitedWrite);
@@ -26,65 +28,21 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   return awaitsWrite ? { ...placement, hasWaited: !lacksAwaitedWrite } : placement;
 }
 
-/** Lists the regions that have the app, and those whose answer is missing. An unreachable region can be in both. */
-function collectRegions(
-  plan: Plan,
-  answers: readonly RegionAnswer[],
-  now: Now,
-): Pick<Placement, "regions" | "missing"> {
-  const answersByRegion = firstByRegion(answers);
-  const answerTo = ({ region }: Ask): RegionAnswer | undefined => answersByRegion.get(region);
-  const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
-  const fallback = fallbackRegions(plan, answers, answerTo);
-
-  const contributions = [
-    ...plan.asks.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask), elapsedMs)),
-    ...fallback.asks.map((ask) => contributionFromAnswer(plan, ask, answerTo(ask) ?? notAsked(ask), elapsedMs)),
-    // The index lists these regions too, but they have no known address, or exceed the limit on requests.
-    ...plan.unasked.map(({ ask, note: whyNotAsked }) => contributionFromIndex(plan, ask, whyNotAsked, elapsedMs)),
-  ];
-  const withApp = contributions.flatMap(({ placed }) => placed ?? []);
-  const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
-  return {
-    regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
-    missing: [...unanswered, ...plan.missing, ...fallback.unaskable],
-  };
-}
-
 /**
- * Selects the fallback regions that count for this result. These are regions whose index entries are unreliable, for
- * example because their heartbeat is overdue, so the app may have started there unnoticed.
- */
-function fallbackRegions(
-  plan: Plan,
-  answers: readonly RegionAnswer[],
-  answerTo: (ask: Ask) => RegionAnswer | undefined,
-): { asks: readonly Ask[]; unaskable: Plan["missing"] } {
-  const { fallback: asks, unverified: unaskable } = plan;
-  if (asks.length + unaskable.length > 0 && needsFallback(plan, answers)) return { asks, unaskable };
-  // The fallback is not needed, but a region that has reported the app anyway is still shown.
-  return { asks: asks.filter((ask) => answerTo(ask)?.outcome === "here"), unaskable: [] };
-}
-
-/**
- * The fallback regions are needed only until a healthy machine is found elsewhere. Always requiring them would let one
- * broken region make every result incomplete. Never requiring them would hide an app that has moved there.
+ * The plan's fallback regions are those where the app may have started unnoticed by the index, for example because
+ * their heartbeat is overdue. They are needed only until a healthy machine is found elsewhere. Always requiring them
+ * would let one broken region make every result incomplete, and never doing so would hide an app that has moved there.
  */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
   return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
 
-/** A fallback region counts as missing until it has been asked. */
-function notAsked({ region, grade }: Ask): RegionAnswer {
-  return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
+function hasFallbackRegions({ fallback: canBeAsked, unverified: cannotBeAsked }: Plan): boolean {
+  return canBeAsked.length + cannotBeAsked.length > 0;
 }
 
 function includesAwaitedWrite(answer: RegionAnswer): boolean {
   return answer.outcome !== "unreachable" && answer.hasWaited === true;
-}
-
-function hasReportedMachines({ source }: PlacedRegion): boolean {
-  return source !== "index";
 }
 
 function firstByRegion(answers: readonly RegionAnswer[]): ReadonlyMap<string, RegionAnswer> {

@@ -1,0 +1,19 @@
+/**
+ * Detects a machine that has ended up in two regions. For example, it moved from iad to fra, a restore brought its row
+ * back in iad, and that row then moved to syd. Only the operator can decide which of the two should stay.
+ */
+import type { MachineAt } from "./in-region.js";
+import { hasUnexpiredNotedRow } from "./lives.js";
+import type { Settling } from "./settling.js";
+import type { Survey } from "./survey.js";
+
+/** `survey` holds what each region has for one machine id: a row, and a note that records its last move. */
+export function findDuplicates(survey: Survey): Settling | undefined {
+  const currentRows = survey.machines(); // This omits the old rows that moves have left behind.
+  // Notes expire, so a row that still has its note has moved recently.
+  const recentlyMoved = currentRows.filter(hasUnexpiredNotedRow);
+  const hasTwinInSameApp = (row: MachineAt): boolean => recentlyMoved.some((it) => it !== row && it.app === row.app);
+  const duplicates = recentlyMoved.filter(hasTwinInSameApp);
+  if (duplicates.length === 0) return undefined;
+  return { kind: "ambiguous", regions: duplicates.map(({ region }) => region) };
+}

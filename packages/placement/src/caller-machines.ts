@@ -1,0 +1,21 @@
+/** Applies a client's tags and `max_age` to one region's machines, whose health has already been evaluated. */
+import type { Candidate } from "./candidates.js";
+import type { Question } from "./caller-question.js";
+
+export function selectMachines(
+  region: string,
+  machines: readonly Candidate[],
+  { tags = [], tooOld }: Question,
+): readonly Candidate[] {
+  const tagged = tags.length === 0 ? machines : machines.filter((it) => hasAllTags(it, tags));
+  // `tooOld` names the data that exceeds `max_age`. An entry without `workers` covers the whole region.
+  const outdated = tooOld?.find((it) => it.region === region);
+  if (outdated === undefined) return tagged;
+  const isOutdated = ({ worker = "" }: Candidate): boolean => outdated.workers?.includes(worker) ?? true;
+  // Such a machine gets no traffic, but is kept, because it still counts towards its region's capacity.
+  return tagged.map((it) => (isOutdated(it) ? { ...it, isUsed: false, isTooOld: true } : it));
+}
+
+function hasAllTags({ endpoint }: Candidate, lowerCaseTags: readonly string[]): boolean {
+  return lowerCaseTags.every((wanted) => endpoint.tags?.some((tag) => tag.toLowerCase() === wanted) === true);
+}

@@ -1,0 +1,45 @@
+/**
+ * Divides a client's traffic among the regions that it asks for, which are already ranked. With the option `spills`, a
+ * region whose machines are mostly unhealthy shares its traffic with the next nearest regions.
+ */
+import { type EndpointRules, canFailOpen, sharesOf } from "@patina/endpoints";
+import { type Candidate, isOfLostRegion } from "./candidates.js";
+import type { ListedRegion, Question } from "./caller-question.js";
+import type { RankedRegion } from "./ranked-regions.js";
+
+export function divideTraffic(
+  ranked: readonly RankedRegion[],
+  question: Question,
+  { spills = false }: EndpointRules,
+): ListedRegion[] {
+  const regions = requestedRegions(ranked, question, spills);
+  const shares = sharesOf(regions, spills); // One for each region, in the same order.
+  return shares.map((share, index) => Object.assign(groupMachines(regions[index]?.machines ?? []), share));
+}
+
+/** The client may ask for all regions, for a list of them, or for only the first one that would get traffic. */
+function requestedRegions(
+  ranked: readonly RankedRegion[],
+  { regions: requested }: Question,
+  spills: boolean,
+): readonly RankedRegion[] {
+  if (requested === undefined) return ranked;
+  if (requested !== "first") return ranked.filter(({ region }) => requested.includes(region));
+  const firstWithTraffic = sharesOf(ranked, spills).find(({ seats: trafficSlots }) => trafficSlots > 0);
+  const chosen = firstWithTraffic?.region ?? ranked[0]?.region;
+  return ranked.filter(({ region }) => region === chosen);
+}
+
+/** Separates the machines that get traffic (`used`) from those that run but get none, which are grouped by reason. */
+function groupMachines(machines: readonly Candidate[]): Pick<ListedRegion, "used" | "lost" | "silent" | "demoted"> {
+  const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
+  return {
+    used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
+    // Their whole region is unreachable.
+    lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
+    // Their worker or registrar is unreachable.
+    silent: unused.filter(({ reason }) => canFailOpen(reason)).map(({ endpoint }) => endpoint),
+    // Their worker is not confirmed to be running.
+    demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
+  };
+}

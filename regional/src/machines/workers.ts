@@ -23,8 +23,9 @@ import {
   WorkerHealth,
   type WorkersDown,
 } from "@patina/endpoints";
-import { type AgentFactsSource, gatherAgentFacts, isDistinctHost, olderNodesOf } from "./agent-facts.js";
+import { type AgentFactsSource, gatherAgentFacts } from "./agent-facts.js";
 import type { HostAgent, SilentNodes, RouterReports } from "./host-agent.js";
+import { isDistinctHost, olderNodesOf } from "./older-hosts.js";
 import { affectsWorkerNames, RefreshScope } from "./refresh-scope.js";
 
 type Inputs = AgentFactsSource & Pick<HostAgent, "log" | "now" | "onEvent">;

@@ -1,41 +1,14 @@
 /**
- * Computes the age of an app's snapshot, which is the most by which it can be out of date. The age changes while the
- * snapshot stays the same, so this file builds age functions that are called for each request.
- *
- * An app's changes arrive over links (connections to other agents). A link's `Mirror` caches the received data, and
- * knows how long ago the sender last confirmed it.
+ * Computes how far out of date an app may be after it has arrived over a link (a connection to another agent). The
+ * link's `Mirror` caches the app, and knows how long ago the sender last confirmed it. That age changes while the app
+ * stays the same, so this file builds functions that are called for each request.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { MirrorEntry, Mirror } from "../link/mirror.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
-type AgeOf = (
-  nowMs: number,
-  /** The regions that count, by default all. An empty list asks only for the age of the links, and counts them all. */
-  wanted?: readonly string[],
-  /** Regions whose data is old only because of late workers, which the caller leaves out. Only their links count. */
-  linkOnlyRegions?: readonly string[],
-) => number;
-
-/** A snapshot is as old as its oldest link, or as its oldest region, such as one that is unreachable. */
-export function ageAt(regions: readonly PlacedRegion[], builtAtMs: number, linkAges: readonly AgeOf[]): AgeOf {
-  // A region that is known only from the index has no machines that could be out of date.
-  const oldRegions = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
-  // With one link and no old region, there is nothing to combine.
-  const [onlyLinkAge] = linkAges;
-  if (oldRegions.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
-  return (nowMs, wanted, linkOnlyRegions) => {
-    let oldestMs = 0;
-    for (const { region, ageMs } of oldRegions) {
-      if (wanted !== undefined && !wanted.includes(region)) continue;
-      if (linkOnlyRegions?.includes(region) === true) continue;
-      // A region that was 5 s old when the snapshot was built is 7 s old two seconds later.
-      oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
-    }
-    for (const ageOf of linkAges) oldestMs = Math.max(oldestMs, ageOf(nowMs, wanted));
-    return oldestMs;
-  };
-}
+/** The age in milliseconds. A request may name `wanted` regions, and a link that carries none of them has the age 0. */
+export type LinkAge = (nowMs: number, wanted?: readonly string[]) => number;
 
 /**
  * The age of an app on a link to one region. This is a separate function because a closure in the caller would retain
@@ -45,22 +18,22 @@ export function regionAgeOf(
   mirror: Mirror<RegionPart>,
   entry: Readonly<MirrorEntry<RegionPart>>,
   region: string,
-): AgeOf {
-  return (nowMs, wanted) => (countsLinkTo(region, wanted) ? mirror.ageMs(entry, nowMs) : 0);
+): LinkAge {
+  return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(entry, nowMs) : 0);
 }
 
 /**
- * The age of an app on a worker's link to a router. If the router's link to a region is slow, only that region is
- * older.
+ * The age of an app on a worker's link to a router, which carries many regions. If that link is 1 s behind, and the
+ * router's own link to syd adds 3 s, the app is 4 s old for a request that wants syd, and otherwise 1 s.
  */
-export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): AgeOf {
+export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): LinkAge {
   return (nowMs, wanted) => {
-    const regions = entry.part?.regions ?? [];
-    if (regions.length === 0) return mirror.ageMs(entry, nowMs);
+    const appRegions = entry.part?.regions ?? [];
+    if (appRegions.length === 0) return mirror.ageMs(entry, nowMs);
     let hasWantedRegion = false;
     let extraLagMs = 0;
-    for (const { region } of regions) {
-      if (!countsLinkTo(region, wanted)) continue;
+    for (const { region } of appRegions) {
+      if (!isWanted(region, wanted)) continue;
       hasWantedRegion = true;
       extraLagMs = Math.max(extraLagMs, mirror.slowerMs(region));
     }
@@ -69,10 +42,9 @@ export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntr
   };
 }
 
-function countsLinkTo(region: string, wanted: readonly string[] | undefined): boolean {
-  if (wanted === undefined) return true;
-  const asksForAllLinks = wanted.length === 0;
-  return asksForAllLinks || wanted.includes(region);
+function isWanted(region: string, wanted: readonly string[] | undefined): boolean {
+  const namesNoRegions = wanted === undefined || wanted.length === 0;
+  return namesNoRegions || wanted.includes(region);
 }
 
 /** The region as it is `byMs` later. An age of 0 marks a region that is current, which does not age with the clock. */

@@ -1,67 +1,62 @@
 /**
  * A worker that is cut off from the rest of its region has a stale replica, so it reads its region's apps through a
- * router instead. That `relayed` state is wrong about the worker itself, which the region can no longer hear.
+ * router instead. That relayed state is wrong about the worker itself, which the region can no longer hear. For
+ * example, `iad-2` would read that it is dead, and would miss the machine that it has just registered.
  *
- * This file corrects it from the worker's `own` replica. Everything else is taken from the relayed state, so drains,
- * removals and other workers' claims apply although the worker's replica lacks them. In both states, `out` has the
- * reasons for which machines are out of service.
+ * This file corrects what the state says about this worker. Everything else is left as it was relayed, so drains,
+ * removals and other workers' claims to a machine apply although the worker's replica lacks them.
  */
-import type { RegionPart } from "../wire/messages.js";
+import type { RegionPart as AppState } from "../wire/messages.js";
+import { withOwnLeases } from "./own-leases.js";
 import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
 
 /** Returns `relayed` itself if the worker has nothing to add. */
-export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
-  const { worker, own } = knowledge;
-  let state = withOwnWrites(relayed, knowledge); // Adds what the worker has written since it was cut off.
+export function amended(relayed: AppState, knowledge: LocalKnowledge): AppState {
+  const { worker, own: inReplica } = knowledge;
+  // 1. Add what the worker has written since it was cut off.
+  let state = withOwnWrites(relayed, knowledge);
   if (worker === undefined) return state;
-  if (isListedAsDown(state, worker) && !isTakenOutOfService(state, worker, own)) {
-    state = withThisWorkerUp(state, worker);
-    state = withOwnLeases(state, worker, own);
+
+  // 2. The worker knows that it is running, and which leases on its machines have expired.
+  const isWronglyDown = isListedAsDown(state, worker) && !isTakenOutOfService(state, inReplica, worker);
+  if (isWronglyDown) {
+    state = withWorkerUp(state, worker);
+    state = withOwnLeases(state, worker, inReplica);
   }
-  return withThisWorkerConfirmed(state, worker);
+
+  // 3. After step 1, a warning that the worker's latest writes may be missing no longer applies.
+  return withoutMissingWritesWarning(state, worker);
 }
 
 /** `hosts` lists the workers that are down under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
-function isListedAsDown({ hosts = {} }: RegionPart, worker: string): boolean {
-  return Object.values(hosts).some((down) => Object.hasOwn(down, worker));
+function isListedAsDown({ hosts: downByColumn = {} }: AppState, worker: string): boolean {
+  return Object.values(downByColumn).some((down) => Object.hasOwn(down, worker));
 }
 
-/** A worker that was drained or removed, for example, stays down if either side knows of that. */
-function isTakenOutOfService(relayed: RegionPart, worker: string, own: RegionPart | undefined): boolean {
+function isTakenOutOfService(relayed: AppState, inReplica: AppState | undefined, worker: string): boolean {
+  // `out` has the reasons to avoid machines, other than a worker being down.
   const isWholeRegionDrained = relayed.out?.drained === true;
-  const excludesWorker = (state: RegionPart | undefined): boolean => Object.hasOwn(state?.out?.workers ?? {}, worker);
-  return isWholeRegionDrained || excludesWorker(relayed) || excludesWorker(own);
+  return isWholeRegionDrained || excludesWorker(relayed, worker) || excludesWorker(inReplica, worker);
 }
 
-function withThisWorkerUp(relayed: RegionPart, worker: string): RegionPart {
-  const { hosts = {} } = relayed;
-  const otherDownWorkers = Object.entries(hosts).map(([column, down]) => [column, withoutKey(down, worker)] as const);
-  return { ...relayed, hosts: Object.fromEntries(otherDownWorkers) };
+/** A worker is excluded if it was drained or removed, for example. */
+function excludesWorker(state: AppState | undefined, worker: string): boolean {
+  const excludedWorkers = state?.out?.workers ?? {};
+  return Object.hasOwn(excludedWorkers, worker);
 }
 
-/**
- * A registrar is a process that registers machines under a lease. `out.registrars` lists those whose lease has expired,
- * as `WORKER/SOURCE/`. For this worker's registrars, its own list replaces the region's.
- */
-function withOwnLeases(relayed: RegionPart, worker: string, own: RegionPart | undefined): RegionPart {
-  const { out = {} } = relayed;
-  const isOnThisWorker = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
-  const expiredInRegion = out.registrars ?? [];
-  const expiredHere = (own?.out?.registrars ?? []).filter(isOnThisWorker);
-  if (expiredInRegion.length === 0 && expiredHere.length === 0) return relayed;
-  const registrars = [...expiredInRegion.filter((it) => !isOnThisWorker(it)), ...expiredHere];
-  return { ...relayed, out: { ...out, registrars } };
+function withWorkerUp(state: AppState, worker: string): AppState {
+  const { hosts: downByColumn = {} } = state;
+  const stillDown = Object.entries(downByColumn).map(([column, down]) => [column, withoutKey(down, worker)] as const);
+  return { ...state, hosts: Object.fromEntries(stillDown) };
 }
 
-/**
- * The region lists a worker as unconfirmed if it may lack that worker's latest writes. `withOwnWrites` has added this
- * worker's writes, so it is taken off that list.
- */
-function withThisWorkerConfirmed(relayed: RegionPart, worker: string): RegionPart {
-  const { unconfirmed = {}, ...out } = relayed.out ?? {};
-  if (!Object.hasOwn(unconfirmed, worker)) return relayed;
-  const others = Object.entries(unconfirmed).filter(([name]) => name !== worker);
-  return { ...relayed, out: others.length === 0 ? out : { ...out, unconfirmed: Object.fromEntries(others) } };
+function withoutMissingWritesWarning(state: AppState, worker: string): AppState {
+  const { unconfirmed: warningsByWorker = {}, ...otherReasons } = state.out ?? {};
+  if (!Object.hasOwn(warningsByWorker, worker)) return state;
+  const remaining = Object.entries(warningsByWorker).filter(([name]) => name !== worker);
+  if (remaining.length === 0) return { ...state, out: otherReasons };
+  return { ...state, out: { ...otherReasons, unconfirmed: Object.fromEntries(remaining) } };
 }
 
 function withoutKey<T>(record: Readonly<Record<string, T>>, key: string): Record<string, T> {

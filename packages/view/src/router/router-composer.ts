@@ -1,0 +1,82 @@
+/**
+ * Builds a router's cached result for one app. If the router's index lists `shop` in iad and fra, this subscribes to
+ * `shop` over the connections (links) to both regions, and merges the machines that they have sent so far. It never
+ * waits: if fra has not responded yet, the result is marked as pending, and is built again when fra responds.
+ */
+import { type Ask, type Correction, correctionsOf, mergeRegions, type Plan } from "@patina/placement";
+import type { Composed, Need } from "../app-snapshot.js";
+import { snapshotAgeFunction } from "../sources/snapshot-age.js";
+import { CollectedRegions, type CollectOptions } from "./collected-regions.js";
+import type { FallbackRegions } from "./fallback-regions.js";
+import type { RegionLinks } from "./region-links.js";
+import type { RegionalSubscriptions } from "./regional-subscriptions.js";
+
+export interface RouterComposerOptions extends CollectOptions {
+  readonly links: RegionLinks;
+  /** Called when a region does not have an app that the index lists for it. */
+  readonly onCorrection: (correction: Correction) => void;
+}
+
+/**
+ * How soon to plan again if a region was not asked, because it has no address or was over the limit. That can change
+ * without any change to the app.
+ */
+const UNASKED_AGAIN_MS = 1000;
+
+export class RouterComposer {
+  readonly #options: RouterComposerOptions;
+  readonly #subscriptions: RegionalSubscriptions;
+  readonly #fallback: FallbackRegions;
+
+  constructor(options: RouterComposerOptions, subscriptions: RegionalSubscriptions, fallback: FallbackRegions) {
+    this.#options = options;
+    this.#subscriptions = subscriptions;
+    this.#fallback = fallback;
+  }
+
+  /** `need` says which columns the clients use, and `plan` says which regions to ask. */
+  compose(app: string, need: Need, plan: Plan): Composed {
+    const responses = new CollectedRegions(app, need, this.#options);
+    if (plan.unasked.length > 0) responses.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
+
+    const indexedRegions = plan.asks;
+    for (const ask of indexedRegions) this.#subscribeAndCollect(app, ask, responses);
+    // An app without a healthy machine is also looked for in the regions for which the index may be outdated.
+    const fallbackRegions = this.#fallback.choose(app, plan, responses);
+    for (const ask of fallbackRegions) this.#subscribeAndCollect(app, ask, responses);
+
+    this.#unsubscribeElsewhere(app, [...indexedRegions, ...fallbackRegions]);
+    return this.#merge(app, plan, responses);
+  }
+
+  #subscribeAndCollect(app: string, ask: Ask, responses: CollectedRegions): void {
+    const link = this.#options.links.to(ask.region);
+    const wantsAllColumns = this.#subscriptions.needingRows.has(app);
+    link.follow(app, wantsAllColumns);
+    responses.add(ask, link);
+  }
+
+  /** Replaces the app's list of subscribed regions, which cancels the subscriptions that are no longer on it. */
+  #unsubscribeElsewhere(app: string, asked: readonly Ask[]): void {
+    const regions = asked.map(({ region }) => region);
+    this.#subscriptions.subscribeIn(app, regions);
+  }
+
+  #merge(app: string, plan: Plan, responses: CollectedRegions): Composed {
+    const { clock, links, onCorrection } = this.#options;
+    // A region whose first response is still awaited is taken out of the plan, and reported as missing.
+    const answeredPlan = responses.withoutAwaited(plan);
+    const now = clock.now();
+    const placement = mergeRegions(answeredPlan, responses.answers, now);
+    for (const correction of correctionsOf(answeredPlan, responses.answers)) onCorrection(correction);
+    const indexedAppNames = links.view.fib.names;
+    return {
+      placement,
+      isPending: responses.awaited.size > 0,
+      hasPartialMap: !plan.complete, // The app may run in further regions.
+      names: indexedAppNames.spellingsOf(app), // For case-insensitive lookups, such as `Shop` for `shop`.
+      expiresAtMs: responses.expiresAtMs,
+      ageMs: snapshotAgeFunction(placement.regions, now.monotonicMs, responses.liveAges),
+    };
+  }
+}

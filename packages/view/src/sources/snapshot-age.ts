@@ -1,0 +1,34 @@
+/**
+ * Computes the age of an app's cached snapshot, which is the most by which it can be out of date. It is the greater of:
+ * - the age of the regions that were already outdated when the snapshot was built, such as an unreachable one;
+ * - the present delay of the connections (links) over which the app's changes arrive.
+ */
+import type { PlacedRegion } from "@patina/placement";
+import type { Composed } from "../app-snapshot.js";
+import type { LinkAge } from "./ages.js";
+
+/** The age changes while the snapshot stays the same, so this returns a function that each request calls. */
+export function snapshotAgeFunction(
+  regions: readonly PlacedRegion[],
+  builtAtMs: number,
+  linkAges: readonly LinkAge[],
+): Composed["ageMs"] {
+  // A region that is known only from the routers' index has no machines that could be out of date.
+  const outdatedRegions = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
+  // With one link and no outdated region, there is nothing to combine.
+  const [onlyLinkAge] = linkAges;
+  if (outdatedRegions.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
+
+  return (nowMs, wantedRegions, exemptRegions) => {
+    let oldestMs = 0;
+    for (const { region, ageMs } of outdatedRegions) {
+      if (wantedRegions !== undefined && !wantedRegions.includes(region)) continue;
+      // A caller exempts a region if only some of its workers lag behind, and it leaves their machines out.
+      if (exemptRegions?.includes(region) === true) continue;
+      // A region that was 5 s old when the snapshot was built is 7 s old two seconds later.
+      oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
+    }
+    for (const linkAge of linkAges) oldestMs = Math.max(oldestMs, linkAge(nowMs, wantedRegions));
+    return oldestMs;
+  };
+}

@@ -1,0 +1,52 @@
+/**
+ * A worker is "cut off" while it reaches less than half of its region. Either the region has lost most of its hosts, or
+ * this worker alone is isolated. This file tells these cases apart with the routers' help, and decides how the worker's
+ * lookups label its own region.
+ */
+import { AS_MINORITY, type PlacedRegion } from "@patina/placement";
+import type { Clock } from "../clock.js";
+import type { LinkConfig } from "../config.js";
+import type { BorrowedRegion } from "./borrowed-region.js";
+import type { OwnRegion } from "./own-region.js";
+
+/** `contact: "lost"` makes clients prefer other regions. `minority` says that under half of the agents are left. */
+export type OutageLabels = Pick<PlacedRegion, "contact" | "minority">;
+
+interface Timing {
+  readonly clock: Clock;
+  readonly linkConfig: LinkConfig;
+}
+
+export class OwnOutage {
+  readonly #seenLocally: OwnRegion;
+  readonly #seenByRouter: BorrowedRegion;
+  readonly #timing: Timing;
+
+  constructor(seenLocally: OwnRegion, seenByRouter: BorrowedRegion, timing: Timing) {
+    this.#seenLocally = seenLocally;
+    this.#seenByRouter = seenByRouter;
+    this.#timing = timing;
+  }
+
+  /** Returns `{}` if clients should use the region as usual. */
+  labels(hearsRouter: boolean): OutageLabels {
+    const routerSeesIntactRegion = this.#seenByRouter.isCurrent;
+    if (routerSeesIntactRegion) {
+      // Usually only this host's gossip port is blocked, and its proxies can still use the region's machines.
+      const areAllPortsBlocked = this.#seenLocally.reachesNoPeer?.() === true;
+      if (!areAllPortsBlocked) return {};
+    } else {
+      // If the routers say which hosts still run, the worker's endpoint lists remain valid.
+      const routersListSurvivors = this.#seenLocally.hasRollCall?.() === true;
+      if (routersListSurvivors) return AS_MINORITY;
+    }
+    // If no router is reachable either, it is more likely that the worker is isolated than that the region is lost.
+    if (!hearsRouter) return {};
+    return this.#timing.clock.monotonicMs() >= this.lostAtMs ? { contact: "lost" } : {};
+  }
+
+  /** When the worker starts to treat its region as lost. Infinity while it is not cut off. */
+  get lostAtMs(): number {
+    return (this.#seenLocally.cutOffSinceMs?.() ?? Infinity) + this.#timing.linkConfig.lostAfterMs;
+  }
+}

@@ -2,8 +2,8 @@
  * Caches the rows of large apps. If one of an app's 5000 machines changes, `note` remembers its key, and the next call
  * of `listed` reads only that row from SQLite.
  *
- * Very large apps also share a budget of bytes that may be served. An app that does not fit is "shortened": its rows
- * are served without their long values.
+ * Routers hold copies of the rows that this agent serves, so very large apps share a budget of bytes. An app that does
+ * not fit is "shortened": its rows are served without their long values.
  */
 import type { ChangedRow } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
@@ -11,47 +11,31 @@ import { monotonicMs } from "@patina/system";
 import { AppRows, type ListedRows } from "./app-rows.js";
 import { CachedApp } from "./cached-app.js";
 import { ExcessBudget } from "./excess-budget.js";
-
-/**
- * Above this size, the least recently used apps are evicted, and read in full at their next change. The limit can be
- * generous, because subscribers mostly hold the same rows in memory anyway.
- */
-const KEPT_BYTES_MAX = 512 << 20;
-const IDLE_MS = 900_000;
+import { RecentApps } from "./recent-apps.js";
 
 export class RowCache {
   readonly #database: ReplicatedDatabase;
-  /** The cached apps, with the least recently used app first. */
-  readonly #cached = new Map<string, CachedApp>();
-  /** Eviction from the cache does not release an app's share, because routers still hold its rows. `forget` does. */
+  readonly #cached: RecentApps;
+  /** An app that `#cached` evicts keeps its share of this budget, because routers still hold its rows. */
   readonly #budget = new ExcessBudget();
-  #schema: string;
-  #hasSchemaChanged = false;
   /** Apps that have lost their share of the budget, but whose subscribers still hold the full rows. */
   readonly #appsToShorten: string[] = [];
 
   constructor(database: ReplicatedDatabase) {
     this.#database = database;
-    this.#schema = database.schemas.sql;
+    this.#cached = new RecentApps(database);
   }
 
   /** Returns the app's current rows, from the cache where possible. */
   listed(app: string): ListedRows & { readonly isShortened: boolean } {
-    this.#clearIfSchemaChanged();
+    this.#cached.clearIfSchemaChanged();
     const nowMs = monotonicMs();
     const cached = this.#refreshOrRead(app, nowMs);
     const { rows } = cached;
     cached.lastUsedAtMs = nowMs;
     this.#chargeBudget(app, rows);
-    this.#storeAsMostRecent(app, cached, nowMs);
+    this.#cached.storeAsMostRecent(app, cached, nowMs);
     return { ...rows.listed, isShortened: rows.isShortened };
-  }
-
-  #clearIfSchemaChanged(): void {
-    if (this.#schema === this.#database.schemas.sql) return;
-    this.#schema = this.#database.schemas.sql;
-    this.#hasSchemaChanged = true;
-    this.#cached.clear();
   }
 
   #refreshOrRead(app: string, nowMs: number): CachedApp {
@@ -71,35 +55,18 @@ export class RowCache {
     }
   }
 
-  #storeAsMostRecent(app: string, cached: CachedApp, nowMs: number): void {
-    this.#cached.delete(app);
-    if (!cached.isWorthCaching) return;
-    this.#cached.set(app, cached);
-    const wasJustReadInFull = cached.fullReadAtMs === nowMs;
-    if (wasJustReadInFull) this.#evictDownToLimit();
-  }
-
-  #evictDownToLimit(): void {
-    let bytes = 0;
-    for (const { rows } of this.#cached.values()) bytes += rows.bytes;
-    for (const [app, { rows }] of this.#cached) {
-      if (bytes <= KEPT_BYTES_MAX) return;
-      this.#cached.delete(app);
-      bytes -= rows.bytes;
-    }
-  }
-
   /** Records that a row has changed. Call it for every changed row, before anyone can read the app again. */
   note(app: string, row: ChangedRow): void {
     const cached = this.#cached.get(app);
     const needsFullRead = cached === undefined || cached.isFasterToReadInFull;
+    // A full read charges the app afresh, so release its share even if its rows were evicted earlier.
     if (needsFullRead) this.forget(app);
     else cached.markOutdated(row);
   }
 
   /** Drops the app's rows and its share of the budget. The next call of `listed` reads and charges it afresh. */
   forget(app: string): void {
-    this.#cached.delete(app);
+    this.#cached.evict(app);
     this.#budget.setExcess(app, 0);
   }
 
@@ -108,10 +75,7 @@ export class RowCache {
    * some time after its row has arrived, without an event.
    */
   takeSchemaChange(): boolean {
-    this.#clearIfSchemaChanged();
-    const hasChanged = this.#hasSchemaChanged;
-    this.#hasSchemaChanged = false;
-    return hasChanged;
+    return this.#cached.takeSchemaChange();
   }
 
   /**
@@ -120,15 +84,16 @@ export class RowCache {
    */
   takeDue(): string[] {
     const nowMs = monotonicMs();
-    const due = this.#appsToShorten.splice(0);
-    for (const [app, cached] of this.#cached) {
+    const noLongerFitting = this.#appsToShorten.splice(0);
+    const mayFitNow: string[] = [];
+    for (const [app, cached] of this.#cached.entries()) {
       if (!cached.rows.isShortened) {
-        if (nowMs - cached.lastUsedAtMs > IDLE_MS) this.#cached.delete(app);
+        this.#cached.evictIfIdle(app, cached, nowMs);
       } else if (cached.mayFitNow(nowMs, () => this.#budget.availableTo(app))) {
-        due.push(app);
-        this.#cached.delete(app);
+        mayFitNow.push(app);
+        this.#cached.evict(app); // The next read then tries the full rows.
       }
     }
-    return due;
+    return [...noLongerFitting, ...mayFitNow];
   }
 }

@@ -2,12 +2,12 @@
  * The format of `followed.db`, in which a worker saves the apps that it subscribes to. `FollowedFile` decides when to
  * read and write. An app's state, with its machines in other regions, is called a `part`.
  *
- * A small app is one row of `apps`, which each change replaces. A large app's changes are appended to `patches`
- * instead, until they are as long as the app itself. For example, an app of 100 KiB is rewritten after 50 small
- * patches. The single row of `link` has the time of the last contact with a router, and the regions' locations.
+ * Each app is one row of `apps`. A change replaces a small app's row, but a large app's changes are appended to
+ * `patches` instead. The single row of `link` has the time of the last contact with a router, and the known regions.
  */
 import type { Database } from "@patina/sqlite";
-import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } from "@patina/view";
+import { applyPatch, type FleetPart, type KnownPlace, type PartPatch } from "@patina/view";
+import { PatchSeries } from "./patch-series.js";
 
 /**
  * All times are Unix milliseconds. If an app has patches, the times of its last patch apply.
@@ -24,107 +24,12 @@ export const CREATE_TABLES = `
 
 /** An app whose JSON is shorter than this fits into one page, so it is always written in full rather than patched. */
 const PATCHED_CHARS_MIN = 4096;
-/** Each patch counts as at least this long, which limits how many must be applied at startup. */
-const PATCH_CHARS_MIN = 2048;
 
 interface SavedApp {
   readonly app: string;
   readonly part: FleetPart;
   readonly arrivedMs: number;
   readonly staleSinceMs: number | null;
-}
-
-/** The saved state of a large app, against which its next patch is computed. */
-interface LargeApp {
-  part: FleetPart;
-  /** The `arrived` value of the app's row in `apps`, which identifies that row. */
-  readonly base: number;
-  /** How many more characters of patches may be appended before the app is rewritten in full. */
-  charsUntilRewrite: number;
-}
-
-export class FollowedTables {
-  /** The apps in the file, and how each one's next change will be saved. */
-  readonly apps = new Map<string, LargeApp | "in-full">();
-
-  /** Reads all apps, with their patches applied. `expireApps` must have run, which marks every app as stale. */
-  *read(db: Database): Generator<SavedApp & { readonly staleSinceMs: number }> {
-    type Row = [app: string, text: string, arrivedMs: number, staleSinceMs: number];
-    const rows = db.prepare<[], Row>("SELECT app, part, arrived, stale_since FROM apps").raw();
-    const patches = db
-      .prepare<[string], Row>("SELECT app, patch, arrived, stale_since FROM patches WHERE app = ? ORDER BY rowid")
-      .raw();
-    for (const baseRow of rows.iterate()) {
-      const [app, text] = baseRow;
-      const isSmallApp = text.length < PATCHED_CHARS_MIN;
-      const patchRows = isSmallApp ? [] : patches.all(app);
-      let part = JSON.parse(text) as FleetPart;
-      for (const [, patch] of patchRows) part = applyPatch(part, JSON.parse(patch) as PartPatch);
-      const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
-      yield { app, part, arrivedMs, staleSinceMs };
-      // Even a large app is written in full at its first change after a start.
-      this.apps.set(app, "in-full");
-    }
-  }
-
-  /** Appends the app's changes as a patch. Returns false if the app has to be written in full instead. */
-  tryPatch(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp): boolean {
-    const saved = this.apps.get(app);
-    if (saved === undefined || saved === "in-full") return false;
-    const text = JSON.stringify(patchOf(saved.part, part) ?? {});
-    saved.part = part;
-    saved.charsUntilRewrite -= Math.max(PATCH_CHARS_MIN, text.length);
-    if (saved.charsUntilRewrite < 0) return false;
-    statements.appendPatch.run(app, saved.base, text, arrivedMs, staleSinceMs);
-    return true;
-  }
-
-  /** `currentAtMs` is the last time at which the app was known to be up to date. */
-  writeInFull(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp, currentAtMs: number): void {
-    const text = JSON.stringify(part);
-    if (this.apps.has(app)) statements.remove(app);
-    const isSmallApp = text.length < PATCHED_CHARS_MIN;
-    if (isSmallApp) {
-      statements.putApp.run(app, text, arrivedMs, staleSinceMs);
-      this.apps.set(app, "in-full");
-      return;
-    }
-    // After a downgrade, an agent of 0.2.0 would miss the patches, so a large app's row always claims to be stale.
-    statements.putApp.run(app, text, arrivedMs, currentAtMs);
-    // For this release, an empty patch overrides that claim with the true `staleSinceMs`.
-    const saved: LargeApp = { part, base: arrivedMs, charsUntilRewrite: text.length };
-    statements.appendPatch.run(app, saved.base, "{}", arrivedMs, staleSinceMs);
-    this.apps.set(app, saved);
-  }
-
-  remove(statements: Statements, app: string): void {
-    statements.remove(app);
-    this.apps.delete(app);
-  }
-}
-
-/** Prepares a file of the previous process for reading, and deletes the apps last current before `oldestMs`. */
-export function expireApps(db: Database, oldestMs: number): void {
-  // The apps that were current in the previous process have been stale since its last contact with a router.
-  for (const table of ["apps", "patches"])
-    db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
-  // Delete the patches whose row in `apps` has been replaced or deleted. An agent of 0.2.0 leaves them behind.
-  db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
-  const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
-  db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);
-}
-
-export function readRegions(db: Database): KnownPlace[] {
-  const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
-  return JSON.parse(regions ?? "[]") as KnownPlace[];
-}
-
-export function writeContact(
-  db: Database,
-  contactMs: number,
-  regions: readonly { readonly region: string; readonly location: KnownPlace["location"] }[],
-): void {
-  db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(contactMs, JSON.stringify(regions));
 }
 
 export interface Statements {
@@ -142,4 +47,87 @@ export function prepareStatements(db: Database): Statements {
     appendPatch: db.prepare("INSERT INTO patches VALUES (?, ?, ?, ?, ?)"),
     remove: (app: string): void => deletions.forEach((it) => it.run(app)),
   };
+}
+
+export class FollowedTables {
+  /** The apps in the file, and how each one's next change will be saved. */
+  readonly apps = new Map<string, PatchSeries | "in-full">();
+
+  /** Reads all apps, with their patches applied. `expireApps` must have run, which marks every app as stale. */
+  *read(db: Database): Generator<SavedApp & { readonly staleSinceMs: number }> {
+    type Row = [app: string, text: string, arrivedMs: number, staleSinceMs: number];
+    const rows = db.prepare<[], Row>("SELECT app, part, arrived, stale_since FROM apps").raw();
+    const patches = db
+      .prepare<[string], Row>("SELECT app, patch, arrived, stale_since FROM patches WHERE app = ? ORDER BY rowid")
+      .raw();
+    for (const baseRow of rows.iterate()) {
+      const [app, text] = baseRow;
+      const isSmallApp = text.length < PATCHED_CHARS_MIN;
+      const patchRows = isSmallApp ? [] : patches.all(app);
+      let part = JSON.parse(text) as FleetPart;
+      for (const [, patch] of patchRows) part = applyPatch(part, JSON.parse(patch) as PartPatch);
+      const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
+      yield { app, part, arrivedMs, staleSinceMs };
+      // The caller has now loaded the app. Even a large one is written in full at its first change after a start.
+      this.apps.set(app, "in-full");
+    }
+  }
+
+  /** Appends the app's changes as a patch. Returns false if the app has to be written in full instead. */
+  tryPatch(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp): boolean {
+    const series = this.apps.get(app);
+    if (series === undefined || series === "in-full") return false;
+    const patch = series.nextPatch(part);
+    if (patch === undefined) return false;
+    statements.appendPatch.run(app, series.baseArrivedMs, patch, arrivedMs, staleSinceMs);
+    return true;
+  }
+
+  /** `currentAtMs` is the last time at which the app was known to be up to date. */
+  writeInFull(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp, currentAtMs: number): void {
+    const text = JSON.stringify(part);
+    if (this.apps.has(app)) statements.remove(app);
+    const isSmallApp = text.length < PATCHED_CHARS_MIN;
+    if (isSmallApp) {
+      statements.putApp.run(app, text, arrivedMs, staleSinceMs);
+      this.apps.set(app, "in-full");
+      return;
+    }
+    // Release 0.2.0 ignores patches, so after a downgrade it would take this row for the app's latest state. The row
+    // therefore always says that it is stale, and the true `staleSinceMs` goes into a patch that changes nothing.
+    statements.putApp.run(app, text, arrivedMs, currentAtMs);
+    const series = new PatchSeries(part, arrivedMs, text.length);
+    statements.appendPatch.run(app, series.baseArrivedMs, "{}", arrivedMs, staleSinceMs);
+    this.apps.set(app, series);
+  }
+
+  remove(statements: Statements, app: string): void {
+    statements.remove(app);
+    this.apps.delete(app);
+  }
+}
+
+/** Prepares a file of the previous process for reading, and deletes the apps last current before `oldestMs`. */
+export function expireApps(db: Database, oldestMs: number): void {
+  // The apps that were current in the previous process have been stale since its last contact with a router.
+  for (const table of ["apps", "patches"])
+    db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
+  // Delete the patches whose row in `apps` has been replaced or deleted. An agent of 0.2.0 leaves them behind.
+  db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
+  // An app was last current at the time that its patches give, or that its own row gives if it has none.
+  const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
+  db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);
+}
+
+export function readRegions(db: Database): KnownPlace[] {
+  const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
+  return JSON.parse(regions ?? "[]") as KnownPlace[];
+}
+
+export function writeContact(
+  db: Database,
+  contactMs: number,
+  regions: readonly { readonly region: string; readonly location: KnownPlace["location"] }[],
+): void {
+  db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(contactMs, JSON.stringify(regions));
 }

@@ -4,7 +4,7 @@
  * labelled with where its data comes from, and how old it is.
  */
 import { appNameProblem, asAppError } from "@patina/base";
-import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
+import type { PlacedRegion, ResolveOptions } from "@patina/placement";
 import type { Need, AppSnapshot, View, WorkerSource } from "@patina/view";
 import { asLastKnown, asReadThroughRouter, asStillUpdated, withPresentAge } from "./region-labels.js";
 
@@ -48,64 +48,50 @@ export class KnownRegions {
     return cameThroughRouter ? asReadThroughRouter(here, routerLagAt(this.#nowMs())) : here;
   }
 
-  /** The regions of a snapshot of the view, if that is complete and the client accepts cached data of its age. */
+  /** The regions of an app's cached snapshot, or undefined if the client's `options` rule out using it. */
   cached(snapshot: AppSnapshot, options: ResolveOptions): PlacedRegion[] | undefined {
-    const { maxAgeMs = 0, requireLive, wait, regions } = options;
-    if (!snapshot.placement.complete || requireLive === true) return undefined;
-    // A request that waits for a particular write, or that names its regions, is left to a router.
-    if (wait !== undefined || regions !== undefined) return undefined;
+    if (!snapshot.placement.complete || needsRouter(options)) return undefined;
     // Cached data is at least 1 ms old, so a request without `max_age` is never served from the cache.
-    const updateLagMs = Math.max(1, snapshot.ageMs(this.#nowMs()));
-    if (updateLagMs > maxAgeMs) return undefined;
-    return snapshot.placement.regions.map((it): PlacedRegion => {
-      const isCurrentLocalRegion = it.region === this.#options.region && this.#options.staleMs() === 0;
-      const isUpdatedByRouter = !isCurrentLocalRegion && it.grade !== "stale";
-      if (isUpdatedByRouter) return asStillUpdated(it, updateLagMs);
-      return withPresentAge(it, snapshot, this.#nowMs());
-    });
+    const { maxAgeMs = 0 } = options;
+    const snapshotAgeMs = Math.max(1, snapshot.ageMs(this.#nowMs()));
+    if (snapshotAgeMs > maxAgeMs) return undefined;
+    // A region that a router keeps updating is as old as the snapshot. Any other region has an age of its own.
+    return snapshot.placement.regions.map((it) =>
+      this.#isUpdatedByRouter(it) ? asStillUpdated(it, snapshotAgeMs) : withPresentAge(it, snapshot, this.#nowMs()),
+    );
+  }
+
+  #isUpdatedByRouter({ region, grade }: PlacedRegion): boolean {
+    const isFromLocalReplica = region === this.#options.region && this.#options.staleMs() === 0;
+    return !isFromLocalReplica && grade !== "stale";
   }
 
   /** All regions that the client accepts, including outdated ones. `reason` says why there is no newer data. */
   lastKnown(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
-    const { maxAgeMs = Infinity, requireLive, regions } = options;
-    const { region: ownRegion } = this.#options;
-    const snapshot = this.subscribe(app);
-    const nowMs = this.#nowMs();
-    const isRequested = (region: string): boolean => regions === undefined || regions.includes(region);
-    let remote: PlacedRegion[] = [];
-    if (snapshot !== undefined && requireLive !== true) {
-      remote = snapshot.placement.regions
-        .filter(({ region }) => region !== ownRegion && isRequested(region))
-        .map((it) => asLastKnown(it, snapshot, nowMs, reason))
-        .filter(({ ageMs }) => ageMs <= maxAgeMs);
-    }
-    const here = isRequested(ownRegion) ? this.inOwnRegion(app) : undefined;
+    const remote = this.#lastKnownRemote(app, options, reason);
+    if (!isRequested(this.#options.region, options)) return remote;
+    const here = this.inOwnRegion(app);
     return here !== undefined && isRecentEnough(here, options) ? [here, ...remote] : remote;
   }
 
-  /**
-   * Improves a router's response with what this worker knows better: cached regions that the router cannot reach, and
-   * the worker's own rows, which the routers' index of apps may not list yet.
-   */
-  improve(
-    { app, regions, missing }: Placement,
-    options: ResolveOptions,
-    { prefersOwnRows }: { readonly prefersOwnRows: boolean },
-  ): readonly PlacedRegion[] {
-    const isListed = (region: string): boolean => regions.some((it) => it.region === region && listsMachines(it));
-    const unreached = missing.map(({ region }) => region).filter((region) => !isListed(region));
-    const wanted = prefersOwnRows ? [this.#options.region, ...unreached] : unreached;
-    if (wanted.length === 0) return regions;
-    const knownHere = this.lastKnown(app, options, "the router does not reach it");
-    const fromWorker = knownHere.filter((it) => wanted.includes(it.region) && listsMachines(it));
-    const fromRouter = regions.filter(({ region }) => !fromWorker.some((it) => it.region === region));
-    return [...fromWorker, ...fromRouter];
+  #lastKnownRemote(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
+    const snapshot = this.subscribe(app);
+    const nowMs = this.#nowMs();
+    if (snapshot === undefined || options.requireLive === true) return [];
+    return snapshot.placement.regions
+      .filter(({ region }) => region !== this.#options.region && isRequested(region, options))
+      .map((it) => asLastKnown(it, snapshot, nowMs, reason))
+      .filter((it) => isRecentEnough(it, options));
   }
 }
 
-/** A region that is known only from the routers' index of apps comes without its machines. */
-function listsMachines({ source }: PlacedRegion): boolean {
-  return source !== "index";
+/** A request that refuses cached data, waits for a particular write, or names its regions is left to a router. */
+function needsRouter({ requireLive, wait, regions }: ResolveOptions): boolean {
+  return requireLive === true || wait !== undefined || regions !== undefined;
+}
+
+function isRequested(region: string, { regions }: ResolveOptions): boolean {
+  return regions === undefined || regions.includes(region);
 }
 
 export function isRecentEnough({ ageMs }: PlacedRegion, { requireLive, maxAgeMs = Infinity }: ResolveOptions): boolean {

@@ -1,0 +1,38 @@
+/**
+ * Decides what may happen to the rows that former hosts have left under a worker name such as `iad-2`. The present host
+ * can adopt them, or the region deletes them once it has automatically removed their host after a long absence.
+ *
+ * A host is identified by the node ids that its agent has had. A row's `nodes` are those of the host it came from.
+ */
+import type { WorkerRow } from "@patina/database";
+import { areAllRemoved, areAutoRemoved, holderAt, previousHolder } from "@patina/endpoints";
+import type { HostAgent } from "./host-agent.js";
+
+type Database = HostAgent["database"];
+
+/** Selects the rows that the present host may adopt. Suppose that hosts A, B and now C have had the worker's name. */
+export function adoptableAmong(database: Database, worker: string, rows: readonly WorkerRow[]): WorkerRow[] {
+  const hosts = database.workerRows.hosts(worker);
+  const previousHost = previousHolder(hosts)?.nodes ?? [];
+  const presentHost = holderAt(hosts, Infinity)?.nodes ?? []; // The last host that has taken the name.
+  return rows.filter((row) => {
+    // C's rows are its own already.
+    if (isFrom(row, presentHost)) return false;
+    // B's rows always qualify, as it may have been removed automatically while being re-imaged.
+    if (isFrom(row, previousHost)) return true;
+    // A's rows qualify unless they are about to be deleted.
+    return !awaitsAutoDeletion(database, worker, row);
+  });
+}
+
+function isFrom(row: WorkerRow, hostNodes: readonly string[]): boolean {
+  return row.nodes.some((node) => hostNodes.includes(node));
+}
+
+export function awaitsAutoDeletion(database: Database, worker: string, row: WorkerRow): boolean {
+  const administrativeState = database.orders.of(worker);
+  if (!areAutoRemoved(administrativeState, row.nodes)) return false;
+  // If iad-1 wrote a row for iad-2, the machine may be on any host that had been called iad-2 by then.
+  const { claimants: possibleHosts } = row;
+  return areAllRemoved(administrativeState, possibleHosts);
+}

@@ -1,0 +1,75 @@
+/**
+ * Holds the rows of recently used apps in memory, for `RowCache`. Apps are evicted when they are idle, when the total
+ * size exceeds its limit, and when the database's schema changes.
+ */
+import type { ReplicatedDatabase } from "@patina/database";
+import type { CachedApp } from "./cached-app.js";
+
+/**
+ * Above this size, the least recently used apps are evicted, and read in full at their next change. The limit can be
+ * generous, because subscribers mostly hold the same rows in memory anyway.
+ */
+const KEPT_BYTES_MAX = 512 << 20;
+const IDLE_MS = 900_000;
+
+export class RecentApps {
+  readonly #database: ReplicatedDatabase;
+  /** The least recently used app comes first. */
+  readonly #apps = new Map<string, CachedApp>();
+  #schema: string;
+  #hasSchemaChanged = false;
+
+  constructor(database: ReplicatedDatabase) {
+    this.#database = database;
+    this.#schema = database.schemas.sql;
+  }
+
+  get(app: string): CachedApp | undefined {
+    return this.#apps.get(app);
+  }
+
+  entries(): Iterable<[string, CachedApp]> {
+    return this.#apps;
+  }
+
+  storeAsMostRecent(app: string, cached: CachedApp, nowMs: number): void {
+    this.#apps.delete(app);
+    if (!cached.isWorthCaching) return;
+    this.#apps.set(app, cached);
+    // The total size is checked only when an app has been read in full, not when single rows were updated.
+    if (cached.fullReadAtMs === nowMs) this.#evictDownToLimit();
+  }
+
+  #evictDownToLimit(): void {
+    let bytes = 0;
+    for (const { rows } of this.#apps.values()) bytes += rows.bytes;
+    for (const [app, { rows }] of this.#apps) {
+      if (bytes <= KEPT_BYTES_MAX) return;
+      this.evict(app);
+      bytes -= rows.bytes;
+    }
+  }
+
+  evictIfIdle(app: string, { lastUsedAtMs }: CachedApp, nowMs: number): void {
+    if (nowMs - lastUsedAtMs > IDLE_MS) this.evict(app);
+  }
+
+  evict(app: string): void {
+    this.#apps.delete(app);
+  }
+
+  clearIfSchemaChanged(): void {
+    if (this.#schema === this.#database.schemas.sql) return;
+    this.#schema = this.#database.schemas.sql;
+    this.#hasSchemaChanged = true;
+    this.#apps.clear();
+  }
+
+  /** Returns whether the schema has changed since the last call. */
+  takeSchemaChange(): boolean {
+    this.clearIfSchemaChanged();
+    const hasChanged = this.#hasSchemaChanged;
+    this.#hasSchemaChanged = false;
+    return hasChanged;
+  }
+}

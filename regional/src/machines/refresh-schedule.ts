@@ -1,0 +1,67 @@
+/**
+ * Decides when an agent works out again which of its region's workers are up (a refresh). That happens soon after a
+ * change in gossip or in the workers' records, and periodically while a state can change with time alone.
+ */
+import type { Absence, WorkerHealth, WorkersDown } from "@patina/endpoints";
+import type { HostAgent } from "./host-agent.js";
+import { affectsWorkerNames, type RefreshScope } from "./refresh-scope.js";
+
+/**
+ * Up to this many members, each change triggers an immediate refresh. In a larger region many members change at once,
+ * so one refresh handles all changes within `GATHER_MS`.
+ */
+const IMMEDIATE_REFRESH_MEMBERS_MAX = 64;
+const GATHER_MS = 50;
+/** While a worker is unreachable, a refresh runs at this interval to notice when it has been gone for a long time. */
+const AGEING_TICKS = 30;
+
+export class RefreshSchedule {
+  /** The region's size. Each refresh must update it. */
+  memberCount = 0;
+  /** Collects the changes that the next refresh has to cover. */
+  readonly #scope: RefreshScope;
+  readonly #refresh: () => void;
+  #ticks = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(scope: RefreshScope, refresh: () => void) {
+    this.#scope = scope;
+    this.#refresh = refresh;
+  }
+
+  listenTo(daemon: Pick<HostAgent, "onEvent">): void {
+    daemon.onEvent((event) => {
+      if (event.kind === "member") {
+        this.#scope.noteChangedNode(event.member.nodeId);
+        this.#refreshSoon();
+      } else if (event.kind === "changed") {
+        for (const row of event.rows) this.#scope.noteChangedRow(row);
+        if (event.rows.some(affectsWorkerNames)) this.#refreshSoon();
+      }
+    });
+  }
+
+  #refreshSoon(): void {
+    if (this.memberCount <= IMMEDIATE_REFRESH_MEMBERS_MAX) this.#refresh();
+    else this.#timer ??= setTimeout(() => this.#refresh(), GATHER_MS).unref();
+  }
+
+  /** Call it when a refresh begins. */
+  cancelTimer(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  /** Call it every second. */
+  tick(down: WorkersDown, health: WorkerHealth): void {
+    this.#ticks++;
+    const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...down.values()].some(mayBecomeLongGone);
+    const awaitsGracePeriodOrRouters = health.isWaiting;
+    if (this.#scope.hasChangedNodes || awaitsGracePeriodOrRouters || isAgeCheckDue) this.#refresh();
+  }
+}
+
+/** A worker without an `exclusion` (such as an eviction) is merely unreachable, and is long gone after an hour. */
+function mayBecomeLongGone({ exclusion, isLongGone }: Absence): boolean {
+  return exclusion === undefined && isLongGone === undefined;
+}

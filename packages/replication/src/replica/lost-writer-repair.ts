@@ -11,38 +11,32 @@ import {
   coversHeads,
   type Heads,
   heldVersions,
-  withVersions,
   type HoldingLookup,
   type Holdings,
-  holdsUpTo,
   NO_HOLDING,
   type NodeId,
   type Now,
   type OriginId,
   originNode,
 } from "@patina/base";
-import { hasVersionsBeyond } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
-import { appliedIn, missingDependencies } from "./held.js";
+import { missingDependencies } from "./held.js";
+import { FullCopyCheck } from "./full-copy-check.js";
 import { LostVersions } from "./lost-versions.js";
 import type { Merged } from "./merge.js";
+import { RepairPeerChoice } from "./repair-peer-choice.js";
 
 interface Repair {
   /** For each lost writer (origin), the latest version that was needed when the repair began. */
   readonly lost: Heads;
-  /** The versions applied here, which one peer must hold to be enough. This is a cache, and undefined if outdated. */
-  requiredVersions: Holdings | undefined;
   /** The peers whose rows have been merged during this repair. */
   readonly merged: Set<NodeId>;
   /** No peer is read before this time. */
   notBeforeMs: number;
-  /** From this time on, peers are read although they may be incomplete. */
-  readonly incompletePeersFromMs: number;
-  /**
-   * How many peers have been chosen so far. It rotates the choice, so that an unresponsive peer is not chosen for ever.
-   */
-  choiceCount: number;
+  readonly peerChoice: RepairPeerChoice;
+  /** Decides whether one merged peer had every row that may be missing here. */
+  readonly fullCopyCheck: FullCopyCheck;
   /** Set once enough has been merged: either `one` complete peer, or `all` members. */
   finishedWith: "one" | "all" | undefined;
 }
@@ -51,7 +45,7 @@ export class LostWriterRepair {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #lostVersions: LostVersions;
-  /** The peers that were last seen waiting for no versions. This guides the choice, and `onMerged` verifies it. */
+  /** The peers that were complete when last seen, which means that they were waiting for no versions. */
   readonly #completePeers = new Set<NodeId>();
   /** The repair in progress. Undefined while no versions count as lost. */
   #repair: Repair | undefined;
@@ -72,16 +66,14 @@ export class LostWriterRepair {
     const self = originNode(this.#database.origin);
     const rank = peers.filter((peer) => peer < self).length; // This member's position in the order of node ids.
     const repair = this.#continueOrStartRepair(lost, rank, monotonicMs);
-    if (monotonicMs < repair.notBeforeMs) return undefined;
-    // Wait while other missing versions can still arrive, because they may bring news of the lost writers.
-    const awaitedWriters = missingDependencies(this.#database);
-    const awaitsOtherWriters = awaitedWriters.length > lost.size;
-    if (awaitsOtherWriters) return undefined;
+    if (monotonicMs < repair.notBeforeMs || this.#awaitsWritersBesides(lost)) return undefined;
 
     const unmergedPeers = peers.filter((peer) => !repair.merged.has(peer)).sort();
     // Even if no peer was complete, there is nothing more to recover once all have been merged.
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
-    return this.#takeNextCandidate(repair, unmergedPeers, rank, monotonicMs);
+    const chosen = repair.peerChoice.next(unmergedPeers, this.#completePeers, rank, monotonicMs);
+    if (chosen !== undefined) repair.fullCopyCheck.beforeMerge();
+    return chosen;
   }
 
   /** The repair starts again if more versions have been lost since it began. */
@@ -89,27 +81,19 @@ export class LostWriterRepair {
     if (this.#repair !== undefined && coversHeads(this.#repair.lost, lost)) return this.#repair;
     this.#repair = {
       lost,
-      requiredVersions: appliedIn(this.#database),
       merged: new Set(),
       notBeforeMs: nowMs + this.#config.lostAfterMs,
-      // If no peer is complete, members start one after another, so that later ones can merge one that has finished.
-      incompletePeersFromMs: nowMs + rank * this.#config.lostWriterRepairEveryMs,
-      choiceCount: 0,
+      peerChoice: new RepairPeerChoice(this.#config, rank, nowMs),
+      fullCopyCheck: new FullCopyCheck(this.#database),
       finishedWith: undefined,
     };
     return this.#repair;
   }
 
-  /** Prefers complete peers, which wait for no versions themselves, because merging one of them can be enough. */
-  #takeNextCandidate(repair: Repair, unmergedPeers: NodeId[], rank: number, monotonicMs: number): NodeId | undefined {
-    const completePeers = unmergedPeers.filter((peer) => this.#completePeers.has(peer));
-    const acceptsIncompletePeers = completePeers.length === 0 && monotonicMs >= repair.incompletePeersFromMs;
-    const candidates = acceptsIncompletePeers ? unmergedPeers : completePeers;
-    if (candidates.length === 0) return undefined;
-    repair.requiredVersions ??= appliedIn(this.#database);
-    const choice = candidates[(rank + repair.choiceCount) % candidates.length];
-    repair.choiceCount++;
-    return choice;
+  /** The repair waits while other missing versions can still arrive, as they may bring news of the lost writers. */
+  #awaitsWritersBesides(lost: Heads): boolean {
+    const awaitedWriters = missingDependencies(this.#database); // These include the lost writers.
+    return awaitedWriters.length > lost.size;
   }
 
   #hasMergedAllMembers({ merged }: Repair, unmergedPeers: readonly NodeId[], self: NodeId): boolean {
@@ -120,21 +104,17 @@ export class LostWriterRepair {
     return unmergedPeers.length === 0 && roster.every((node) => node === self || merged.has(node));
   }
 
-  /** Counts a merge. It finishes the repair if the peer was complete, and held all the versions applied here. */
+  /** Counts a merge, which may finish the repair. */
   onMerged({ peer, first: peerStateAtStart, skippedVersions }: Merged, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    // If the merge had to skip rows of a lost writer, wait for those versions to arrive through normal replication.
+    // A merge skips rows that are invalid or dated in the future. Wait for normal replication to bring those.
     if (this.#hasSkippedLostRows(repair, skippedVersions)) {
       repair.notBeforeMs = now.monotonicMs + this.#config.lostWriterRepairEveryMs;
       return;
     }
     repair.merged.add(peer);
-    if (!this.#wasComplete(peerStateAtStart)) return;
-    // Any of our versions may have arrived with rows omitted, so the peer must have held every one of them.
-    const ourVersions = repair.requiredVersions ?? appliedIn(this.#database);
-    const peerHeldThemAll = !hasVersionsBeyond(ourVersions, peerStateAtStart.holdings);
-    if (peerHeldThemAll) repair.finishedWith = "one";
+    if (repair.fullCopyCheck.passes(peerStateAtStart)) repair.finishedWith = "one";
   }
 
   #hasSkippedLostRows({ lost }: Repair, skippedVersions: Merged["skippedVersions"]): boolean {
@@ -143,15 +123,6 @@ export class LostWriterRepair {
       if (!lost.has(origin)) return false;
       const stillMissing = skipped.subtract(heldVersions(localHoldings.get(origin) ?? NO_HOLDING));
       return !stillMissing.isEmpty;
-    });
-  }
-
-  /** Whether a peer held all the versions that its rows depend on. */
-  #wasComplete({ holdings, dependencies }: Merged["first"]): boolean {
-    return [...dependencies].every(([origin, version]) => {
-      // A peer reports a version that it cannot apply as missing. Excuse those that we cannot apply either.
-      const heldOrExcused = withVersions(holdings.get(origin) ?? NO_HOLDING, this.#database.quarantinedIn(origin));
-      return holdsUpTo(heldOrExcused, version);
     });
   }
 
@@ -193,11 +164,11 @@ export class LostWriterRepair {
     this.#lostVersions.checkWriter(peer, peerHoldings);
   }
 
-  /** More rebuilt versions were applied. They may omit rows too, so the merged peer must hold them as well. */
+  /** More rebuilt versions were applied. They may omit rows too, so a peer that was enough may no longer be. */
   noteRebuiltChanges(): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    repair.requiredVersions = undefined;
+    repair.fullCopyCheck.noteMoreRowsOmitted();
     if (repair.finishedWith === "one") repair.finishedWith = undefined;
   }
 }

@@ -8,39 +8,31 @@
  *    necessary again.
  */
 import type { NodeId, Now } from "@patina/base";
-import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
+import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { EarlyChanges } from "./early-changes.js";
-import { MergeProgress } from "./merge-progress.js";
+import { IncomingSnapshot } from "./incoming-snapshot.js";
+import type { MergeProgress } from "./merge-progress.js";
+import {
+  answersLastRequest,
+  hasFullState,
+  newTransfer,
+  noteReceived,
+  noteWritten,
+  PieceRequests,
+  type Transfer,
+} from "./piece-requests.js";
 import { PieceWriter } from "./piece-writer.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
-import { findMissedPurge, sweepableVersions } from "./sweep-scope.js";
 
-/**
- * A numbered piece of a snapshot. The first piece also has the sender's full state: which versions it holds, and which
- * tombstones it has purged. A later piece can omit that state, and name the `previous` piece instead.
- */
+/** A piece of a snapshot. Only `piece-requests.ts` interprets the two numbers. */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
-
-/** Used in place of a `previous` piece: a request then asks for the sender's full state, and a piece includes it. */
-const WITH_FULL_STATE = 0;
 
 /** The timer that makes `RemoteChanges` call `sweep` again. */
 const SWEEP_NEXT: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
-
-/** The transfer from one peer that is currently under way. */
-interface Transfer {
-  readonly peer: NodeId;
-  readonly reason: MergeReason;
-  /** The monotonic time at which the requested piece, or the next step of the sweep, becomes overdue. */
-  untilMs: number;
-  retries: number;
-  /** What the next request names: the number of the last merged piece, or `WITH_FULL_STATE`. */
-  previous: number;
-}
 
 export interface Merged extends Pick<Transfer, "peer" | "reason"> {
   /** The peer's state when the first piece was read. */
@@ -58,12 +50,6 @@ export interface MergeStep {
 }
 
 /**
- * Extra timeout for large pieces. A piece may list every origin (database that has ever written) four times, which
- * takes this long at 4 Mbit/s.
- */
-const WAIT_PER_1000_ORIGINS_MS = 200;
-
-/**
  * A replica catches up if it lacks so many versions that the snapshot is smaller (`behind`), or if it missed a purged
  * deletion (`outdated`). Any other merge is a repair: two replicas have the same versions but different rows, or this
  * one depends on versions that will never arrive.
@@ -74,17 +60,95 @@ export class Merge {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #writer: PieceWriter;
-  /** Undefined while no merge is running. */
+  readonly #pieceRequests: PieceRequests;
+  /** The exchange with the current peer. Undefined while no merge is running. */
   #transfer: Transfer | undefined;
-  /** How far the snapshot has been merged. It outlives an interrupted transfer, so that any peer can continue it. */
-  #progress: MergeProgress | undefined;
-  /** The most origins that a peer has reported. */
-  #originCountMax = 0;
+  /** What has been merged so far. It outlives an interrupted transfer, so that any peer can continue it. */
+  #snapshot: IncomingSnapshot | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig, futureDatedChanges: EarlyChanges) {
     this.#database = database;
     this.#config = config;
     this.#writer = new PieceWriter(database, futureDatedChanges);
+    this.#pieceRequests = new PieceRequests(database, config);
+  }
+
+  /** Does nothing while another merge is under way. */
+  begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
+    if (this.#transfer !== undefined) return [];
+    // Only a catch-up merge may resume from the progress of an interrupted merge.
+    if (!isCatchUp(reason)) this.#discardProgress();
+    this.#transfer = newTransfer(peer, reason);
+    return [
+      event({ kind: "merge", state: "begun", peer, reason, removed: 0 }),
+      this.#requestPiece(this.#transfer, now),
+    ];
+  }
+
+  #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
+    return this.#pieceRequests.request(transfer, this.#cursor, now);
+  }
+
+  get #cursor(): Uint8Array {
+    return this.#snapshot?.cursor ?? NO_CURSOR;
+  }
+
+  /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
+  onPiece(from: NodeId, piece: Piece, senderPurge: PurgeAnnouncement | undefined, now: Now): MergeStep {
+    const transfer = this.#transfer;
+    if (transfer?.peer !== from || this.isSweeping) return { effects: [] };
+    if (!answersLastRequest(piece, transfer, this.#cursor)) return { effects: [] };
+    noteReceived(transfer);
+
+    // Some pieces, such as the first, come with the peer's full state: its versions, and what it has purged. After a
+    // further purge, rows from earlier pieces may have been deleted without a trace, so the merge starts again.
+    if (hasFullState(piece) && this.#snapshot?.isInvalidatedBy(senderPurge) === true) {
+      this.#discardProgress();
+      return { effects: [this.#requestPiece(transfer, now)] };
+    }
+    this.#snapshot ??= new IncomingSnapshot(this.#database, piece);
+    const snapshot = this.#snapshot;
+    if (hasFullState(piece)) snapshot.progress.noteSenderState(piece.holdings, senderPurge);
+
+    const effects = this.#writeRows(piece, transfer.reason, snapshot, now);
+    const isLastPiece = piece.next.length === 0;
+    if (isLastPiece) {
+      const needsSweep = snapshot.planSweep();
+      return needsSweep ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(transfer, snapshot, effects);
+    }
+    snapshot.cursor = piece.next;
+    noteWritten(transfer, piece);
+    return { effects: [...effects, this.#requestPiece(transfer, now)] };
+  }
+
+  #writeRows(piece: Piece, reason: MergeReason, snapshot: IncomingSnapshot, now: Now): ReplicaEffect[] {
+    snapshot.markRows(piece); // The sweep spares marked rows.
+    const effects = this.#writer.writeNewVersions(piece, snapshot.progress, now);
+    // In a repair, rows may be missing even from versions that this replica already holds.
+    if (!isCatchUp(reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, snapshot.progress, now));
+    return effects;
+  }
+
+  /** Removes the next batch of rows that the snapshot lacks because the peer deleted them. Throws `store-failed`. */
+  sweep({ monotonicMs }: Now): MergeStep {
+    const transfer = this.#transfer;
+    const snapshot = this.#snapshot;
+    if (transfer === undefined || snapshot?.missedPurge === undefined) return { effects: [] };
+    transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs; // `onRoundDue` retries after this deadline.
+    const { rows, isDone } = snapshot.sweep(snapshot.missedPurge, this.#config.sweepRowsMax);
+    if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SWEEP_NEXT] };
+    return isDone ? this.#finish(transfer, snapshot, []) : { effects: [SWEEP_NEXT] };
+  }
+
+  #finish({ peer, reason }: Transfer, snapshot: IncomingSnapshot, effects: ReplicaEffect[]): MergeStep {
+    const { skippedVersions, first, hasRecovered, removed } = snapshot.progress;
+    snapshot.recordVersions();
+    this.#transfer = undefined;
+    this.#discardProgress();
+    return {
+      effects: [...effects, event({ kind: "merge", state: "done", peer, reason, removed })],
+      merged: { peer, reason, first, hasRecovered, skippedVersions },
+    };
   }
 
   /** Undefined unless a merge is under way. */
@@ -97,116 +161,19 @@ export class Merge {
    * send a deleted row again after the sweep has passed it.
    */
   get isSweeping(): boolean {
-    return this.#progress?.missedPurge !== undefined;
-  }
-
-  noteOrigins(count: number): void {
-    this.#originCountMax = Math.max(this.#originCountMax, count);
-  }
-
-  /** Does nothing while another merge is under way. */
-  begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
-    if (this.#transfer !== undefined) return [];
-    // Only a catch-up merge may resume from the progress of an interrupted merge.
-    if (!isCatchUp(reason)) this.#discardProgress();
-    this.#transfer = { peer, reason, untilMs: 0, retries: 0, previous: WITH_FULL_STATE };
-    return [
-      event({ kind: "merge", state: "begun", peer, reason, removed: 0 }),
-      this.#requestPiece(this.#transfer, now),
-    ];
-  }
-
-  #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
-    const { peer: to, previous } = transfer;
-    const origins = Math.max(this.#originCountMax, this.#database.held.size);
-    const extraWaitMs = Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
-    transfer.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs + extraWaitMs;
-    const after = this.#progress?.cursor ?? NO_CURSOR;
-    return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
-  }
-
-  /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
-  onPiece(from: NodeId, piece: Piece, senderPurge: PurgeAnnouncement | undefined, now: Now): MergeStep {
-    const transfer = this.#transfer;
-    if (transfer?.peer !== from || !this.#isAwaited(piece, transfer)) return { effects: [] };
-    transfer.retries = 0;
-    transfer.previous = WITH_FULL_STATE; // This stays unless the piece is written successfully below.
-
-    const hasFullState = piece.previous === WITH_FULL_STATE;
-    // If the sender has purged more tombstones, rows from earlier pieces may have been deleted since. Start again.
-    if (hasFullState && this.#progress?.isInvalidatedBy(senderPurge) === true) {
-      this.#discardProgress();
-      return { effects: [this.#requestPiece(transfer, now)] };
-    }
-    this.#progress ??= new MergeProgress(piece);
-    const progress = this.#progress;
-    if (hasFullState) progress.noteSenderState(piece.holdings, senderPurge);
-
-    const effects = this.#writeRows(piece, transfer.reason, progress, now);
-    const { next: nextCursor } = piece;
-    const isLastPiece = nextCursor.length === 0;
-    if (isLastPiece) return this.#afterLastPiece(transfer, progress, effects);
-    progress.cursor = nextCursor;
-    transfer.previous = piece.number;
-    return { effects: [...effects, this.#requestPiece(transfer, now)] };
-  }
-
-  /** False for any piece but the one that was last requested, such as a second response to a repeated request. */
-  #isAwaited(piece: Piece, transfer: Transfer): boolean {
-    if (this.isSweeping || !isSameCursor(piece.after, this.#progress?.cursor ?? NO_CURSOR)) return false;
-    return piece.previous === WITH_FULL_STATE || piece.previous === transfer.previous;
-  }
-
-  #writeRows(piece: Piece, reason: MergeReason, progress: MergeProgress, now: Now): ReplicaEffect[] {
-    // If the sender has purged tombstones, a sweep may follow. Marking these rows protects them from it.
-    if (progress.senderPurge !== undefined) this.#database.merges.mark(piece.changes);
-    const effects = this.#writer.writeNewVersions(piece, progress, now);
-    // In a repair, rows may be missing even from versions that this replica already holds.
-    if (!isCatchUp(reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, progress, now));
-    return effects;
-  }
-
-  /** Starts the sweep if the peer has purged deletions that never arrived here, and otherwise ends the merge. */
-  #afterLastPiece(transfer: Transfer, progress: MergeProgress, effects: ReplicaEffect[]): MergeStep {
-    progress.missedPurge = findMissedPurge(this.#database, progress);
-    if (progress.missedPurge === undefined) return this.#finish(transfer, progress, effects);
-    return { effects: [...effects, SWEEP_NEXT] };
-  }
-
-  /** Removes the next batch of rows that the snapshot lacks because the peer deleted them. Throws `store-failed`. */
-  sweep({ monotonicMs }: Now): MergeStep {
-    const transfer = this.#transfer;
-    const progress = this.#progress;
-    if (transfer === undefined || progress?.missedPurge === undefined) return { effects: [] };
-    transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
-    // The peer can only have deleted a row that it once had, and that is no newer than its last purged deletion.
-    const { settled: peerVersionsAtPurge, horizon: newestPurgedTimestamp } = progress.missedPurge;
-    const versions = sweepableVersions(progress, peerVersionsAtPurge, this.#database.lineage.forks);
-    const { rows, isDone } = this.#database.merges.sweep(versions, newestPurgedTimestamp, this.#config.sweepRowsMax);
-    progress.removed += rows.length;
-    if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SWEEP_NEXT] };
-    return isDone ? this.#finish(transfer, progress, []) : { effects: [SWEEP_NEXT] };
-  }
-
-  /** Records the merged versions as held, except for this database's own, and ends the merge. */
-  #finish({ peer, reason }: Transfer, progress: MergeProgress, effects: ReplicaEffect[]): MergeStep {
-    const { skippedVersions, first, hasRecovered, removed } = progress;
-    const versions = progress.mergedVersions();
-    versions.delete(this.#database.origin);
-    this.#database.merges.finish(versions, progress.missedPurge);
-    this.#transfer = undefined;
-    this.#discardProgress();
-    return {
-      effects: [...effects, event({ kind: "merge", state: "done", peer, reason, removed })],
-      merged: { peer, reason, first, hasRecovered, skippedVersions },
-    };
+    return this.#snapshot?.missedPurge !== undefined;
   }
 
   // Timeouts and interruptions.
 
+  /** Records how many writers a peer has reported, because the timeout grows with their number. */
+  noteOrigins(count: number): void {
+    this.#pieceRequests.noteWriterCount(count);
+  }
+
   /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
   dropInterrupted(): void {
-    if (this.#transfer === undefined && this.#progress !== undefined) this.#discardProgress();
+    if (this.#transfer === undefined && this.#snapshot !== undefined) this.#discardProgress();
   }
 
   /**
@@ -227,7 +194,7 @@ export class Merge {
   }
 
   #discardProgress(): void {
-    this.#progress = undefined;
+    this.#snapshot = undefined;
     this.#database.merges.reset();
   }
 }

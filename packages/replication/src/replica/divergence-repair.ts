@@ -1,0 +1,91 @@
+/**
+ * Plans the repair of replicas that have the same transaction numbers (versions), but different rows. The remedy is a
+ * merge, in which one replica pulls all rows of another. This class queues the peers to pull from, and asks peers to
+ * pull from this replica.
+ */
+import type { NodeId, Now } from "@patina/base";
+import type { AgentConfig } from "../config.js";
+import type { DatabasePort } from "../ports.js";
+import { DifferingPeers } from "./differing-peers.js";
+import type { Merged } from "./merge.js";
+import type { ReplicaEffect } from "./replica-effect.js";
+
+export class DivergenceRepair {
+  readonly #database: DatabasePort;
+  readonly #differingPeers: DifferingPeers;
+  #shouldAskPeersToMerge = false;
+  #lastComparisonAgreed = false;
+  #hasForkFromLastRun: boolean;
+
+  constructor(database: DatabasePort, config: AgentConfig) {
+    this.#database = database;
+    this.#differingPeers = new DifferingPeers(config);
+    this.#hasForkFromLastRun = this.#hasRecordedFork;
+  }
+
+  noteCompared(peer: NodeId, hasSameRows: boolean): void {
+    this.#lastComparisonAgreed = hasSameRows;
+    if (hasSameRows) this.#differingPeers.noteEqualRows(peer);
+    else this.#differingPeers.add(peer);
+  }
+
+  /**
+   * In a fork, this database was restored from an old copy, and has reused version numbers for different rows. Each
+   * side then has rows that the other lacks, so both must pull.
+   */
+  noteFork(peer: NodeId): void {
+    this.#differingPeers.add(peer);
+    this.askPeersToMerge();
+    this.#lastComparisonAgreed = false;
+    this.#hasForkFromLastRun = false;
+  }
+
+  /** The database records a fork, so that merges do not treat its rows as deleted just because a peer lacks them. */
+  get #hasRecordedFork(): boolean {
+    return this.#database.lineage.forks.size > 0;
+  }
+
+  /** Resumes the repair of a fork after a restart, and clears the fork's record once the peers have the same rows. */
+  onRound([anyPeer]: readonly NodeId[]): void {
+    if (this.#hasForkFromLastRun && anyPeer !== undefined) this.noteFork(anyPeer);
+    const haveRowsConverged = this.#lastComparisonAgreed && this.#differingPeers.isEmpty;
+    if (this.#hasRecordedFork && haveRowsConverged) this.#database.lineage.setForks(new Map());
+  }
+
+  nextPeer(now: Now): NodeId | undefined {
+    return this.#differingPeers.takeDue(now);
+  }
+
+  /** Called after every merge. Those that this class has planned have the reason `differing`. */
+  onMerged({ reason, peer, hasRecovered: hasGainedRows }: Merged, now: Now): void {
+    if (reason === "differing") {
+      if (hasGainedRows) this.askPeersToMerge(); // Other peers may lack those rows too.
+      this.#differingPeers.pauseAfterMerge(hasGainedRows, now);
+      return;
+    }
+    // Any other merge means that this replica was behind. Peers ignore the forked rows of such a replica, because it
+    // may have missed deletions, so the repair of a fork starts again.
+    if (this.#hasRecordedFork) this.noteFork(peer);
+  }
+
+  /** Peers have to be asked, because a busy cluster compares rows too rarely to notice a difference by itself. */
+  askPeersToMerge(): void {
+    this.#shouldAskPeersToMerge = true;
+  }
+
+  /** Returns the messages for `askPeersToMerge`, which the peers handle in `onAskedToMerge`. */
+  takeRequestsTo(peers: readonly NodeId[]): ReplicaEffect[] {
+    if (!this.#shouldAskPeersToMerge) return [];
+    this.#shouldAskPeersToMerge = false;
+    return peers.map((to) => ({ kind: "frame", to, frame: { kind: "differs" } }) as const);
+  }
+
+  /** One queued peer is enough, because every member that gains rows asks again. */
+  onAskedToMerge(peer: NodeId): void {
+    if (this.#differingPeers.isEmpty) this.#differingPeers.add(peer);
+  }
+
+  forgetPeer(peer: NodeId): void {
+    this.#differingPeers.delete(peer);
+  }
+}

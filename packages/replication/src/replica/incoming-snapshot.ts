@@ -1,0 +1,73 @@
+/**
+ * A snapshot of a peer's rows that `Merge` is reading, piece by piece. This class removes the rows that the peer has
+ * deleted, and finally records the peer's transactions (versions) as received.
+ *
+ * A deletion normally arrives in the snapshot as a tombstone. If the peer has purged that tombstone, the only sign is
+ * that the snapshot lacks the row. Such rows are removed by mark and sweep.
+ */
+import { coversHeads, type OriginId, type PurgeRecord } from "@patina/base";
+import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
+import type { DatabasePort, MergesPort } from "../ports.js";
+import { MergeProgress } from "./merge-progress.js";
+import type { PurgeAnnouncement } from "./purge-announcements.js";
+import { findMissedPurge, sweepableVersions } from "./sweep-scope.js";
+
+export class IncomingSnapshot {
+  readonly #database: DatabasePort;
+  /** What the peer has reported, and which versions the pieces have brought. */
+  readonly progress: MergeProgress;
+  /** The cursor from which to request the next piece. */
+  cursor: Uint8Array = NO_CURSOR;
+  /** Set after the last piece, if the peer has purged tombstones that never arrived here. */
+  missedPurge: PurgeRecord | undefined;
+
+  constructor(database: DatabasePort, firstPiece: SnapshotPiece) {
+    this.#database = database;
+    this.progress = new MergeProgress(firstPiece);
+  }
+
+  /**
+   * Whether the merge must restart, because the peer has purged more tombstones. Suppose that the first piece brought a
+   * row, which the peer then deleted. With its tombstone purged, this replica would never learn of the deletion.
+   */
+  isInvalidatedBy(latestPurge: PurgeAnnouncement | undefined): boolean {
+    const knownPurge = this.progress.senderPurge;
+    if (latestPurge === undefined) return false;
+    if (knownPurge === undefined) return true;
+    const isNoLater = coversHeads(peerVersionsAt(knownPurge), peerVersionsAt(latestPurge));
+    return !isNoLater;
+  }
+
+  /** Protects a piece's rows from the sweep. No sweep can follow if the peer has never purged. */
+  markRows(piece: SnapshotPiece): void {
+    if (this.progress.senderPurge !== undefined) this.#database.merges.mark(piece.changes);
+  }
+
+  /** Called after the last piece. Returns whether a sweep is needed. */
+  planSweep(): boolean {
+    this.missedPurge = findMissedPurge(this.#database, this.progress);
+    return this.missedPurge !== undefined;
+  }
+
+  /** Checks the next `rowsMax` rows, and returns those that it has removed. */
+  sweep(missedPurge: PurgeRecord, rowsMax: number): ReturnType<MergesPort["sweep"]> {
+    // The peer can only have deleted a row that it once had, and that is no newer than its last purged deletion.
+    const { settled: peerVersionsAtPurge, horizon: newestPurgedTimestamp } = missedPurge;
+    const versions = sweepableVersions(this.progress, peerVersionsAtPurge, this.#database.lineage.forks);
+    const batch = this.#database.merges.sweep(versions, newestPurgedTimestamp, rowsMax);
+    this.progress.removed += batch.rows.length;
+    return batch;
+  }
+
+  /** Records the merged versions as received, except for those that this database wrote itself. */
+  recordVersions(): void {
+    const versions = this.progress.mergedVersions();
+    versions.delete(this.#database.origin);
+    this.#database.merges.finish(versions, this.missedPurge);
+  }
+}
+
+/** The version that the peer had reached for each writer when it purged. A higher one shows a later purge. */
+function peerVersionsAt({ settled }: PurgeAnnouncement): ReadonlyMap<OriginId, number> {
+  return settled ?? new Map<OriginId, number>();
+}

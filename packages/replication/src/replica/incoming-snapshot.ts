@@ -9,8 +9,9 @@ import { coversHeads, type OriginId, type PurgeRecord } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { DatabasePort, MergesPort } from "../ports.js";
 import { MergeProgress } from "./merge-progress.js";
+import { findMissedPurge } from "./missed-purge.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
-import { findMissedPurge, sweepableVersions } from "./sweep-scope.js";
+import { sweepableVersions } from "./sweep-scope.js";
 
 export class IncomingSnapshot {
   readonly #database: DatabasePort;

@@ -8,10 +8,8 @@
  * 3. Otherwise, B reports its holdings, in full (`onHoldings`) or only for recently active writers (`onRecent`).
  * 4. A requests the versions that it lacks. If B lacks some too, A replies with its own holdings.
  * 5. B's response ends with a `repaired` frame. If there may be more to fetch, A starts again (`onRepaired`).
- *
- * Along the way, this class tells `tombstoneGc`, `diskCheck` and `planner` what it has learnt about the peer.
  */
-import { type Heads, type Holdings, NO_HOLDING, type NodeId, type Now, type Rng } from "@patina/base";
+import type { Heads, Holdings, NodeId, Now, Rng } from "@patina/base";
 import {
   AntiEntropy,
   hasVersionsBeyond,
@@ -21,7 +19,6 @@ import {
   type OriginRanges,
   type Report,
 } from "@patina/gossip";
-import { CatchUp } from "./catch-up.js";
 import { DependencyExchange } from "./dependency-exchange.js";
 import { AS_REPLY, INVITING_REPLY, Reports } from "./reports.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
@@ -32,8 +29,10 @@ import type { DatabasePort } from "../ports.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
 import { VersionRequests } from "./version-requests.js";
 import type { MergePlanner } from "./merge-planner.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
-import { FullReportLimiter } from "./full-report-limiter.js";
+import type { ReplicaEffect } from "./replica-effect.js";
+import { CaughtUpEvents } from "./caught-up-events.js";
+import { ReportReceiver } from "./report-receiver.js";
+import { RowAgreement } from "./row-agreement.js";
 
 type SumFrame = Extract<Frame, { kind: "sum" }>;
 
@@ -61,8 +60,7 @@ export class Reconciliation {
   /** Times the rounds, and picks their peers. Its `onAnswer` ends the round with a peer. */
   readonly #antiEntropy: AntiEntropy;
   readonly #requests: VersionRequests;
-  /** Detects that this member has caught up after its start, even if constant writes keep all holdings different. */
-  readonly #catchUp: CatchUp;
+  readonly #caughtUp: CaughtUpEvents;
   /**
    * A peer may send version 5 without a row that version 9 has overwritten. This member then depends on version 9.
    * Until that arrives, `remindWriter` asks for it in each comparison with the member that wrote it.
@@ -70,15 +68,14 @@ export class Reconciliation {
   readonly dependencies: DependencyExchange;
   /** Peers that held the same versions at the last comparison. */
   readonly #peersWithSameVersions = new Set<NodeId>();
-  /** Whether a peer had the same rows at the last comparison of the same versions. */
-  readonly #hadSameRows = new Map<NodeId, boolean>();
+  readonly #rowAgreement = new RowAgreement();
   readonly #reports: Reports;
-  /** Full holdings are costly to process, so only one peer at a time is asked for them. The others are postponed. */
-  readonly #fullReports: FullReportLimiter;
-  /** `held.revision` when a peer was last asked for all missing versions. */
-  #revisionAtRequest: number | undefined;
-  /** `held.revision` at the last round. The revision changes whenever the held versions do. */
+  /** Receives peers' holdings. Full ones are costly, so it asks one peer at a time, and postpones the others. */
+  readonly #receiver: ReportReceiver;
+  /** `database.held.revision`, a counter of changes to this member's holdings, at the last round. */
   #revisionAtRound: number | undefined;
+  /** The same counter when a peer was last asked for all missing versions. */
+  #revisionAtRequest: number | undefined;
   /** Whether any peer has reported different versions or rows since the last round. */
   #hasDiffered = false;
   /**
@@ -90,7 +87,6 @@ export class Reconciliation {
   constructor(parts: ReconciliationParts) {
     const { database, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng } = parts;
     this.#reports = new Reports(parts);
-    this.#fullReports = new FullReportLimiter(config.gossip.syncTimeoutMs);
     this.#diskCheck = diskCheck;
     this.#planner = planner;
     this.#database = database;
@@ -99,7 +95,8 @@ export class Reconciliation {
     this.#antiEntropy = new AntiEntropy(config.gossip, rng);
     this.#requests = new VersionRequests(database, config, inbox, early, this.#antiEntropy);
     this.dependencies = new DependencyExchange(database);
-    this.#catchUp = new CatchUp(database, joining);
+    this.#caughtUp = new CaughtUpEvents(database, joining, planner, diskCheck);
+    this.#receiver = new ReportReceiver(parts, this.#reports, this.#antiEntropy);
   }
 
   // Step 1: start a round.
@@ -134,9 +131,8 @@ export class Reconciliation {
   forgetPeer(peer: NodeId): void {
     this.#antiEntropy.forgetPeer(peer);
     this.#reports.forgetPeer(peer);
-    this.#fullReports.forgetPeer(peer);
-    // Keep the record of a divergence, so that its end can be reported after the peer reconnects.
-    if (this.#hadSameRows.get(peer) === true) this.#hadSameRows.delete(peer);
+    this.#receiver.forgetPeer(peer);
+    this.#rowAgreement.forgetPeer(peer);
     this.#peersWithSameVersions.delete(peer);
   }
 
@@ -167,9 +163,9 @@ export class Reconciliation {
     // With no exceptions listed, this records that the peer has all of this member's versions on disk.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [
-      ...this.#announceCaughtUp(from, now),
+      ...this.#caughtUp.announce(from, now),
       ...this.dependencies.remindWriter(from),
-      ...this.#comparePostponed(from),
+      ...this.#receiver.resumePostponedPeers(from),
     ];
     // Nothing has to be requested from the peer, so it confirms at once that this database is not an old copy.
     const awaitsResponse = false;
@@ -182,62 +178,24 @@ export class Reconciliation {
 
   /** Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. */
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
-    const hadAgreed = this.#hadSameRows.get(peer);
-    this.#hadSameRows.set(peer, ours === theirs);
     this.#planner.noteCompared(peer, ours === theirs);
     this.#hasDiffered ||= ours !== theirs;
-    if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
-    // Report agreement only when it is new: at the first comparison, or after a divergence.
-    return hadAgreed === true ? [] : [event({ kind: "agreed", peer, isAgain: hadAgreed === false })];
+    return this.#rowAgreement.record(peer, ours, theirs);
   }
 
   // Steps 3 and 4: read the peer's holdings, and request what is missing.
 
-  /** Handles a full report. It replies with this member's holdings if the peer lacks versions, but never to a reply. */
   onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
-    const { holdings: theirs, isReply, isDurable } = frame;
-    if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
-    // If there is nothing to fetch, the next peer may be asked for its full report.
-    const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
-    if (!isPeerAhead) this.#fullReports.onDone(from);
-    const effects = this.#actOnReport(from, theirs, () => theirs, now);
-    if (isReply) return effects;
-    const isPeerBehind = hasVersionsBeyond(this.#database.holdings(), theirs);
-    return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
+    return this.#receiver.onFull(from, frame, (theirs, all) => this.#actOnReport(from, theirs, all, now));
   }
 
-  /**
-   * Handles a short report, which lists only recently changed origins. If the rest differ too, it asks for a full one.
-   */
   onRecent(from: NodeId, frame: Extract<Frame, { kind: "recent" }>, now: Now): ReplicaEffect[] {
-    const { holdings: listed, restHash, isReply, isDurable } = frame;
-    const { held } = this.#database;
-    // `hash` leaves out the given origins, so this compares the origins that the report does not list.
-    const doUnlistedOriginsDiffer = held.hash(listed.keys()) !== restHash;
-    if (doUnlistedOriginsDiffer) {
-      this.#antiEntropy.onAnswer(from, now);
-      if (!this.#fullReports.mayAsk(from, now)) return [];
-      return [{ kind: "frame", to: from, frame: { kind: "holdings-want", isReply, isDurable } }];
-    }
-    if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
-    // The unlisted origins are equal, so this member's own entries complete the peer's report.
-    const buildFullReport = (): Holdings => new Map([...held.all(), ...listed]);
-    const effects = this.#actOnReport(from, listed, buildFullReport, now);
-    effects.push(...this.#comparePostponed(from));
-    if (isReply) return effects;
-    const localHoldings = [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
-    const isPeerBehind = hasVersionsBeyond(localHoldings, listed);
-    return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
+    return this.#receiver.onShort(from, frame, now, (theirs, all) => this.#actOnReport(from, theirs, all, now));
   }
 
+  /** The peer found our list of recently active writers insufficient. */
   onHoldingsWant(from: NodeId, flags: Report): ReplicaEffect[] {
     return this.#reports.repeatInFull(from, flags);
-  }
-
-  /** Once a comparison needs no full report, this member has largely caught up, so the postponed peers get a turn. */
-  #comparePostponed(matchedPeer: NodeId): ReplicaEffect[] {
-    const postponedPeers = this.#fullReports.onMatched(matchedPeer);
-    return postponedPeers.map((peer) => this.#reports.sum(peer, INVITING_REPLY));
   }
 
   /**
@@ -252,7 +210,7 @@ export class Reconciliation {
       ...this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now),
       ...this.#planner.onHoldings(from, theirs, now),
       ...this.#requestMissingVersions(from, theirs, now),
-      ...this.#announceIfCaughtUp(from, fullHoldings, now),
+      ...this.#caughtUp.onReport(from, fullHoldings, now),
       ...this.dependencies.remindWriter(from),
     ];
   }
@@ -261,18 +219,6 @@ export class Reconciliation {
     const requests = this.want(from, this.#requests.findGaps(from, theirs, now), now);
     if (requests.length > 0) this.#revisionAtRequest = this.#database.held.revision;
     return requests;
-  }
-
-  #announceIfCaughtUp(peer: NodeId, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
-    const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(peer, fullHoldings);
-    return hasCaughtUp ? this.#announceCaughtUp(peer, now) : [];
-  }
-
-  /** Reports that this member has caught up with the peer, unless a merge is still copying missing data. */
-  #announceCaughtUp(peer: NodeId, now: Now): ReplicaEffect[] {
-    if (this.#planner.isCopying) return [];
-    this.#diskCheck.onSynced(peer, now);
-    return [event({ kind: "synced", peer })];
   }
 
   // Step 5: handle the response to the request.
@@ -288,7 +234,7 @@ export class Reconciliation {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
     // There may be more if the response was incomplete, or if other peers' reports were postponed for this response.
-    const mayHaveMore = !isComplete || this.#fullReports.onAnswered(from);
+    const mayHaveMore = !isComplete || this.#receiver.onFetchEnded(from);
     // If the last request has brought nothing new, repeating it at once would loop.
     const hasAdvanced = this.#database.held.revision !== this.#revisionAtRequest;
     return mayHaveMore && hasAdvanced ? this.compareWith(from, now) : [];

@@ -9,26 +9,23 @@
  * If a writer's transaction 8 arrives while 7 is missing, 8 stays (is parked) in the inbox, and 7 is requested from the
  * sender. Pieces of a peer's snapshot bypass the inbox, and go to `Merge`.
  */
-import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
+import { type Change, changeBytes, holds, type NodeId, type Now } from "@patina/base";
 import { BusyDetector, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
 import type { EarlyChanges } from "./early-changes.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import type { Merge, MergeStep, Piece } from "./merge.js";
 import type { MergePlanner } from "./merge-planner.js";
 import type { Reconciliation } from "./reconciliation.js";
-import type { Spread } from "./spread.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
-import { event, catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from "./replica-effect.js";
+import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
+import { type CommitParts, commitRemote } from "./commit-remote.js";
+import { Gathering } from "./gathering.js";
 
 /** The other components of the `Replica` that this class uses. */
-interface SharedParts {
-  readonly database: DatabasePort;
+interface SharedParts extends CommitParts {
   readonly config: AgentConfig;
   readonly inbox: Inbox;
-  /** Passes applied changes on to other members. */
-  readonly spread: Spread;
   /** Compares this replica with peers, and requests (`want`) the transactions, or versions, that it lacks. */
   readonly reconciliation: Reconciliation;
   /** Delays changes whose timestamps are in the future. */
@@ -46,9 +43,7 @@ export class RemoteChanges {
   readonly #busyDetector: BusyDetector;
   /** Whether a backlog is being applied, so that a timer is set for its next slice. */
   #isApplyingBacklog = false;
-  /** Whether changes are waiting in the inbox to be applied together with later ones. */
-  #hasGatheredChanges = false;
-  #isGatherTimerSet = false;
+  readonly #gathering = new Gathering();
 
   constructor(shared: SharedParts) {
     this.#shared = shared;
@@ -57,7 +52,7 @@ export class RemoteChanges {
 
   /** Whether changes are arriving so fast that they are being gathered. */
   get isBusy(): boolean {
-    return this.#isGatherTimerSet;
+    return this.#gathering.isTimerSet;
   }
 
   /**
@@ -65,7 +60,7 @@ export class RemoteChanges {
    * them.
    */
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
-    const { database, inbox, reconciliation } = this.#shared;
+    const { database, config, inbox, reconciliation } = this.#shared;
     // Ignore this database's own changes. If it has lost some, that is detected when a peer connects.
     const newChanges = changes.filter(
       (it) => it.origin !== database.origin && !holds(database.held.get(it.origin), it.version),
@@ -74,7 +69,7 @@ export class RemoteChanges {
     if (this.#shouldGather(newChanges, now)) {
       const writers = newChanges.map(({ origin }) => origin);
       const gaps = inbox.knownGaps(database.held, writers);
-      return [...this.#waitForMoreChanges(), ...reconciliation.want(from, gaps, now)];
+      return [...this.#gathering.waitForMore(config.gossip.gatherMs), ...reconciliation.want(from, gaps, now)];
     }
     // One writer's backlog must not delay the others. The scope `fresh` takes only the writers that have no backlog.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
@@ -85,27 +80,54 @@ export class RemoteChanges {
   #shouldGather(newChanges: readonly Change[], now: Now): boolean {
     const { config, inbox } = this.#shared;
     // A frame with nothing new neither starts nor ends the gathering.
-    const isBusy = newChanges.length === 0 ? this.#hasGatheredChanges : this.#busyDetector.onArrival(now);
+    const isBusy = newChanges.length === 0 ? this.#gathering.hasChanges : this.#busyDetector.onArrival(now);
     if (!isBusy || this.#isApplyingBacklog) return false;
     const hasRoomInSlice = inbox.parkedBytes < config.applyBytesMax;
     return hasRoomInSlice;
   }
 
-  #waitForMoreChanges(): ReplicaEffect[] {
-    this.#hasGatheredChanges = true;
-    if (this.#isGatherTimerSet) return [];
-    this.#isGatherTimerSet = true;
-    return [{ kind: "wake", afterMs: this.#shared.config.gossip.gatherMs, timer: { kind: "gathered" } }];
+  /** Handles requested versions that are empty, because all their rows have since been overwritten. */
+  onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
+    const { database, inbox } = this.#shared;
+    for (const empty of empties) {
+      const isOwn = empty.origin === database.origin; // Only this node writes these versions.
+      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, database.held);
+    }
+    return this.#applyNextSlice(now);
   }
 
+  /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
+  #applyNextSlice(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
+    const { database, config, inbox, early, merge } = this.#shared;
+    if (merge.isSweeping) return []; // A change could bring back a deleted row that the sweep has already passed.
+    this.#gathering.onApplied();
+    const latestTimestamp = early.latestAccepted(now, database.highWater());
+    const { applyBytesMax } = config;
+    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, latestTimestamp, scope);
+    const effects: ReplicaEffect[] = [];
+    const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
+    const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
+    if (arrivals.length > 0) effects.push(...commitRemote(this.#shared, changes, empties));
+    // After a full slice, other work gets a turn of the event loop before the next one.
+    const isFull = changes.reduce((sum, change) => sum + changeBytes(change), 0) >= applyBytesMax;
+    if ((more || isFull) && !this.#isApplyingBacklog) {
+      this.#isApplyingBacklog = true;
+      effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
+    }
+    // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
+    return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
+  }
+
+  // Timers that continue the work.
+
   onGatherDue(now: Now): ReplicaEffect[] {
-    this.#isGatherTimerSet = false;
+    this.#gathering.onTimer();
     return this.applyGathered(now);
   }
 
   /** Applies the gathered changes now. Call it before handling any frame that compares versions or ends a response. */
   applyGathered(now: Now): ReplicaEffect[] {
-    return this.#hasGatheredChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
+    return this.#gathering.hasChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
   }
 
   /** Applies the next slice. While a merge is sweeping, it continues that work instead. */
@@ -123,15 +145,7 @@ export class RemoteChanges {
     return this.#applyNextSlice(now);
   }
 
-  /** Handles requested versions that are empty, because all their rows have since been overwritten. */
-  onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
-    const { database, inbox } = this.#shared;
-    for (const empty of empties) {
-      const isOwn = empty.origin === database.origin; // Only this node writes these versions.
-      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, database.held);
-    }
-    return this.#applyNextSlice(now);
-  }
+  // Snapshots.
 
   /**
    * Merges one piece of a peer's snapshot. Its `dependencies` are the versions that this replica must also hold to be
@@ -160,50 +174,5 @@ export class RemoteChanges {
       ...this.#applyNextSlice(now),
       ...reconciliation.compareWith(merged.peer, now),
     ];
-  }
-
-  /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
-  #applyNextSlice(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
-    const { database, config, inbox, early, merge } = this.#shared;
-    if (merge.isSweeping) return [];
-    this.#hasGatheredChanges = false;
-    const latestTimestamp = early.latestAccepted(now, database.highWater());
-    const { applyBytesMax } = config;
-    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, latestTimestamp, scope);
-    const effects: ReplicaEffect[] = [];
-    const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
-    const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
-    if (arrivals.length > 0) effects.push(...this.#apply(changes, empties));
-    // After a full slice, other work gets a turn of the event loop before the next one.
-    const isFull = changes.reduce((sum, change) => sum + changeBytes(change), 0) >= applyBytesMax;
-    if ((more || isFull) && !this.#isApplyingBacklog) {
-      this.#isApplyingBacklog = true;
-      effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
-    }
-    // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
-    return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
-  }
-
-  #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
-    const { database, spread, reconciliation, planner } = this.#shared;
-    try {
-      // If a peer sends version 5 without a row that version 9 has overwritten, this replica is incomplete until it
-      // has 9. Such dependencies are saved in the same transaction as the changes.
-      const { dependencies } = reconciliation;
-      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
-      dependencies.clearPending();
-      // Empty versions and changes without a `chain` hash were rebuilt from the peer's current rows, and may omit rows.
-      if (empties.length > 0 || changes.some(({ chain }) => chain === undefined)) planner.noteRebuiltChanges();
-      return [
-        ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),
-        ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),
-        ...conflicts.map(event),
-        ...spread.applied(changes),
-        ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),
-      ];
-    } catch (thrown) {
-      // The changes were not applied, so a later round fetches them again.
-      return databaseErrorEffects(asAppError(thrown, "store-failed"));
-    }
   }
 }

@@ -11,7 +11,7 @@
  * its head, and a member's holdings are its version vector: all the versions that it has.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
-import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
+import { Inbox } from "@patina/gossip";
 import { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import { Eviction, type MembersSeen } from "./eviction.js";
@@ -31,16 +31,13 @@ import { catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from ".
 import { RemoteChanges } from "./remote-changes.js";
 import { Spread } from "./spread.js";
 import { RequestResponder } from "./request-responder.js";
+import { type FrameHandlers, type ReplicaFrame, routeFrame } from "./route-frame.js";
+import { sendHistoryHashes } from "./history-hashes.js";
 
 export type ReplicaTimer = Extract<
   AgentTimer,
   { kind: "flush" | "heads" | "pull" | "apply" | "answer" | "gathered" | "due" | "sync" }
 >;
-
-/** The frames about replicated data. `Agent` handles the excluded kinds itself. */
-type ReplicaFrame =
-  | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" | "lapses" }>
-  | UnknownFrame;
 
 /** What is known about the other members at the start. */
 interface KnownPeers {
@@ -77,6 +74,8 @@ export class Replica {
   readonly #writes: LocalWrites;
   readonly #memberWrites: MemberWrites;
   readonly #remoteChanges: RemoteChanges;
+  readonly #frameHandlers: FrameHandlers;
+  /** When the database was last synced to disk. */
   #syncedMs = -Infinity;
 
   constructor(
@@ -108,6 +107,16 @@ export class Replica {
       spread: this.#spread,
       reconciliation: this.#reconciliation,
     });
+    this.#frameHandlers = {
+      remoteChanges: this.#remoteChanges,
+      spread: this.#spread,
+      reconciliation: this.#reconciliation,
+      responder: this.#responder,
+      announcements: this.#announcements,
+      merge: this.#merge,
+      planner: this.#planner,
+      diskCheck: this.#diskCheck,
+    };
   }
 
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
@@ -123,6 +132,8 @@ export class Replica {
     return [this.#reconciliation.wakeForRound(), ...catchDatabaseErrors(enlist)];
   }
 
+  // Local writes.
+
   /** Writes departures, evictions and this node's return. */
   updateMemberTable(seen: MembersSeen, now: Now): ReplicaEffect[] {
     return catchDatabaseErrors(() => this.#memberWrites.onRound(seen, now));
@@ -136,6 +147,8 @@ export class Replica {
   write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
     return this.#writes.write(writes, now);
   }
+
+  // Timers.
 
   /** Handles a timer. `peers` are the candidates for an anti-entropy round. */
   onWake(timer: ReplicaTimer, peers: readonly NodeId[], now: Now): ReplicaEffect[] {
@@ -158,123 +171,16 @@ export class Replica {
       case "due":
         return this.#remoteChanges.onEarlyDue(now);
       case "sync":
-        return [
-          ...this.#syncToDisk(now),
-          ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now)),
-          // Do not skip idle rounds while tombstones pile up in a large cluster. Purging needs a report from every
-          // member, which takes many rounds.
-          ...this.#reconciliation.onRoundDue(peers, now, this.#isLargeCluster && this.hasManyTombstones),
-        ];
+        return this.#onRoundDue(peers, now);
     }
   }
 
-  get #isLargeCluster(): boolean {
-    return this.#spread.announcesHeads; // Set through `isRelayed`.
-  }
-
-  /**
-   * Starts a comparison with a peer that has just connected. It also sends the hash of the peer's own latest version
-   * that is held here, from which the peer can tell whether its disk is an old copy.
-   */
-  greet(peer: NodeId, now: Now): ReplicaEffect[] {
-    const hashFrames = this.#sendHistoryHashes(peer);
-    // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
-    const keepNone = (): Ranges => Ranges.empty;
-    this.#inbox.drop((origin) => originNode(origin) === peer, keepNone);
-    return [...hashFrames, ...this.compareWith(peer, now)];
-  }
-
-  /** Each origin's versions form a hash chain. This sends the latest link for each origin that the peer has used. */
-  #sendHistoryHashes(peer: NodeId): ReplicaEffect[] {
-    const links = this.#database.held.originsOf(peer).flatMap((origin) => {
-      const link = this.#database.chains.latest(origin);
-      return link === undefined ? [] : [{ origin, ...link }];
-    });
-    if (links.length === 0) return [];
-    return [{ kind: "frame", to: peer, frame: { kind: "links", links: links.slice(-LINKS_MAX) } }];
-  }
-
-  compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
-    return this.#reconciliation.compareWith(peer, now);
-  }
-
-  forgetPeer(peer: NodeId): void {
-    this.#reconciliation.forgetPeer(peer);
-    this.#planner.forgetPeer(peer);
-    this.#responder.forgetPeer(peer);
-    this.#spread.forgetPeer(peer);
-    this.#announcements.take(peer); // Taking the peer's announcement discards it.
-    this.#diskCheck.forgetPeer(peer);
-  }
-
-  onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
-    // A busy member gathers pushed changes into a batch. Other frames need current holdings, so they apply it first.
-    const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
-    const effects = [...(isPush ? [] : this.#remoteChanges.applyGathered(now)), ...this.#dispatch(from, frame, now)];
-    // Handling the frame may have revealed a fork: the peer has different content under the same version numbers.
-    if (this.#diskCheck.takeFork()) this.#planner.noteFork(from);
-    return effects;
-  }
-
-  #dispatch(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
-    // If the peer's current response omits purged deletions that are missing here, ignore it and merge instead.
-    const hasMissedDeletions = this.#announcements.outdates(from);
-    switch (frame.kind) {
-      // New data: changes, changes to pass on, an announcement of new versions, and versions without any rows.
-      case "changes":
-        return hasMissedDeletions ? [] : this.#remoteChanges.onChanges(from, frame.changes, now);
-      case "relay":
-        return [...this.#spread.relay(frame), ...this.#remoteChanges.onChanges(from, frame.changes, now)];
-      case "heads":
-        return this.#spread.onHeads(from, frame.heads, now);
-      case "empty":
-        return hasMissedDeletions ? [] : this.#remoteChanges.onEmpty(frame.empties, now);
-      // Anti-entropy: the peer reports its versions as a hash, in full, or only for recent writers.
-      case "sum":
-        return this.#reconciliation.onSum(from, frame, now);
-      case "holdings":
-        return catchDatabaseErrors(() => this.#reconciliation.onHoldings(from, frame, now));
-      case "recent":
-        return catchDatabaseErrors(() => this.#reconciliation.onRecent(from, frame, now));
-      case "holdings-want":
-        return this.#reconciliation.onHoldingsWant(from, frame);
-      // A `want` requests versions. The response is `repairing`, `changes` and `empty` as needed, then `repaired`.
-      case "want":
-        return this.#responder.answer(from, frame.wants);
-      case "repairing":
-        if (hasMissedDeletions) return [];
-        return catchDatabaseErrors(() => this.#reconciliation.onRepairing(frame.dependencies, now));
-      case "repaired":
-        // This frame ends the peer's response, so its purge announcement is discarded.
-        this.#announcements.take(from);
-        return [
-          ...(hasMissedDeletions ? this.#merge.begin(from, "outdated", now) : []),
-          ...this.#reconciliation.onRepaired(from, frame, now),
-        ];
-      // The peer's hashes of this node's own history (see `greet`).
-      case "links":
-        return catchDatabaseErrors(() => this.#diskCheck.onLinks(frame.links, now));
-      // Before a response, these three frames announce which tombstones the peer has purged.
-      case "horizon":
-      case "forgotten":
-      case "settled":
-        return catchDatabaseErrors(() => {
-          this.#announcements.onFrame(from, frame);
-          return [];
-        });
-      // Merges: a request for a piece of a snapshot, the piece itself, and a peer's request to be merged.
-      case "piece-want":
-        return catchDatabaseErrors(() => this.#responder.piece(from, frame, now));
-      case "piece":
-        return catchDatabaseErrors(() =>
-          this.#remoteChanges.onSnapshot(from, frame, this.#announcements.take(from), now),
-        );
-      case "differs":
-        this.#planner.onDiffers(from);
-        return [];
-      case "unknown":
-        return [];
-    }
+  #onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
+    const effects = [...this.#syncToDisk(now), ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now))];
+    const isLargeCluster = this.#spread.announcesHeads; // Set through `isRelayed`.
+    // Purging needs a report from every member, which takes a large cluster many rounds, so none may be skipped.
+    const isHurried = isLargeCluster && this.hasManyTombstones;
+    return [...effects, ...this.#reconciliation.onRoundDue(peers, now, isHurried)];
   }
 
   /** Requests the versions that peers have announced, but that have not arrived. */
@@ -304,6 +210,48 @@ export class Replica {
       return databaseErrorEffects(asAppError(thrown, "store-failed"));
     }
   }
+
+  // Peers.
+
+  /**
+   * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
+   * too.
+   */
+  set isRelayed(isOn: boolean) {
+    this.#spread.announcesHeads = isOn;
+    this.#reconciliation.reportsDurableAtOnce = isOn;
+  }
+
+  /**
+   * Starts a comparison with a peer that has just connected. It also sends the hash of the peer's own latest version
+   * that is held here, from which the peer can tell whether its disk is an old copy.
+   */
+  greet(peer: NodeId, now: Now): ReplicaEffect[] {
+    const hashFrames = sendHistoryHashes(this.#database, peer);
+    // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
+    const keepNone = (): Ranges => Ranges.empty;
+    this.#inbox.drop((origin) => originNode(origin) === peer, keepNone);
+    return [...hashFrames, ...this.compareWith(peer, now)];
+  }
+
+  compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
+    return this.#reconciliation.compareWith(peer, now);
+  }
+
+  forgetPeer(peer: NodeId): void {
+    this.#reconciliation.forgetPeer(peer);
+    this.#planner.forgetPeer(peer);
+    this.#responder.forgetPeer(peer);
+    this.#spread.forgetPeer(peer);
+    this.#announcements.take(peer); // Taking the peer's announcement discards it.
+    this.#diskCheck.forgetPeer(peer);
+  }
+
+  onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+    return routeFrame(this.#frameHandlers, from, frame, now);
+  }
+
+  // Status, for `Agent`.
 
   /** The size of the received changes that are waiting to be applied. */
   get parkedBytes(): number {
@@ -347,15 +295,6 @@ export class Replica {
       if (thrown instanceof AppError) return false;
       throw thrown;
     }
-  }
-
-  /**
-   * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
-   * too.
-   */
-  set isRelayed(isOn: boolean) {
-    this.#spread.announcesHeads = isOn;
-    this.#reconciliation.reportsDurableAtOnce = isOn;
   }
 
   /** Whether changes are arriving so fast that they are applied in batches. */

@@ -1,19 +1,24 @@
 /**
- * Builds the frames in which this member tells a peer which versions (transactions) it holds from each writer (origin).
- * There are three sizes: `sum` has only hashes, `recent` lists the origins that have changed recently, and `holdings`
- * lists all origins. A report is flagged as durable if its versions are on disk, which peers need to know before they
- * purge tombstones.
+ * Builds the reports in which this member tells a peer which transactions (versions) it has. They serve two purposes:
+ *
+ * - The peer fetches what it lacks. For that, it needs the current versions.
+ * - The peer purges a tombstone once every member has the deletion on disk. For that, it trusts only reports with the
+ *   flag `isDurable`. A busy member's current versions are never all on disk, so it also reports its last fsync.
  */
-import { holdingsWithin, type NodeId, type Now } from "@patina/base";
-import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
+import type { NodeId, Now } from "@patina/base";
+import { type Frame, NOT_COMPARABLE, type Report } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
-import type { DurableHoldings, TombstoneGc } from "./tombstone-gc.js";
+import type { TombstoneGc } from "./tombstone-gc.js";
+import { VersionLists } from "./version-lists.js";
 
 /** A peer may respond to a report with one of its own, but never to a reply. */
 export const INVITING_REPLY = { isReply: false } as const;
 export const AS_REPLY = { isReply: true } as const;
+
+/** A report of the last fsync is flagged as a reply, so that the peer sends nothing in return. */
+const FSYNC_FLAGS: Report = { isReply: true, isDurable: true };
 
 export interface ReportsParts {
   readonly database: DatabasePort;
@@ -23,87 +28,57 @@ export interface ReportsParts {
 
 export class Reports {
   readonly #parts: ReportsParts;
-  readonly #recentOrigins: RecentOrigins;
-  /** The revision of the last durable report that each peer was sent. */
+  readonly #lists: VersionLists;
+  /** Identifies the last fsync that each peer has been told of. */
   readonly #reportedRevisions = new Map<NodeId, number>();
 
   constructor({ database, config, tombstoneGc }: ReportsParts) {
     this.#parts = { database, config, tombstoneGc };
-    this.#recentOrigins = new RecentOrigins(database.held, config.gossip);
+    this.#lists = new VersionLists(database, config);
   }
 
-  onRound(now: Now): void {
-    this.#recentOrigins.age(now);
-  }
-
-  forgetPeer(peer: NodeId): void {
-    this.#reportedRevisions.delete(peer);
-  }
-
+  /** The smallest report: one hash of the current versions, and one of all rows. */
   sum(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     const { database } = this.#parts;
-    // The hash of all rows is unavailable while it may rightly differ from a peer's, as with a change in quarantine.
+    // There is no hash of the rows while they may rightly differ from a peer's, for example after a rejected change.
     const digest = database.comparableDigest() ?? NOT_COMPARABLE;
-    return frameTo(to, {
-      kind: "sum",
-      holdingsHash: database.held.hash(),
-      digest,
-      isReply,
-      isDurable: this.#areCurrentVersionsDurable,
-    });
+    const holdingsHash = database.held.hash();
+    return frameTo(to, { kind: "sum", holdingsHash, digest, isReply, isDurable: this.#isAllOnDisk });
   }
 
-  /** Reports the versions that are held now, whether or not they are on disk yet. */
+  /** Lists the current versions. */
   current(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
-    return this.#report(to, { isReply, isDurable: this.#areCurrentVersionsDurable });
+    return frameTo(to, this.#lists.shortIfPossible({ isReply, isDurable: this.#isAllOnDisk }));
   }
 
-  /**
-   * Lists the versions that were on disk at the last fsync, unless the peer already has that list. A `sum` can replace
-   * this only if its hash equals the peer's own, which never happens in a busy cluster.
-   */
+  /** Lists the versions at the last fsync, unless the peer already has that list. */
   durable(to: NodeId): ReplicaEffect[] {
     const lastFsync = this.#parts.tombstoneGc.durable;
     if (lastFsync === undefined || this.#reportedRevisions.get(to) === lastFsync.revision) return [];
     this.#reportedRevisions.set(to, lastFsync.revision);
-    // The report is flagged as a reply, so that the peer does not send a report in return.
-    return [this.#report(to, { isReply: true, isDurable: true }, lastFsync)];
+    return [frameTo(to, this.#lists.shortIfPossible(FSYNC_FLAGS, lastFsync))];
   }
 
-  /** Responds to a peer that found a short (`recent`) report insufficient, and has sent back that report's flags. */
-  repeatInFull(to: NodeId, { isReply, isDurable: wasShortReportDurable }: Report): ReplicaEffect[] {
+  /** Responds to a peer that could not use a short list. `original` has the flags with which that list was sent. */
+  repeatInFull(to: NodeId, original: Report): ReplicaEffect[] {
+    const current = frameTo(to, this.#lists.full({ isReply: original.isReply, isDurable: this.#isAllOnDisk }));
+    if (!original.isDurable || this.#isAllOnDisk) return [current];
+    // The peer could have used the original for purging, but cannot use `current`, so it gets the last fsync too.
     const lastFsync = this.#parts.tombstoneGc.durable;
-    const current = this.#fullReport(to, { isReply, isDurable: this.#areCurrentVersionsDurable });
-    // A durable report needs a durable replacement. If `current` is not one, the last fsync is reported as well.
-    const stillOwesDurableReport = wasShortReportDurable && !this.#areCurrentVersionsDurable;
-    if (stillOwesDurableReport && lastFsync !== undefined)
-      return [current, this.#fullReport(to, { isReply: true, isDurable: true }, lastFsync)];
-    return [current];
+    return lastFsync === undefined ? [current] : [current, frameTo(to, this.#lists.full(FSYNC_FLAGS, lastFsync))];
   }
 
-  /**
-   * Whether all held versions are on disk and no dependency is missing. Peers purge tombstones only on such a report.
-   */
-  get #areCurrentVersionsDurable(): boolean {
+  /** Whether the current versions are on disk, and no rows that they depend on have yet to arrive. */
+  get #isAllOnDisk(): boolean {
     return this.#parts.database.isDurable && this.#parts.database.isComplete;
   }
 
-  /**
-   * Builds a short report if possible, and otherwise a full one. It describes `lastFsync` if that is given, and
-   * otherwise the current versions.
-   */
-  #report(to: NodeId, flags: Report, lastFsync?: DurableHoldings): ReplicaEffect {
-    const recent = this.#recentOrigins.describe(lastFsync);
-    return recent === undefined
-      ? this.#fullReport(to, flags, lastFsync)
-      : frameTo(to, { kind: "recent", ...recent, ...flags });
+  onRound(now: Now): void {
+    this.#lists.onRound(now);
   }
 
-  #fullReport(to: NodeId, flags: Report, lastFsync?: DurableHoldings): ReplicaEffect {
-    const { database, config } = this.#parts;
-    // A peer accepts only `spansMax` gaps in an origin's versions, so any versions beyond them are left out.
-    const holdings = holdingsWithin(lastFsync?.holdings ?? database.holdings(), config.gossip.spansMax);
-    return frameTo(to, { kind: "holdings", holdings, ...flags });
+  forgetPeer(peer: NodeId): void {
+    this.#reportedRevisions.delete(peer);
   }
 }
 

@@ -7,19 +7,20 @@
  * origin. In any doubt, the database takes a new origin id (`renew`), which is always safe. It then fetches the missing
  * versions of its old id like those of any other member.
  */
-import { type HoldingLookup, type NodeId, type Now, originNode, VERSION_MAX } from "@patina/base";
+import { type HoldingLookup, type NodeId, type Now, originNode } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import type { RenewReason, TicketedWrite } from "../protocol.js";
 import { PeerConfirmations } from "./peer-confirmations.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
+import { OwnHistory } from "./own-history.js";
+import { hasUnusedId, reasonToRenewAtStart } from "./startup-id-checks.js";
 
 export class StaleDiskCheck {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** The last version that this database had issued when the process started, or 0 after it has taken a new id. */
-  #lastVersionAtStart: number;
+  readonly #history: OwnHistory;
   #mayWrite: boolean;
   #isCaughtUp = false;
   /** When `decide` was first called, on the monotonic clock. */
@@ -28,7 +29,6 @@ export class StaleDiskCheck {
   #renewedMs: number | undefined;
   /** The nodes that had already been removed from the cluster when this process started. */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
-  #hasForked = false;
   readonly #confirmations: PeerConfirmations;
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
   readonly #deferred: (readonly TicketedWrite[])[] = [];
@@ -40,53 +40,35 @@ export class StaleDiskCheck {
     this.#database = database;
     this.#config = config;
     this.#confirmations = new PeerConfirmations(config);
-    this.#lastVersionAtStart = this.#lastIssuedVersion;
+    this.#history = new OwnHistory(database);
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
     // A database that has issued no versions under its id needs no confirmation.
-    this.#mayWrite = this.#lastVersionAtStart === 0 || isAlone;
+    this.#mayWrite = this.#history.wasEmptyAtStart || isAlone;
     this.#evictedAtStart = new Set(database.members.evicted());
-  }
-
-  get #lastIssuedVersion(): number {
-    return this.#database.held.get(this.#database.origin)?.head ?? 0;
   }
 
   /** Switches the database to a new origin id. Throws `store-failed`. */
   renew(reason: RenewReason, now: Now): ReplicaEffect[] {
     this.#database.renew();
-    this.#lastVersionAtStart = 0;
+    this.#history.onNewId();
     this.#renewedMs = now.monotonicMs;
     return [event({ kind: "renewed", origin: this.#database.origin, reason })];
   }
 
-  // Step 1: checks at startup, which need no peer.
-
-  /**
-   * Replaces an id that an earlier run took but, according to this disk, never used. Such an id needs no confirmation,
-   * yet the disk may have been copied just before its first write. An unused id costs the other members nothing.
-   * Throws `store-failed`.
-   */
-  replaceUnusedId(): void {
-    const node = originNode(this.#database.origin);
-    if (this.#lastIssuedVersion !== 0) return;
-    const hadEarlierIds = this.#database.held.originsOf(node).length > 0;
-    if (hadEarlierIds) this.#database.renew();
+  #renewIfNeeded(reason: RenewReason | undefined, now: Now): ReplicaEffect[] {
+    return reason === undefined ? [] : this.renew(reason, now);
   }
 
-  /**
-   * Takes a new id at startup if the database has moved, or the checkpoints suggest an old copy. Throws `store-failed`.
-   */
+  // Step 1: checks at startup, which need no peer. Both throw `store-failed`.
+
+  /** An id that looks unused gets no confirmation, yet another copy may have used it, so it is replaced silently. */
+  replaceUnusedId(): void {
+    if (hasUnusedId(this.#database)) this.#database.renew();
+  }
+
   renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
-    const { hasMoved, storeDoubt: checkpointVerdict } = this.#database.lineage;
-    // A database at another address or in another directory may be a clone, which members would confirm as well.
-    if (hasMoved) return this.renew("moved", now);
-    // For a member that has never had peers, the checkpoints in the object store are the only evidence.
-    const isBehindOwnCheckpoints = checkpointVerdict === "old-copy";
-    if (isBehindOwnCheckpoints) return this.renew("old-copy", now);
-    // An unreachable object store matters only if no member is going to check this database either.
-    const isStoreUnreachable = checkpointVerdict === "unconfirmed";
-    const waitsForMembers = !this.#mayWrite;
-    return isStoreUnreachable && !waitsForMembers ? this.renew("unconfirmed", now) : [];
+    const willMembersCheck = !this.#mayWrite;
+    return this.#renewIfNeeded(reasonToRenewAtStart(this.#database, willMembersCheck), now);
   }
 
   // Step 2: hold back writes until the members have confirmed.
@@ -172,39 +154,16 @@ export class StaleDiskCheck {
 
   /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
-    // `VERSION_MAX` is not a real version: earlier releases use it to record a lost writer.
-    if (version <= this.#lastIssuedVersion || version === VERSION_MAX) return [];
-    // If nothing has been written since the start, no number has been reused yet. Otherwise, the histories have forked.
-    const hasWrittenSinceStart = this.#lastIssuedVersion !== this.#lastVersionAtStart;
-    return hasWrittenSinceStart ? this.#recordForkAndRenew(version, now) : this.renew("old-copy", now);
+    return this.#renewIfNeeded(this.#history.checkVersion(version), now);
   }
 
-  /** A link has a peer's hash (`chain`) of one origin's history up to a version. If ours differs, that is a fork. */
+  /** Checks a peer's hashes of this database's transactions, and takes a new id if they differ from ours. */
   onLinks(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
-    const link = links.find(({ origin }) => origin === this.#database.origin);
-    if (link === undefined) return [];
-    if (link.version > this.#lastIssuedVersion) return this.onOwnVersion(link.version, now);
-    const localHash = this.#database.chains.own(link.version);
-    const historiesDiffer = localHash !== undefined && localHash !== link.chain;
-    return historiesDiffer ? this.#recordForkAndRenew(link.version, now) : [];
-  }
-
-  /** Records the last version that both histories share, and takes a new id. */
-  #recordForkAndRenew(version: number, now: Now): ReplicaEffect[] {
-    const { lineage, origin } = this.#database;
-    // If this process started at version 7, a mismatch at 9 is blamed on its own writes, so 1 to 7 are shared.
-    const hasForkedSinceStart = version > this.#lastVersionAtStart;
-    // An older fork may have begun anywhere, so no version counts as shared.
-    const lastSharedVersion = hasForkedSinceStart ? this.#lastVersionAtStart : 0;
-    lineage.setForks(new Map(lineage.forks).set(origin, lastSharedVersion));
-    this.#hasForked = true;
-    return this.renew("forked", now);
+    return this.#renewIfNeeded(this.#history.checkHashes(links), now);
   }
 
   /** Returns whether a fork has been found since the last call. If so, the members have to merge their rows. */
   takeFork(): boolean {
-    const hasForked = this.#hasForked;
-    this.#hasForked = false;
-    return hasForked;
+    return this.#history.takeFork();
   }
 }

@@ -22,6 +22,8 @@ import { Stability } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import { JOINED, type JoinState } from "../joining.js";
 import type { DatabasePort } from "../ports.js";
+import { ScanThrottle } from "./scan-throttle.js";
+import { SnapshotReaders } from "./snapshot-readers.js";
 
 /** After this many disk syncs, every member has reported the versions that any member held before them. */
 const SYNCS_PER_ROUND_MAX = 4;
@@ -38,13 +40,12 @@ export class TombstoneGc {
   readonly #stability: Stability;
   /** This member's own report. */
   #durable: DurableHoldings | undefined;
-  /** When `#durable` was last replaced. */
-  #holdingsCopiedMs = -Infinity;
-  #roundEndedMs = -Infinity;
-  /** The origins of all members (`copies`), indexed by node. */
+  /** Updating that report and ending a round both visit every origin, so each is throttled. */
+  readonly #ownReportThrottle: ScanThrottle;
+  readonly #roundThrottle: ScanThrottle;
+  /** The cache of `#originOfMember`. The member table calls its list of the members' origins `copies`. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
-  /** The peers that are reading a snapshot of this replica, each with the deadline for its next request. */
-  readonly #readUntilMs = new Map<NodeId, number>();
+  readonly #snapshotReaders: SnapshotReaders;
   /** The highest stable version of each origin (`heads`), and the origins of all members then (`copies`). */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
@@ -59,6 +60,9 @@ export class TombstoneGc {
     this.#stability = new Stability(SYNCS_PER_ROUND_MAX * config.syncEveryMs);
     this.#database = database;
     this.#config = config;
+    this.#ownReportThrottle = new ScanThrottle(database, config);
+    this.#roundThrottle = new ScanThrottle(database, config);
+    this.#snapshotReaders = new SnapshotReaders(config);
   }
 
   /**
@@ -71,7 +75,7 @@ export class TombstoneGc {
     this.noteHeld(self, this.#durable.holdings);
     const memberOrigins = this.#database.members.copies();
     this.#endRoundIfOver(memberOrigins, now);
-    this.#forgetExpiredReaders(now);
+    this.#snapshotReaders.forgetExpired(now);
     if (!this.#isPurgePending) return;
     if (!isSameList(memberOrigins, this.#stable.copies)) {
       // A member that joined after the round may have an older write of a deleted row, so the purge is cancelled.
@@ -81,15 +85,15 @@ export class TombstoneGc {
 
     // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. A merge in either
     // direction only postpones the purge, so no new round is needed afterwards.
-    const isPeerMerging = this.#readUntilMs.size > 0;
+    const isPeerMerging = this.#snapshotReaders.isAnyReading;
     if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
     this.#allowPurge(this.#durable.holdings, now);
   }
 
   #endRoundIfOver(memberOrigins: readonly OriginId[], now: Now): void {
-    if (this.#isThrottled(this.#roundEndedMs, now) || !this.#stability.isRoundOver(memberOrigins)) return;
-    this.#roundEndedMs = now.monotonicMs;
+    if (this.#roundThrottle.isTooSoon(now) || !this.#stability.isRoundOver(memberOrigins)) return;
+    this.#roundThrottle.noteScan(now);
     const stableHeads = this.#stability.advance(memberOrigins, now);
     if (stableHeads === undefined) return;
     this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
@@ -106,6 +110,8 @@ export class TombstoneGc {
     const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
     this.#database.deletions.noteStable(this.#stable.heads, purgeBefore, purgeBeforeIfVeryMany, heldAtPurge);
   }
+
+  // The reports that make up a round.
 
   /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
@@ -134,19 +140,9 @@ export class TombstoneGc {
   /** Call it when all versions that this replica holds are on disk, and it lacks none that they depend on. */
   noteDurable(now: Now): void {
     const { held } = this.#database;
-    if (this.#durable?.revision === held.revision || this.#isThrottled(this.#holdingsCopiedMs, now)) return;
+    if (this.#durable?.revision === held.revision || this.#ownReportThrottle.isTooSoon(now)) return;
     this.#durable = { revision: held.revision, holdings: held.all() };
-    this.#holdingsCopiedMs = now.monotonicMs;
-  }
-
-  /**
-   * Whether it is too soon to copy the holdings, or to end a round, again. Both visit every origin, so each origin
-   * beyond `wholeOriginsMax` lengthens the pause. A cluster with fewer origins is never throttled.
-   */
-  #isThrottled(sinceMs: number, { monotonicMs }: Now): boolean {
-    const { restPerOriginMs, gossip } = this.#config;
-    const excessOrigins = this.#database.held.size - gossip.wholeOriginsMax;
-    return monotonicMs - sinceMs < excessOrigins * restPerOriginMs;
+    this.#ownReportThrottle.noteScan(now);
   }
 
   /**
@@ -158,17 +154,10 @@ export class TombstoneGc {
   }
 
   /** Pauses purging while a peer reads a snapshot, because a purge would force the peer to restart its merge. */
-  noteRead(peer: NodeId, isLastPiece: boolean, { monotonicMs }: Now): void {
-    if (isLastPiece) return void this.#readUntilMs.delete(peer);
-    const { mergeRetriesMax, gossip } = this.#config;
-    const allAttemptsMs = (mergeRetriesMax + 1) * gossip.wantTimeoutMs;
-    this.#readUntilMs.set(peer, monotonicMs + allAttemptsMs);
+  noteRead(peer: NodeId, isLastPiece: boolean, now: Now): void {
+    if (isLastPiece) return this.#snapshotReaders.onFinished(peer);
+    this.#snapshotReaders.onRequest(peer, now);
     this.#database.deletions.pause();
-  }
-
-  /** Stops waiting for peers that have abandoned their snapshot. */
-  #forgetExpiredReaders(now: Now): void {
-    for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
   }
 }
 

@@ -1,0 +1,37 @@
+/**
+ * Emits the `synced` event, which says that this member has caught up with a peer. Nothing is emitted while the member
+ * is still copying missing data from a snapshot (`planner.isCopying`).
+ */
+import type { Holdings, NodeId, Now } from "@patina/base";
+import { CatchUp } from "./catch-up.js";
+import type { JoinState } from "../joining.js";
+import type { DatabasePort } from "../ports.js";
+import type { StaleDiskCheck } from "./stale-disk-check.js";
+import type { MergePlanner } from "./merge-planner.js";
+import { event, type ReplicaEffect } from "./replica-effect.js";
+
+export class CaughtUpEvents {
+  readonly #catchUp: CatchUp;
+  readonly #planner: MergePlanner;
+  /** After a restart, it may be holding back local writes until this member has caught up. */
+  readonly #diskCheck: StaleDiskCheck;
+
+  constructor(database: DatabasePort, joining: JoinState, planner: MergePlanner, diskCheck: StaleDiskCheck) {
+    this.#catchUp = new CatchUp(database, joining);
+    this.#planner = planner;
+    this.#diskCheck = diskCheck;
+  }
+
+  /** Call it directly if the peer has exactly the same transactions as this member. */
+  announce(peer: NodeId, now: Now): ReplicaEffect[] {
+    if (this.#planner.isCopying) return [];
+    this.#diskCheck.onSynced(peer, now);
+    return [event({ kind: "synced", peer })];
+  }
+
+  /** Under constant writes, two members are never equal. `CatchUp` then decides from the peers' version vectors. */
+  onReport(peer: NodeId, readVersionVector: () => Holdings, now: Now): ReplicaEffect[] {
+    const hasCaughtUp = !this.#planner.isCopying && this.#catchUp.onHoldings(peer, readVersionVector);
+    return hasCaughtUp ? this.announce(peer, now) : [];
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Passes each message (frame) from a peer to the component of `Replica` that handles it. Members exchange transactions,
+ * which each writer numbers as versions. If that cannot make two replicas equal, one merges a snapshot of the other.
+ */
+import type { NodeId, Now } from "@patina/base";
+import type { Frame, UnknownFrame } from "@patina/gossip";
+import type { StaleDiskCheck } from "./stale-disk-check.js";
+import type { Reconciliation } from "./reconciliation.js";
+import type { PurgeAnnouncements } from "./purge-announcements.js";
+import type { Merge } from "./merge.js";
+import type { MergePlanner } from "./merge-planner.js";
+import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
+import type { RemoteChanges } from "./remote-changes.js";
+import type { Spread } from "./spread.js";
+import type { RequestResponder } from "./request-responder.js";
+
+/** The frames about replicated data. `Agent` handles the excluded kinds itself. */
+export type ReplicaFrame =
+  | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" | "lapses" }>
+  | UnknownFrame;
+
+export interface FrameHandlers {
+  /** Applies received data. */
+  readonly remoteChanges: RemoteChanges;
+  /** Passes new data on to other members. */
+  readonly spread: Spread;
+  /** Compares versions with peers, and requests the missing ones. */
+  readonly reconciliation: Reconciliation;
+  /** Answers peers' requests. */
+  readonly responder: RequestResponder;
+  /** Remembers which tombstones (records of deleted rows) a responding peer has purged. */
+  readonly announcements: PurgeAnnouncements;
+  readonly merge: Merge;
+  /** Decides when to merge. */
+  readonly planner: MergePlanner;
+  /** Detects that this member's disk is an old copy. */
+  readonly diskCheck: StaleDiskCheck;
+}
+
+export function routeFrame(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+  const { remoteChanges, diskCheck, planner } = handlers;
+  // A busy member gathers pushed changes into a batch. Other frames need a current database, so they apply it first.
+  const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
+  const effects = [...(isPush ? [] : remoteChanges.applyGathered(now)), ...dispatch(handlers, from, frame, now)];
+  // Handling the frame may have revealed a fork: the peer has different content under the same version numbers.
+  if (diskCheck.takeFork()) planner.noteFork(from);
+  return effects;
+}
+
+function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+  const { remoteChanges, spread, reconciliation, responder, announcements, merge, planner, diskCheck } = handlers;
+  // A peer cannot send a deletion whose tombstone it has purged. If this replica has missed one, the peer's response
+  // is ignored, and a merge starts when that response ends.
+  const hasMissedDeletions = announcements.outdates(from);
+  switch (frame.kind) {
+    // New data: changes, changes to pass on, an announcement of new versions, and versions without any rows.
+    case "changes":
+      return hasMissedDeletions ? [] : remoteChanges.onChanges(from, frame.changes, now);
+    case "relay":
+      return [...spread.relay(frame), ...remoteChanges.onChanges(from, frame.changes, now)];
+    case "heads":
+      return spread.onHeads(from, frame.heads, now);
+    case "empty":
+      return hasMissedDeletions ? [] : remoteChanges.onEmpty(frame.empties, now);
+    // Anti-entropy: the peer reports its versions as a hash, in full, or only for recent writers.
+    case "sum":
+      return reconciliation.onSum(from, frame, now);
+    case "holdings":
+      return catchDatabaseErrors(() => reconciliation.onHoldings(from, frame, now));
+    case "recent":
+      return catchDatabaseErrors(() => reconciliation.onRecent(from, frame, now));
+    case "holdings-want":
+      return reconciliation.onHoldingsWant(from, frame);
+    // A `want` requests versions. The response is `repairing`, `changes` and `empty` as needed, then `repaired`.
+    case "want":
+      return responder.answer(from, frame.wants);
+    case "repairing":
+      if (hasMissedDeletions) return [];
+      return catchDatabaseErrors(() => reconciliation.onRepairing(frame.dependencies, now));
+    case "repaired":
+      // This frame ends the peer's response, so its purge announcement is discarded.
+      announcements.take(from);
+      return [
+        ...(hasMissedDeletions ? merge.begin(from, "outdated", now) : []),
+        ...reconciliation.onRepaired(from, frame, now),
+      ];
+    // The peer's hashes of this node's own history, which reveal a rolled-back disk.
+    case "links":
+      return catchDatabaseErrors(() => diskCheck.onLinks(frame.links, now));
+    // Before a response, these three frames announce which tombstones the peer has purged.
+    case "horizon":
+    case "forgotten":
+    case "settled":
+      return catchDatabaseErrors(() => {
+        announcements.onFrame(from, frame);
+        return [];
+      });
+    // Merges: a request for a piece of a snapshot, the piece itself, and a peer's request to be merged.
+    case "piece-want":
+      return catchDatabaseErrors(() => responder.piece(from, frame, now));
+    case "piece":
+      return catchDatabaseErrors(() => remoteChanges.onSnapshot(from, frame, announcements.take(from), now));
+    case "differs":
+      planner.onDiffers(from);
+      return [];
+    case "unknown":
+      return [];
+  }
+}

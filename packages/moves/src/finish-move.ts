@@ -1,15 +1,10 @@
 /**
  * Plans the next step for a machine that has arrived in its new region. Regions share no transaction, so each records
- * its part of a move in a numbered note. Lookups use the row in the region to which the highest number points.
+ * its part of a move in a note beside the machine's row. All comments here assume a move from iad to fra. Both regions
+ * now have a row, and two steps normally remain:
  *
- * All comments here assume a move from iad to fra, which normally finishes like this:
- *
- *                    iad                           fra
- *   now              old row, "leaving for fra"    new row, "here, from iad" (open, which means unfinished)
- *   after one step   "gone to fra"                 unchanged
- *   after two steps  unchanged                     new row, "here, from iad" (closed)
- *
- * A "place" is one region's row and note for the machine's id.
+ * 1. iad deletes its old row, and notes "gone to fra".
+ * 2. fra closes the move, by removing the flag `open` from its note "here, from iad".
  */
 import {
   hasHiddenNewMachine,
@@ -18,45 +13,54 @@ import {
   overruleRivalMove,
   revealNewMachine,
 } from "./arrival-conflicts.js";
-import { lacksGoneNote, planGoneNote } from "./gone-note.js";
-import { appOfNote, hasNotedRow as hasRowOfItsNote, isRowOf as hasRowOfSameMachine, type NotedAt } from "./lives.js";
+import { planDeparture, planGoneNote } from "./departure-steps.js";
+import { lacksGoneNote } from "./gone-note.js";
+import type { MachineAt } from "./in-region.js";
+import { appOfNote, hasNotedRow, isRowOf, type NotedAt } from "./lives.js";
 import type { Settling } from "./settling.js";
 import { step, stepAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /**
- * Returns the next step or an obstacle, or undefined if the move is finished. `survey` has the places of all regions
- * that answered. `arrival` is fra's place, which has the machine's latest note.
+ * Returns the next step or an obstacle, or undefined if the move is finished. `survey.places` has the row and note of
+ * each region that answered. `arrival` is fra's entry, which has the machine's latest note.
  */
 export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
-  const others = survey.places.filter((place) => place !== arrival);
-  const oldRowPlace = others.find((place) => hasRowOfSameMachine(place, arrival));
+  const otherRegions = survey.places.filter((place) => place !== arrival);
+  const regionWithOldRow = otherRegions.find((place) => isRowOf(place, arrival));
 
-  // If fra's row has been deleted, iad's may be the machine's only one, and must not be deleted too.
-  if (oldRowPlace !== undefined && wasNewRowDeletedDuringMove(arrival)) return keepOldRow(survey, arrival, oldRowPlace);
-  // If a concurrent move has taken the machine to a third region, fra must overrule it before any row is deleted.
-  if (survey.notes.some((other) => isRivalMove(other, arrival))) return overruleRivalMove(survey, arrival);
+  // Before anything is deleted, make sure that fra's row is the one to keep.
+  if (regionWithOldRow !== undefined && mayOldRowBeNeeded(arrival))
+    return keepOldRow(survey, arrival, regionWithOldRow);
+  const hasAlsoMovedElsewhere = survey.notes.some((other) => isRivalMove(other, arrival));
+  if (hasAlsoMovedElsewhere) return overruleRivalMove(survey, arrival);
 
-  // The first step: iad notes "gone to fra", and deletes its old row if it still has one.
-  if (oldRowPlace !== undefined) return planGoneNote(arrival, oldRowPlace, { deletesRow: true });
-  const withoutGoneNote = others.find((place) => lacksGoneNote(survey, place, arrival));
-  if (withoutGoneNote !== undefined) return planGoneNote(arrival, withoutGoneNote, { deletesRow: false });
+  if (regionWithOldRow !== undefined) return planDeparture(arrival, regionWithOldRow); // Step 1.
+  return addMissingNote(survey, arrival, otherRegions) ?? closeMove(survey, arrival);
+}
+
+/** If fra's row was deleted before the move finished, iad's may be the machine's only one. */
+function mayOldRowBeNeeded(arrival: NotedAt): boolean {
+  const hasNewRow = hasNotedRow(arrival);
+  if (hasNewRow) return false;
+  // A note from an earlier release is not taken as proof that its move finished.
+  const isFromEarlierRelease = arrival.note.life === undefined;
+  return arrival.note.open === true || isFromEarlierRelease;
+}
+
+/** Normally no note is missing, and this returns undefined. */
+function addMissingNote(survey: Survey, arrival: NotedAt, otherRegions: readonly MachineAt[]): Settling | undefined {
+  // If iad's row has disappeared without step 1, iad must still note "gone to fra".
+  const withoutGoneNote = otherRegions.find((place) => lacksGoneNote(survey, place, arrival));
+  if (withoutGoneNote !== undefined) return planGoneNote(arrival, withoutGoneNote);
 
   // If iad has reused the id, lookups mistake the new machine for the old row, until it gets a note of its own.
-  const hidden = others.find((place) => hasHiddenNewMachine(place, arrival));
-  if (hidden !== undefined) return revealNewMachine(survey, arrival, hidden);
-
-  // The second step: fra closes the move.
-  return closeMove(survey, arrival);
+  const withReusedId = otherRegions.find((place) => hasHiddenNewMachine(place, arrival));
+  if (withReusedId !== undefined) return revealNewMachine(survey, arrival, withReusedId);
+  return undefined;
 }
 
-function wasNewRowDeletedDuringMove(arrival: NotedAt): boolean {
-  // Notes from earlier releases lack the field `life`, and are not taken as proof that their move finished.
-  const hasCurrentFormat = arrival.note.life !== undefined;
-  const isFinished = hasCurrentFormat && arrival.note.open !== true;
-  return !hasRowOfItsNote(arrival) && !isFinished;
-}
-
+/** Step 2. */
 function closeMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const { open, ...closedNote } = arrival.note;
   if (open !== true) return undefined;

@@ -1,75 +1,61 @@
 /**
- * Leaves a forwarding note in a region from which a machine has moved away. After a move from iad to fra, the old
- * worker or a delayed move could create the machine's row in iad again. The note "gone to fra" prevents that.
+ * Decides which regions need a forwarding note for a machine that has moved. After a move from iad to fra, the old
+ * worker or a delayed move could create the machine's row in iad again. The note "gone to fra" in iad prevents that.
  *
- * A region has at most one row and one note for a machine id. `oldRegion` is that pair in iad, and `newRegion` is the
- * pair in fra, whose note says "here, from iad". A note is `open` during its move, and expires a week afterwards.
+ * A region has at most one row and one note for a machine id. `candidate` is that pair in the region being checked.
+ * `arrival` is the pair in fra, whose note says "here, from iad". Notes expire a week after their move has finished.
  */
 import { originOf } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
 import {
   appOfNote,
   hasExpired,
-  hasNotedRow as isNoteAboutCurrentRow,
+  hasNotedRow,
   hasUnfinishedNoteAbout,
-  isNoted as hasNote,
+  isNoted,
   isSameApp,
   type NotedAt,
   visibleNoteAt,
 } from "./lives.js";
-import { followingNote, step, stepAt, type Stepping } from "./steps.js";
 import type { Survey } from "./survey.js";
 
-/** Whether a region that no longer has the machine's row has yet to note that the machine is gone. */
-export function lacksGoneNote(survey: Survey, oldRegion: MachineAt, newRegion: NotedAt): boolean {
-  // A note that shows this machine's move as still under way must always be replaced.
-  if (hasUnfinishedNoteAbout(oldRegion, newRegion)) return true;
+/** Whether a region that does not have the machine's row has yet to note that the machine is gone. */
+export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival: NotedAt): boolean {
+  // A note such as "leaving for fra" shows this machine's move as still under way, and must always be replaced.
+  if (hasUnfinishedNoteAbout(candidate, arrival)) return true;
+  if (hasExpired(arrival)) return false;
+  // The region has room for only one note, and another machine with the same id takes priority.
+  if (isIdUsedByAnotherMachine(allRegions, candidate, appOfNote(arrival))) return false;
 
-  if (hasExpired(newRegion)) return false;
-  if (isIdUsedByAnotherMachine(survey, oldRegion, appOfNote(newRegion))) return false;
-
-  // Only two regions need the note: the source of the last move, and the machine's first region.
-  const { region: sourceRegion, number: moveNumber } = newRegion.note;
-  // Moves are numbered in order, so a lower number means that the source has not recorded this move.
-  if (oldRegion.region === sourceRegion) return (oldRegion.note?.number ?? 0) < moveNumber;
-  const hasValidNote = hasNote(oldRegion) && !hasExpired(oldRegion);
-  return oldRegion.region === firstRegionOf(newRegion) && !hasValidNote;
+  // Only two regions need the note: the source of the last move, and the region in which the machine was created.
+  const { region: sourceRegion, number: moveNumber } = arrival.note;
+  if (candidate.region === sourceRegion) return lastRecordedMove(candidate) < moveNumber;
+  if (candidate.region === firstRegionOf(arrival)) return !hasValidNote(candidate);
+  return false;
 }
 
-/** The region's only note for the id must be left to another machine that runs there, or that another app has moved. */
-function isIdUsedByAnotherMachine(allRegions: Survey, oldRegion: MachineAt, app: string | undefined): boolean {
-  const hasAppReusedId = oldRegion.row !== undefined && isSameApp(oldRegion.app, app);
-  return hasAppReusedId || isNoteAboutCurrentRow(oldRegion) || allRegions.isReserved(oldRegion, app);
+function isIdUsedByAnotherMachine(allRegions: Survey, candidate: MachineAt, app: string | undefined): boolean {
+  // The moved machine has no row in this region, so any row here is another machine's.
+  const hasSameAppReusedId = candidate.row !== undefined && isSameApp(candidate.app, app);
+  if (hasSameAppReusedId) return true;
+  const isNoteAboutLocalRow = hasNotedRow(candidate);
+  if (isNoteAboutLocalRow) return true;
+  // Another app may have moved a machine with this id, and still need the region's note for that move.
+  return allRegions.isReserved(candidate, app);
+}
+
+/** The moves of an id are numbered from 1. */
+function lastRecordedMove({ note }: MachineAt): number {
+  return note?.number ?? 0;
+}
+
+function hasValidNote(candidate: MachineAt): boolean {
+  return isNoted(candidate) && !hasExpired(candidate);
 }
 
 /** The region in which the machine was created. Undefined from a week after its first move, to free the id there. */
-export function firstRegionOf(newRegion: NotedAt): string | undefined {
-  const note = visibleNoteAt(newRegion);
-  return note && originOf({ region: newRegion.region, note });
-}
-
-/** Plans the next transaction towards the note. A `stay` only writes a note, and a `depart` also deletes the row. */
-export function planGoneNote(
-  newRegion: NotedAt,
-  oldRegion: MachineAt,
-  { deletesRow }: { deletesRow: boolean },
-): Stepping {
-  // iad's note gets a copy of the new row, from which fra can recover the machine if a restore loses it.
-  const newRow = isNoteAboutCurrentRow(newRegion) ? newRegion.row : undefined;
-  // If fra's note expired before that copy, fra would seem to have lost the machine. Its expiry is postponed first.
-  const isMoveClosed = newRegion.note.open !== true;
-  if (newRow !== undefined && isMoveClosed) return planPostponedExpiry(newRegion);
-
-  const app = deletesRow ? oldRegion.app : appOfNote(newRegion);
-  // The note says "gone to fra", and repeats the machine's identity and the move's number from fra's note.
-  const goneNote = followingNote(newRegion, newRegion.note.number, "gone", newRegion.region);
-  const includesCopy = newRow !== undefined && isSameApp(app, newRegion.app);
-  const note = includesCopy ? { ...goneNote, row: newRow } : goneNote;
-  const kind = deletesRow ? "depart" : "stay";
-  return step({ ...stepAt(oldRegion, app), kind, note });
-}
-
-/** Reopens the new region's note, so that its week until expiry starts again. */
-function planPostponedExpiry(newRegion: NotedAt): Stepping {
-  return step({ ...stepAt(newRegion, newRegion.app), kind: "stay", note: { ...newRegion.note, open: true } });
+export function firstRegionOf(arrival: NotedAt): string | undefined {
+  const unexpiredFields = visibleNoteAt(arrival);
+  if (unexpiredFields === undefined) return undefined;
+  return originOf({ region: arrival.region, note: unexpiredFields });
 }

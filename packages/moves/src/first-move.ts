@@ -1,0 +1,33 @@
+/**
+ * Identifies a machine by its first move between regions, because its id may be reused. Both regions of a move record
+ * it in a note, and every note about a machine repeats two facts about the first move: its time (the field `life`) and
+ * its source region (`origin`). Notes of earlier releases lack both.
+ */
+import { isSameLife, type MoveNote, originOf, type RegionNote } from "@patina/endpoints";
+import type { MachineAt } from "./in-region.js";
+
+export function namesFirstMove(note: MoveNote): boolean {
+  return note.life !== undefined;
+}
+
+export function isSameFirstMove(a: MoveNote, b: MoveNote): boolean {
+  return isSameLife(a, b) && a.origin === b.origin;
+}
+
+/** Matches iad's "move 2, gone to fra" with fra's "move 2, here from iad", even if they name no first move. */
+export function areEndsOfOneMove(a: RegionNote, b: RegionNote): boolean {
+  const pointAtEachOther = a.note.region === b.region && b.note.region === a.region;
+  return a.note.number === b.note.number && pointAtEachOther;
+}
+
+/**
+ * Suppose that a note says that `m1` first moved out of iad at 10:00, and iad now has a row `m1`. If that row was
+ * written at 09:00, it is the original, which a restore has brought back. If at 11:00, it is another machine.
+ */
+export function isRowFromBeforeFirstMove(withRow: MachineAt, withNote: MachineAt & RegionNote): boolean {
+  const isInFirstRegion = originOf(withNote) === withRow.region;
+  // For a note of an earlier release, the time at which it was written is used instead.
+  const firstMoveMs = withNote.note.life ?? withNote.notedMs ?? Infinity;
+  const rowWrittenMs = withRow.writtenMs ?? 0;
+  return isInFirstRegion && rowWrittenMs <= firstMoveMs;
+}

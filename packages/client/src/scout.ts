@@ -1,31 +1,23 @@
 /**
- * Searches in the background for a better agent while a client's watch stays open at its present one. The watch moves
- * if its endpoint list has gaps, such as a missing region, and another agent's list is better. It also returns to an
- * agent that the user listed earlier, once that agent's list is as good. Each watch decides for itself, because an
- * agent may be good for only some apps.
+ * Searches in the background for a better agent while a client's watch stays open at its present one. Each watch has
+ * its own scout, because an agent may have good endpoint lists for only some apps.
  */
+import type { AgentProbes } from "./agent-probes.js";
+import { type AgentSearch, findBetterAgent } from "./better-agent.js";
 import type { Caller } from "./calls.js";
-import { compare, gapsOf, isCurrent, isNoWorse, type Listing } from "./gaps.js";
+import { findPreferredAgent, findRecoveredAgent } from "./failback.js";
+import { gapsOf, type Listing } from "./gaps.js";
 import { TRIAL_EVERY_MS } from "./preference.js";
 import { SearchTimer } from "./search-timer.js";
 
 /** How often the scout checks whether a search is due. */
 const CHECK_EVERY_MS = TRIAL_EVERY_MS / 4;
 
-export interface AgentProbes {
-  /** The first state of a new watch at that agent; undefined if it has no list. */
-  readonly openWatch: (caller: Caller, url: string) => Promise<Listing | undefined>;
-  /** That agent's answer at `/endpoints`, which names its gaps and its age. */
-  readonly getEndpoints: (caller: Caller, url: string) => Promise<Listing>;
-  /** The watch specifies `near`, so the order of regions does not depend on the agent. */
-  readonly hasNear: boolean;
-}
-
 export class Scout {
   readonly #probes: AgentProbes;
   /** The watch's latest state. Until the first one arrives, any list is good enough, and normal failover finds one. */
   #watchedList: Listing = {};
-  /** Remembers the gaps in the watch's list, and decides from them when to search. */
+  /** Remembers the gaps in the watch's list, such as a missing region, and decides from them when to search. */
   readonly #timer = new SearchTimer();
 
   constructor(probes: AgentProbes) {
@@ -43,79 +35,32 @@ export class Scout {
    * the client's list of agents, its timeouts and its abort signal.
    */
   async searchUntilAborted(caller: Caller, url: string, moveTo: (betterUrl: string) => void): Promise<void> {
+    const search = { caller, probes: this.#probes, urlInUse: url, watchedList: () => this.#watchedList };
     const isAborted = (): boolean => caller.signal?.aborted === true;
     while (!isAborted()) {
       // The timer must not keep the process alive if the user abandons the watch. Browsers have no `unref`.
       await new Promise((resolve) => (setTimeout(resolve, CHECK_EVERY_MS) as { unref?: () => void }).unref?.());
       if (isAborted()) return;
-      const betterUrl = await this.#searchIfDue(caller, url).catch(() => undefined);
+      const betterUrl = await this.#searchIfDue(search).catch(() => undefined);
       if (betterUrl !== undefined && !isAborted()) moveTo(betterUrl);
     }
   }
 
-  async #searchIfDue(caller: Caller, url: string): Promise<string | undefined> {
-    const { preference } = caller.agents;
-    const { hasGaps } = this.#timer;
-    // With gaps in the list, any agent may be better. Without gaps, only agents that the user listed earlier matter.
-    const hasCandidates = hasGaps || preference.hasWorkingAgentBefore(url);
-    if (!hasCandidates) return this.#retryFailedEarlierAgents(caller, url);
-    const isOnlyAgent = preference.userOrder.length < 2;
+  async #searchIfDue(search: AgentSearch): Promise<string | undefined> {
+    const { preference } = search.caller.agents;
+    // If the list has gaps, any other agent may have a better one.
+    if (this.#timer.hasGaps) return this.#runOnOwnSchedule(findBetterAgent, search);
+    // The list is fine, so the only reason to move is to return to an agent that the user listed earlier.
+    if (preference.hasWorkingAgentBefore(search.urlInUse)) return this.#runOnOwnSchedule(findPreferredAgent, search);
+    // All earlier agents have failed. The whole client shares one retry schedule for them, so they get few requests.
+    return findRecoveredAgent(search);
+  }
+
+  async #runOnOwnSchedule(find: typeof findBetterAgent, search: AgentSearch): Promise<string | undefined> {
+    const isOnlyAgent = search.caller.agents.preference.userOrder.length < 2;
     if (isOnlyAgent || !this.#timer.isDue) return undefined;
-    const found = hasGaps ? await this.#findBetterAgent(caller, url) : await this.#findEarlierAgent(caller, url);
+    const foundUrl = await find(search);
     this.#timer.noteSearched();
-    return found;
-  }
-
-  /** Retries the failed agents on a schedule that the whole client shares, so that they get few requests. */
-  async #retryFailedEarlierAgents(caller: Caller, url: string): Promise<string | undefined> {
-    const recoveredUrls: string[] = [];
-    await caller.agents.preference.retryFailedAgentsBefore(url, async (earlier) => {
-      const isAsGood = await this.#isAsGood(caller, earlier);
-      if (isAsGood) recoveredUrls.push(earlier);
-      return isAsGood;
-    });
-    return caller.agents.preference.userOrder.find((it) => recoveredUrls.includes(it));
-  }
-
-  /** Returns the first agent that the user listed before `url`, and whose list is at least as good. */
-  async #findEarlierAgent(caller: Caller, url: string): Promise<string | undefined> {
-    const earlier = caller.agents.preference.before(url);
-    const verdicts = await Promise.all(earlier.map(async (it) => this.#isAsGood(caller, it)));
-    return earlier.find((_, at) => verdicts[at]);
-  }
-
-  async #isAsGood(caller: Caller, url: string): Promise<boolean> {
-    const candidateList = await this.#probes.openWatch(caller, url).catch(() => undefined);
-    return candidateList !== undefined && isNoWorse(candidateList, this.#watchedList);
-  }
-
-  /** Asks all agents at once, and returns the first one in the user's order that qualifies. */
-  async #findBetterAgent(caller: Caller, url: string): Promise<string | undefined> {
-    const { getEndpoints, openWatch, hasNear } = this.#probes;
-    const { preference } = caller.agents;
-    const answers = new Map(preference.userOrder.map((it) => [it, getEndpoints(caller, it).catch(() => undefined)]));
-    const listInUse = this.#comparableListInUse(await answers.get(url));
-    for (const [other, answer] of answers) {
-      if (other === url) continue;
-      const candidateList = await answer;
-      if (candidateList === undefined) continue;
-      const verdict = compare(candidateList, listInUse, hasNear);
-      // An equally good agent is worth the move only if the user listed it earlier.
-      const isWanted = verdict === "better" || (verdict === "same" && preference.before(url).includes(other));
-      if (!isWanted) continue;
-      // An agent may serve lookups and still reject watches.
-      const firstList = await openWatch(caller, other).catch(() => undefined);
-      if (firstList !== undefined) return other;
-    }
-    return undefined;
-  }
-
-  /**
-   * The agent in use is judged by its `/endpoints` response like the others, or two agents could each look better than
-   * the other. Such a response does not say which regions are up to date, so those are taken from the watch.
-   */
-  #comparableListInUse(response: Listing | undefined): Listing {
-    if (response === undefined) return this.#watchedList;
-    return { ...response, regions: this.#watchedList.regions?.filter(isCurrent) ?? [] };
+    return foundUrl;
   }
 }

@@ -1,0 +1,21 @@
+/** Turns everything that happens on _streams_, the TCP connections between members, into inputs for replication. */
+import type { AgentDriverOptions } from "./driver-options.js";
+import { type StreamEvents, Streams } from "./io/streams.js";
+import type { StepRunner } from "./step-runner.js";
+
+/** Starts listening at the gossip address. */
+export async function openStreams(options: AgentDriverOptions, steps: StepRunner): Promise<Streams> {
+  const { gossip, security, tellTime, database } = options;
+  const events: StreamEvents = {
+    onOpened: (stream, direction, node) => {
+      steps.enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
+    },
+    onFrame: (stream, bytes) => steps.enqueue({ kind: "stream-frame", stream, bytes }),
+    onFlushed: (stream, bytes) => steps.enqueue({ kind: "stream-flushed", stream, bytes }),
+    onClosed: (stream, reason, isRefused) => steps.enqueue({ kind: "stream-closed", stream, reason, isRefused }),
+    onRefused: (from, reason) => steps.enqueue({ kind: "refused", transport: "stream", from, reason, times: 1 }),
+    tellTime,
+    cluster: database.cluster,
+  };
+  return Streams.open(gossip.address, events, security?.credentials);
+}

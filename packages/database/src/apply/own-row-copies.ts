@@ -1,0 +1,29 @@
+/**
+ * Saves a copy of this host's row before a replicated change replaces it. Another node may delete or overwrite the row
+ * by mistake, for example by removing a host that still runs. The copy lets this host write the row again.
+ */
+import { keepIfOwn } from "../rows/kept-rows.js";
+import type { TableRows } from "../rows/rows.js";
+import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.js";
+
+/** Does nothing unless the stored row belongs to this host's worker. */
+export function saveCopyIfOwn(parts: RowMergerParts, table: TableRows, incoming: IncomingRow, local: LocalRow): void {
+  const row = { rows: table, key: incoming.key, keyBytes: incoming.row.key, stored: local.stored };
+  keepIfOwn(parts.db, parts.owners.self.worker, row);
+}
+
+/** Whether another node is overwriting a row that this node wrote, without becoming the row's owner. */
+export function overwritesOurWrite(parts: RowMergerParts, incoming: IncomingRow, local: LocalRow): boolean {
+  const lastWrite = local.stored?.clock;
+  if (lastWrite === undefined) return false;
+  const hasNewOwner = lastWrite.epoch !== incoming.stamp.epoch; // Each new owner raises a row's epoch.
+  const oldWriter = lastWrite.origin;
+  const newWriter = incoming.originIndex;
+  if (hasNewOwner || oldWriter === newWriter) return false;
+  return isThisNode(parts, oldWriter) && !isThisNode(parts, newWriter);
+}
+
+/** Rows refer to their writer by a number. The writer's full id begins with the id of its node. */
+function isThisNode({ origins, owners }: RowMergerParts, writer: number): boolean {
+  return origins.originOf(writer).startsWith(owners.self.node);
+}

@@ -1,11 +1,7 @@
 /**
  * Decides whether this host gets back a row that another member has deleted or overwritten. The host saved a copy of
- * the row when that change arrived. Most changes stand, such as a user's deletion. The copy is written back only if:
- *
- * 1. A late write of a removed host has replaced the row.
- * 2. The row was deleted by the automatic removal of a host, as when this host was unreachable for too long.
- *
- * `hlc` is a write's timestamp, and `origin` is its writer.
+ * the row when that change arrived. Most changes stand, such as a user's deletion. Only two side effects of removing a
+ * host are undone, by writing the copy back. That write is skipped if the row has changed again (`unlessAfter`).
  */
 import { holds, type RowWrite } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -15,9 +11,22 @@ import { decodeState } from "../rows/state-codec.js";
 import type { Clock } from "../rows/row-clock.js";
 import type { TableRows } from "../rows/rows.js";
 import type { Workers } from "../tables/workers.js";
+import { wasDeletedByRemoval } from "./deleted-by-removal.js";
 import { isLateWriteOfRemovedHost } from "./late-writes.js";
-import { type DropRecord, hashKey } from "./row-drop-records.js";
-import { type WorkerRows, writableOf } from "./worker-rows.js";
+import type { DropRecord } from "./row-drop-records.js";
+import type { WorkerRows } from "./worker-rows.js";
+import { writableOf } from "./writable-values.js";
+
+/** The write that brings the row back, `wait` if more changes must arrive first, or `forget` to discard the copy. */
+type Decision = RowWrite | "wait" | "forget";
+
+interface LostRow {
+  readonly tableRows: TableRows;
+  readonly saved: KeptRow;
+  readonly isFromThisHost: boolean;
+  /** The time (`hlc`) and the writer (`origin`) of the row's deletion, if any. */
+  readonly tombstone: Clock | undefined;
+}
 
 export class RewritePolicy {
   readonly #context: DatabaseContext;
@@ -30,39 +39,37 @@ export class RewritePolicy {
     this.#workerNames = names;
   }
 
-  /**
-   * Returns the write that brings the row back, `wait` if more changes must arrive first, or else `forget`. Each of
-   * `drops` records one automatic removal, with the removed nodes and the hashes of the keys that it deleted.
-   */
-  decide(saved: KeptRow, drops: readonly DropRecord[]): RowWrite | "wait" | "forget" {
-    const { table, key: keyBytes } = saved;
-    const tableRows = this.#context.engine.rows.get(table);
-    const key = decodeKey(keyBytes, keyBytes.length);
+  decide(saved: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
+    const tableRows = this.#context.engine.rows.get(saved.table);
+    const key = decodeKey(saved.key, saved.key.length);
     // The row cannot be rewritten if its table is gone, or now has a different primary key.
     if (tableRows?.table.key.length !== key.length) return "forget";
 
-    const tombstone = tableRows.tombstone(keyBytes);
-    const isFromThisHost = this.#wasWrittenByThisHost(saved);
-    const currentRow = tableRows.read(key, keyBytes);
-    const lastWrite = currentRow?.clock ?? tombstone;
+    const tombstone = tableRows.tombstone(saved.key);
+    const lost = { tableRows, saved, tombstone, isFromThisHost: this.#wasWrittenByThisHost(saved) };
+    const currentRow = tableRows.read(key, saved.key);
+    const rewrite = this.#undoWriteOfRemovedHost(lost, currentRow?.clock ?? tombstone);
+    if (rewrite !== undefined) return rewrite;
+    const isDeleted = currentRow === undefined;
+    return isDeleted ? this.#undoDeletionByRemoval(lost, automaticRemovals) : "forget";
+  }
 
-    // Case 1: machine m1 ran on iad-1, which was removed, and now runs here. Then iad-1's old write of m1 arrives.
-    const wasReplacedByRemovedHost =
-      isFromThisHost &&
-      lastWrite !== undefined &&
-      isLateWriteOfRemovedHost(this.#context, this.#workerNames, { tableRows, saved, lastWrite });
-    if (wasReplacedByRemovedHost) {
-      // `claim` takes the row from its present owner. `unlessAfter` skips the write if the row has changed again.
-      return { table, values: savedValues(tableRows, saved), claim: true, unlessAfter: lastWrite.hlc };
-    }
-    if (currentRow !== undefined) return "forget"; // Any other overwrite stands.
+  /** Machine m1 ran on iad-1, which was removed, and now runs here. Then iad-1 reconnects, and overwrites m1's row. */
+  #undoWriteOfRemovedHost(lost: LostRow, lastWrite: Clock | undefined): RowWrite | undefined {
+    const { tableRows, saved, isFromThisHost } = lost;
+    if (!isFromThisHost || lastWrite === undefined) return undefined;
+    if (!isLateWriteOfRemovedHost(this.#context, this.#workerNames, { tableRows, saved, lastWrite })) return undefined;
+    // `claim` takes the row from its present owner.
+    return { table: saved.table, values: savedValues(lost), claim: true, unlessAfter: lastWrite.hlc };
+  }
 
-    // Case 2: the row is deleted, and a removal is the cause.
-    if (this.#wasDeletedByHostRemoval(saved, tombstone, drops, isFromThisHost)) {
+  /** This host was unreachable for too long, so the region removed it and deleted its rows. But it is still running. */
+  #undoDeletionByRemoval(lost: LostRow, automaticRemovals: readonly DropRecord[]): Decision {
+    const { saved, tombstone } = lost;
+    if (wasDeletedByRemoval(lost, automaticRemovals, this.#context.owners.self.node)) {
       // `asOwner` writes the row back without counting as a change of owner.
-      return { table, values: savedValues(tableRows, saved), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
+      return { table: saved.table, values: savedValues(lost), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     }
-
     // One transaction can arrive in several pieces, so the record of a removal may still follow the tombstone.
     if (tombstone !== undefined && !this.#hasWholeTransactionOf(tombstone)) return "wait";
     return "forget";
@@ -74,23 +81,6 @@ export class RewritePolicy {
     return this.#workerRows.isOwn({ hlc, origin });
   }
 
-  #wasDeletedByHostRemoval(
-    saved: KeptRow,
-    tombstone: Clock | undefined,
-    drops: readonly DropRecord[],
-    isFromThisHost: boolean,
-  ): boolean {
-    const hasChangedOwnerSince = (tombstone?.epoch ?? 0) > saved.epoch; // Each new owner raises a row's epoch.
-    const wasOursWhenDeleted = isFromThisHost && !hasChangedOwnerSince;
-    const keyHash = hashKey(saved.table, saved.key);
-    return drops.some((drop) => {
-      // This host's own removal always counts. Another host's counts if the row was ours, because a removal behind a
-      // network partition may delete a row that has meanwhile moved here.
-      const concernsThisHost = wasOursWhenDeleted || drop.nodes.includes(this.#context.owners.self.node);
-      return concernsThisHost && isAtDeletion(drop, saved, tombstone) && drop.hashes.has(keyHash);
-    });
-  }
-
   #hasWholeTransactionOf({ origin, version: transactionNumber }: Clock): boolean {
     const { origins } = this.#context;
     const receivedTransactions = origins.holding(origins.originOf(origin));
@@ -98,14 +88,6 @@ export class RewritePolicy {
   }
 }
 
-/**
- * Whether a drop happened at the time of the row's deletion. A drop and its tombstones share one timestamp. Without a
- * tombstone, any drop since the saved write may be the cause.
- */
-function isAtDeletion({ hlc }: DropRecord, saved: KeptRow, tombstone: Clock | undefined): boolean {
-  return tombstone === undefined ? hlc >= saved.hlc : hlc === tombstone.hlc;
-}
-
-function savedValues(rows: TableRows, { key, state }: KeptRow): RowWrite["values"] {
-  return writableOf(rows, decodeKey(key, key.length), decodeState(rows.table, state, state.length).values);
+function savedValues({ tableRows, saved: { key, state } }: LostRow): RowWrite["values"] {
+  return writableOf(tableRows, decodeKey(key, key.length), decodeState(tableRows.table, state, state.length).values);
 }

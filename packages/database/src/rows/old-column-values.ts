@@ -1,0 +1,18 @@
+/**
+ * Cleans a replicated row that still has values for a column which was dropped, and perhaps added again later. Besides
+ * the `values` of its table's columns, a row has `unknownColumns`, which are stored where no query sees them.
+ */
+import { takeOutStaleValues } from "./stale-values.js";
+import type { DecodedState, Shape } from "./state-codec.js";
+
+export function hideOrEraseValues(
+  tableShape: Shape,
+  row: DecodedState,
+  mustHide: (column: string) => boolean,
+  mustAlsoErase: (column: string) => boolean,
+): DecodedState {
+  // The columns to hide get their default values.
+  const { values, staleValues: newlyHidden } = takeOutStaleValues(tableShape, row, mustHide);
+  const hidden = [...row.unknownColumns, ...newlyHidden].sort((a, b) => (a[0] < b[0] ? -1 : 1)); // By column name.
+  return { values, unknownColumns: hidden.filter(([column]) => !mustAlsoErase(column)) };
+}

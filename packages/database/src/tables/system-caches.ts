@@ -1,0 +1,25 @@
+/** Four system tables are cached in memory. This keeps the caches current after local and replicated writes. */
+import type { ChangedRow } from "@patina/base";
+import { type Members, MEMBERS_TABLE } from "./members.js";
+import { type MoveNotes, MOVES_TABLE } from "./moves.js";
+import { ORDERS, type WorkerOrders } from "./orders.js";
+import { type Workers, WORKERS_TABLE_NAME } from "./workers.js";
+
+interface SystemCaches {
+  readonly members: Members;
+  readonly workers: Workers;
+  /** Administrative state, such as drains and removals. */
+  readonly orders: WorkerOrders;
+  /** Machines that moved to or from another region. */
+  readonly moves: MoveNotes;
+}
+
+export function reloadSystemCaches(caches: SystemCaches, changedRows: readonly ChangedRow[]): void {
+  for (const { table, key } of changedRows) {
+    if (table === MEMBERS_TABLE.name) caches.members.reload(String(key[0]));
+    else if (table === WORKERS_TABLE_NAME) caches.workers.reload(String(key[0]));
+    else if (table === ORDERS.table) caches.orders.reload(String(key[0]));
+  }
+  const moved = changedRows.filter(({ table }) => table === MOVES_TABLE.name);
+  if (moved.length > 0) caches.moves.reload(moved.map(({ key }) => key));
+}

@@ -99,8 +99,7 @@ function settleUnfinished(
   if (settling.kind === "unread") return undefined;
   // The new row was deleted during the move. This request implies that the machine still runs, so revive the old row.
   if (settling.kind === "orphaned") return step(settling.revival);
-  if (settling.kind === "step" && isTurningBack(settling.step, to, machine))
-    return cancelMoveFrom(survey, to);
+  if (settling.kind === "step" && isTurningBack(settling.step, to, machine)) return cancelMoveFrom(survey, to);
   return settling;
 }
 
@@ -108,11 +107,7 @@ function settleUnfinished(
  * Detects a request to turn back halfway. A machine from iad has arrived in fra, and only iad's old row remains to be
  * deleted. If the request is now for iad, that row must be kept, and the move is cancelled instead.
  */
-function isTurningBack(
-  { kind, region, note }: MoveStep,
-  to: MachineAt,
-  machine: MachineAt | undefined,
-): to is NotedAt {
+function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
   const deletesRequestedRow = kind === "depart" && region === to.region;
   if (!deletesRequestedRow || !isNoted(to)) return false;
   const { region: movedTo, number: moveNumber } = note;

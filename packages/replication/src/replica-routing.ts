@@ -32,9 +32,7 @@ export function routeReplicaEffects(
       case "announce-heads":
         return delivery.announceHeads(effect.heads);
       case "wake":
-        return [
-          REPAIR_TIMERS.has(effect.timer.kind) ? { ...effect, afterMs: effect.afterMs * slowdown } : effect,
-        ];
+        return [REPAIR_TIMERS.has(effect.timer.kind) ? { ...effect, afterMs: effect.afterMs * slowdown } : effect];
       case "event":
         return effect.event.kind === "synced" ? onSynced(effect) : [effect];
       default:

@@ -14,6 +14,7 @@ import { WatchedPlacement } from "./watched-placement.js";
 /**
  * An internal option: a tracker that the watch updates with the list's _age_, which is how far out of date the list may
  * be. It travels in the options, so that it also gets through a user's own wrapper of the client.
+ * Only `followApp`, the client's cache of an app's endpoints, sets it.
  */
 export const AGE = Symbol("age");
 

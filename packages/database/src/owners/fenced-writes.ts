@@ -15,7 +15,8 @@ export interface OwnedWrite {
 
 export function wasFenced(winner: OwnedWrite, loser: OwnedWrite, ourNode: NodeId, ourWorker: string): boolean {
   if (wasMissedByNextOwner(winner, loser)) return true;
-  // Other cases are less certain. They count only for our own writes, as a worker must not miss that it has lost a row.
+  // Other cases are less certain, because a row records only its latest takeover. They count only for our own writes,
+  // as a worker must not miss that it has lost a row.
   const isOurWrite = originNode(loser.stamp.origin) === ourNode;
   return isOurWrite && mayHaveLostRow(winner, loser, ourNode, ourWorker);
 }

@@ -22,7 +22,7 @@ export interface TopicReader {
 const READER_MS = 0.04;
 
 export class Topics {
-  /** The subscribers that list all apps. They belong to no topic, and are told of every app's changes. */
+  /** The subscribers that list all apps. They are told of every app's changes, even without joining its topic. */
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();

@@ -1,7 +1,7 @@
 /**
  * Moves a link's subscriptions from one agent to another. A link connects to several interchangeable agents (peers),
- * such as those of `iad`, and one of them, the primary, streams the subscribed apps. `Link` decides when to switch.
- * `Part` is the type of one app's state.
+ * such as those of `iad`, and one of them, the primary, streams the subscribed apps. `ReplyHandler` decides when to
+ * switch. `Part` is the type of one app's state.
  */
 import type { LinkRequest } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";

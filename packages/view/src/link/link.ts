@@ -40,7 +40,7 @@ export class Link<Part> extends LinkStatus<Part> {
   constructor(options: LinkOptions<Part>) {
     super();
     this.options = options;
-    // During a failover, the mirror's requests go to both the former primary and the new one.
+    // During a failover, the mirror's requests to unsubscribe go to both the former primary and the new one.
     const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
     this.peers = new Peers(options, {

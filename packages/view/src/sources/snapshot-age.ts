@@ -7,7 +7,10 @@ import type { PlacedRegion } from "@patina/placement";
 import type { Composed } from "../app-snapshot.js";
 import type { LinkAge } from "./ages.js";
 
-/** The age changes while the snapshot stays the same, so this returns a function that each request calls. */
+/**
+ * The age changes while the snapshot stays the same, so this returns a function that each request calls. An empty list
+ * of wanted regions is special: it asks for the age of all links, without that of any region.
+ */
 export function snapshotAgeFunction(
   regions: readonly PlacedRegion[],
   builtAtMs: number,

@@ -30,7 +30,8 @@ export function planEvents(
   // its region, and no event says that it has become absent.
   if (after.isUnknown !== before.isUnknown && changed.length === 0) return ["snapshot"];
 
-  const gone = before.regionNames.filter((region) => !after.regionNames.includes(region));
+  const remaining = new Set(after.regionNames);
+  const gone = before.regionNames.filter((region) => !remaining.has(region));
   const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
   // Each event repeats the list, so send one snapshot if the events of many regions would be too large.
   const repeatedChars = (events.length - 1) * after.listJson.length;

@@ -100,14 +100,15 @@ export interface AgentStatus extends WorkerStatus, RouterStatus {
    */
   readonly late?: readonly (readonly [app: string, lagMs: number])[];
   /**
-   * The workers that were most recently drained or removed, with an empty name for a drained region. It is sent
-   * whenever it changes. A stale worker needs it to learn of its own removal, which no app's state would show.
+   * The workers that were most recently drained or removed, with an empty name for a drained region. Workers and
+   * relaying routers send the list whenever it changes. A removal deletes the worker's rows, so a stale worker could
+   * not learn of its removal from any app's state.
    */
   readonly excluded?: readonly string[] | undefined;
 }
 
 interface WorkerStatus {
-  /** The worker reaches less than half of its region, but the routers tell it which hosts are running. */
+  /** The worker reaches under half of its region, but its lists are valid: the routers tell it which hosts run. */
   readonly witnessed?: true;
   /** Set if the worker's whole replica may lack recent changes. It has all changes that are older than this. */
   readonly stale_ms?: number;

@@ -101,7 +101,7 @@ function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, ru
   if (part.class === null) return part;
   const machines = truncateMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;
-  // The feed states an age only while this agent is behind its region, so the default is 0.
+  // The feed states an age only while this agent is behind its region or the app's workers, so the default is 0.
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 

@@ -124,7 +124,7 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // If a router has named all of the app's regions earlier, the endpoint list need not wait for further ones.
+    // The endpoint list need not wait for further regions if a router has named them earlier, or there are no routers.
     const isMapComplete = cachedApp?.hasPartialMap === false;
     const expectsNoOtherRegion = isMapComplete || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];

@@ -34,7 +34,7 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
 
   const latestHolder = holderAt(hosts, Infinity);
   if (latestHolder === ownHost) return cleanup;
-  // Any stop of the older hosts is enough, even a restart: a machine assigned to the name meanwhile is meant for us.
+  // A known stop of the older hosts suffices, even a restart: a row assigned to the name meanwhile is meant for us.
   if (mayOlderHostBeRunning(context)) return cleanup;
   // A second takeover needs more proof. Two hosts that can reach the region, but not each other, would otherwise pass
   // the name back and forth.

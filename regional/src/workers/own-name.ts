@@ -44,7 +44,7 @@ export class OwnName {
   }
 
   #isAllowedWithoutName({ table, asOwner }: RowWrite): boolean {
-    if (asOwner === true) return true; // Patina itself is deleting or restoring a removed worker's rows.
+    if (asOwner === true) return true; // Patina itself is deleting or restoring rows, as after a removal.
     // Internal records, such as drains and tokens, belong to no worker. Leases are the exception.
     const leaseTable = this.#context.daemon.database.registrars.table;
     return table.startsWith("_patina_") && table !== leaseTable;

@@ -7,7 +7,7 @@ import type { HostAgent } from "../machines/host-agent.js";
 
 interface SharedName {
   readonly worker: string;
-  /** The node ids of the other hosts that have had the name. None of them may be running. */
+  /** The node ids of the other hosts that have had the name. The caller ensures that none is reachable. */
   readonly otherNodes: readonly string[];
   /** When this host got the name. */
   readonly gotNameAtMs: number;

@@ -2,6 +2,9 @@
  * Plans how to finish or cancel ("settle") a machine's move between regions after an interruption or a restore. It
  * works from the note in which each region records its part of the move, such as "leaving for fra". A plan is either
  * the next step, or an obstacle, such as a region that has not responded or a case that the operator must decide.
+ *
+ * An old row is deleted only after the new region has itself shown either the new row, or the note of a finished move
+ * whose row was deleted there. Every other unclear case is left to the operator.
  */
 import { cancelMove } from "./cancel-move.js";
 import { findDuplicates } from "./duplicate-machines.js";
@@ -35,6 +38,8 @@ function planForMachine(survey: Survey, latest: NotedAt): Settling | undefined {
       return finishMove(survey, latest);
     case "gone": // iad has deleted its row. If fra has lost the arrival, for example in a restore, it is repeated.
       return recoverArrival(survey, latest);
+    default:
+      throw new TypeError(`the move note in ${latest.region} has an unknown state`);
   }
 }
 

@@ -51,6 +51,7 @@ export function stepAt(
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
   const { nowMs: regionClockMs, writtenMs: rowWrittenMs } = place;
   // Ids can be reused, so the time of a machine's first note (`life`) tells it apart from others with the same id.
+  // It must never be earlier than the row's last write.
   const life = Math.max(regionClockMs ?? 0, rowWrittenMs ?? 0);
   const note = { number, state, region: otherRegion, life };
   // `origin` is the region that the machine first left. A machine that is not leaving has none: it gets a note only to

@@ -18,6 +18,7 @@ export function expiryMask(
 ): number {
   // With a working disk, a scheduler's expiry is only written, and not reported. A scheduler can die on most hosts at
   // once, and agents ignore every mask while most hosts send one, so as not to hide the whole region's machines.
+  // Reporting it would thus drown out the reports about other registrars.
   const hasDiskFailedRecently = ticksSinceDiskFailure <= RECENT_FAILURE_TICKS;
   const setsSchedulersBit = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
   // `encodeLapses` skips the names of individual schedulers. Only the name `SCHEDULERS` sets their shared bit.

@@ -36,6 +36,9 @@ export class WorkerHealth {
     nowMs: number,
     askRouters: () => Roll | undefined = () => undefined,
   ): WorkersDown {
+    // A new node has a state even if `askRouters` throws, or calls `stateOf`.
+    for (const { node } of agents) if (!this.#states.has(node)) this.#states.set(node, "awaited");
+    // Settle every presence first, because one host's state can depend on the presence of another with its name.
     const hosts = this.#presences.update(agents, nowMs, askRouters);
     for (const host of hosts) {
       const { agent } = host;

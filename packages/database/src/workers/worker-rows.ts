@@ -21,7 +21,7 @@ export interface WorkerRow extends Pick<FoundRow, "table" | "key" | "keyValues" 
   readonly nodes: readonly string[];
   /**
    * The node ids of all hosts that the writer may have meant. A third host that writes at 10:05 may not have heard of
-   * the takeover, so this has both A and B, while `nodes` has only B.
+   * the takeover, so this has both A and B, while `nodes` has only B. If A or B wrote the row, the two are equal.
    */
   readonly claimants: readonly string[];
 }

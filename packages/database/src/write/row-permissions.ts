@@ -1,5 +1,5 @@
 /**
- * Two rules by which `LocalWriter` authorises a changed row: how a worker takes over a row that another worker owns,
+ * Two rules by which `WriteRunner` authorises a changed row: how a worker takes over a row that another worker owns,
  * and which apps a token may write. A `PendingRow` has the row's new `values`, which a deletion lacks, and its table's
  * accessor, `rows`.
  */

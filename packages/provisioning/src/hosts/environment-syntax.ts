@@ -16,7 +16,10 @@ export interface EnvironmentEntry {
   readonly text: string | undefined;
 }
 
-/** Stands for a comment that ends in a backslash. It needs a warning, as it hides the next line before systemd 254. */
+/**
+ * Stands for a comment that ends in a backslash. It needs a warning, as it hides the next line before systemd 254.
+ * No other comment becomes an entry.
+ */
 export const CONTINUED_COMMENT = "#";
 
 /** A backslash and the next character, if there is one. `[^]` also matches a line break. */

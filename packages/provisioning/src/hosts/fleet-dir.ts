@@ -110,7 +110,8 @@ export class FleetDir {
 
   /**
    * Returns the key that protects the store's checkpoints (backups), if there is one. It first completes the setup of a
-   * key that an earlier command left unfinished. Throws `sealing-mismatch` if the key is lost or the hosts lack it.
+   * key that an earlier command left unfinished, which may write to the directory. Throws `sealing-mismatch` if the key
+   * is lost or the hosts lack it.
    */
   storeKey(): KeyRing | undefined {
     return repairAndReadStoreKey(this);

@@ -49,7 +49,7 @@ export function prepareResponse(
   return { snapshot, app: list.app, result: list.result, query, tooOld, ageScope, ...encoded };
 }
 
-/** Whether the response must be prepared again, for example because a region that it omits has caught up. */
+/** Whether the response must be prepared again. A region that it omits can catch up without any change to the app. */
 export function haveOmissionsChanged({ snapshot, query, tooOld }: PreparedResponse, nowMs: number): boolean {
   return tooOld.length > 0 && !isDeepStrictEqual(tooOld, snapshot.tooOld(nowMs, query.maxAgeMs, query.regions));
 }

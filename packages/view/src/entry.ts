@@ -46,7 +46,7 @@ export class Entry implements SnapshotOwner {
   #dependents: SnapshotOwner["dependents"] | undefined;
   readonly #refresh: (entry: Entry) => void;
 
-  /** `refresh` must call `entry.compose` with the view's data source. */
+  /** `refresh` must call `entry.compose` with the view's data source, which the entry does not keep. */
   constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;

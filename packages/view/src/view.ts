@@ -69,7 +69,7 @@ export class View {
     });
   }
 
-  /** Takes one of the limited slots for waiting requests, and returns a function that releases it. */
+  /** Takes a slot for a waiting request, and returns a function that releases it. Throws `too-many`. */
   admitWaiting(): () => void {
     const { waitingMax } = this.#options.config;
     if (this.#waitingRequests >= waitingMax)

@@ -76,7 +76,7 @@ export class RemoteChanges {
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
 
-  /** Changes are gathered while frames are arriving quickly. */
+  /** Changes are gathered while frames arrive quickly. Waiting gains nothing during a backlog, or with a full slice. */
   #shouldGather(newChanges: readonly Change[], now: Now): boolean {
     const { config, inbox } = this.#shared;
     // A frame with nothing new neither starts nor ends the gathering.

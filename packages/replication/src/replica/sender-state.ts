@@ -30,7 +30,7 @@ export function fullState(database: DatabasePort, config: AgentConfig): SenderSt
  * database's change counter at the previous piece.
  */
 export function stateSince(database: DatabasePort, revision: number): SenderState {
-  // If version 10 has arrived since that piece, it may have overwritten rows, so the peer now needs it too.
+  // Pieces are read from the live rows. A version that has arrived since may have overwritten some, so it counts too.
   const changedWriters = database.held.changedSince(revision);
   const newVersions = changedWriters.map((writer) => [writer, latestVersion(database, writer)] as const);
   return { holdings: new Map(), dependencies: new Map([...newVersions, ...missingDependencies(database)]) };

@@ -43,7 +43,7 @@ export class SnapshotSender {
     const needsFullState = continued === undefined;
     const announcement = needsFullState ? purgeAnnouncement(database) : [];
 
-    // A peer that is told of purged tombstones deletes the rows that the snapshot lacks. A row that this disk has lost
+    // A peer that is told of purged tombstones may delete rows that the snapshot lacks. A row that this disk has lost
     // would then be lost there too, so the rows are verified once per snapshot.
     const hasPurgedTombstones = announcement.length > 0;
     const mustVerify = hasPurgedTombstones && !this.#verifiedPeers.has(to);

@@ -1,6 +1,6 @@
 /**
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * tombstone can go once every member has the deletion on disk.
+ * tombstone can go once every member in the member table has the deletion on disk.
  *
  * Each member's database has an id, its origin, and numbers its transactions as versions. Members report the versions
  * that they hold, such as "1 to 40 of origin A". A round ends when all members have reported. From these rounds,

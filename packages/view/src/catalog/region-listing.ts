@@ -8,7 +8,8 @@ import { OversizeBackoff } from "./oversize-backoff.js";
 
 /**
  * A region starts as `loading`, and becomes `known` once all its apps have arrived. It is listed in both states.
- * It is left out if that first load fails (`unknown`), or after a long outage (`lost`).
+ * It is left out if that first load fails (`unknown`), or after a long outage (`lost`). An `unknown` region that
+ * responds again may be listed early, but keeps that status until all its apps have arrived.
  */
 export type RegionStatus = "loading" | "known" | "unknown" | "lost";
 

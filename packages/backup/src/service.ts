@@ -63,6 +63,7 @@ export class CheckpointService {
     this.ownership = context.ownership;
     this.clock = context.clock;
     this.status = context.status;
+    // `lostWrites` is created below, which is safe because the jobs use it only once a checkpoint is requested.
     this.#jobs = new BackupJobs(context, () => this.lostWrites);
 
     this.shutOut = createShutOutWatch(context);

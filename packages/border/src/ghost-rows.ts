@@ -22,7 +22,7 @@ export function adoptGhosts(
     if (ownRows.has(app)) continue;
     if (isNewerThanLocalData(indexRow)) continue; // The app may not have replicated to this agent yet.
     if (ownRows.size >= appsMax + overflowMax) break;
-    // Another publisher may have had room for an app that is in the overflow here. That app keeps its row.
+    // Another publisher may have had room for an app that is in the overflow here. It keeps its row despite the limit.
     const existsInRegion = overflow.remove(app);
     const row = ownRows.add(app, appClass, latestLocalWrite, existsInRegion);
     if (!existsInRegion) ghosts.push(row);

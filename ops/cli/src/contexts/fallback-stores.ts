@@ -1,7 +1,8 @@
 /**
  * Running agents tell the CLI which object store holds their checkpoints. If the cluster `iad` is down, the CLI only
  * remembers `s3://old` from last time, although the fleet may have moved to `s3://new`. For each cluster that is down,
- * `fleet.successors` therefore lists further stores to try: `{ iad: [{ store: "s3://new" }] }`.
+ * `fleet.successors` therefore lists further stores to try: `{ iad: [{ store: "s3://new" }] }`. Running clusters have
+ * no entry.
  */
 import type { Fleet } from "@patina/operator";
 

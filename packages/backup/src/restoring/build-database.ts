@@ -12,7 +12,7 @@ import type { StartOptions } from "./start-options.js";
 export interface ChosenCheckpoints extends Pick<StartOptions, "say"> {
   readonly objects: ObjectStore;
   readonly branches: Branches;
-  /** The record of the operator's restore that starts a new generation from these checkpoints, if there is one. */
+  /** The record of an operator's restore, which starts a new generation. Without it, the checkpoint's own is kept. */
   readonly opened?: GenerationRecord;
   /** The search that chose the branches. It may have refused some checkpoints, such as a revoked host's. */
   readonly guard?: GuardedSearch;

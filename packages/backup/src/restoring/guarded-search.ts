@@ -90,6 +90,7 @@ export class GuardedSearch {
 
   // The rest lets the caller rescue trusted members' writes from the chains that step 1 left out.
 
+  /** Empty if step 1 returned the untrusted chains for lack of any others. */
   get refused(): readonly Chain[] {
     return this.#leftOut;
   }

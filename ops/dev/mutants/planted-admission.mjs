@@ -62,14 +62,14 @@ export const PLANTED_ADMISSION = [
     name: "admission: the only checkpoint is refused",
     file: "packages/backup/src/restoring/guarded-search.ts",
     from: "    return proposed;",
-    to: "    this.#rejectedChains = rejectedChains;\n    return alternatives;",
+    to: "    this.#leftOut = untrusted;\n    return alternatives;",
     test: RULES,
   },
   {
     name: "admission: other members' versions are refused with a branch",
-    file: "packages/backup/src/restoring/guarded-search.ts",
-    from: "!excluded.has(originNode(origin))",
-    to: "false",
+    file: "packages/backup/src/restoring/restore-trust.ts",
+    from: "excludedNodes.has(originNode(writer))",
+    to: "true",
     test: RULES,
   },
   {

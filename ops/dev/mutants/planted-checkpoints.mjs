@@ -23,9 +23,9 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "directory: root follows another user's symbolic link",
-    file: `${CHECKPOINT}/file/folder.ts`,
-    from: "openFolder(path, displayPath, OPEN_FOLDER | constants.O_NOFOLLOW)",
-    to: "openFolder(path, displayPath, OPEN_FOLDER)",
+    file: `${CHECKPOINT}/file/open-as-root.ts`,
+    from: "open(path, OPEN_FOLDER | constants.O_NOFOLLOW)",
+    to: "open(path, OPEN_FOLDER)",
     test: DIRECTORY,
   },
   {
@@ -115,7 +115,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "an agent starts from the intact part of a damaged checkpoint",
     file: "packages/backup/src/restoring/restore-generation.ts",
-    from: "await recordAndRefuseLoss(restore, branches).catch(async (thrown: unknown) =>\n      tolerateDamageIfSeedRuns(restore, thrown),\n    );",
+    from: "await requireNoLossOrRunningSeed(restore, chains);",
     to: "",
     test: "packages/restore/src/with-backup/no-loss.test.ts",
   },
@@ -184,8 +184,8 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "a merge of branches brings forgotten deletions back",
-    file: "packages/database/src/merge-images.ts",
-    from: "if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);",
+    file: "packages/database/src/copy-changes.ts",
+    from: "if (hasMissedDeletions) applyPurgedDeletions(target, source, purgeRecord);",
     to: "",
     test: HISTORIES,
   },

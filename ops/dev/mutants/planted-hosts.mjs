@@ -1,7 +1,5 @@
 /** Planted bugs in the life cycle of hosts. Each must violate the invariant that `complaint` names. */
 const HOSTS = "ops/sim/src/hosts/hosts.test.ts";
-const HEALTH = "packages/endpoints/src/worker-health.ts";
-const OWN_NAME = "regional/src/workers/own-name.ts";
 
 const CONFIRMATION = "packages/endpoints/src/confirmation.ts";
 
@@ -27,32 +25,32 @@ export const PLANTED_DEMOTIONS = [
   },
   {
     name: "demotion: a minority revives hosts that it has declared dead",
-    file: HEALTH,
-    from: " && !this.#staysSilentInMinority(node, roll, nowMs)",
-    to: "",
+    file: "packages/endpoints/src/host-presences.ts",
+    from: 'if (previousPresence !== "silent") return true;',
+    to: "return true;",
   },
 ].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.test.ts" }));
 
 export const PLANTED_HOSTS = [
   {
     name: "hosts: a minority hides hosts that the routers hear",
-    file: HEALTH,
-    from: "if (roll?.nodes.includes(node) === true) return false;",
+    file: "packages/endpoints/src/down-hosts.ts",
+    from: " || isSeenOnlyByRouters(host, isolation.roll)",
     to: "",
     complaint: /served: /,
   },
   {
     name: "hosts: a minority keeps dead machines passing",
-    file: HEALTH,
+    file: "packages/endpoints/src/down-hosts.ts",
     from: "return roll?.isWhole === true &&",
     to: "return roll === null &&",
     complaint: /dead: /,
   },
   {
     name: "hosts: doubt revives a dead machine",
-    file: HEALTH,
-    from: "if (this.#surelySilent.has(node)) return true;",
-    to: "",
+    file: "packages/endpoints/src/down-hosts.ts",
+    from: "this.#nodes.add(node);",
+    to: "this.#nodes.add(node);\n    else this.#nodes.delete(node);",
     complaint: /revived: /,
   },
   {
@@ -64,9 +62,9 @@ export const PLANTED_HOSTS = [
   },
   {
     name: "hosts: status is silent about a row that no host vouches for",
-    file: "regional/src/machines/former-hosts.ts",
-    from: " && areAllRemoved(administrativeState, claimants)",
-    to: "",
+    file: "regional/src/machines/former-host-rows.ts",
+    from: "return areAllRemoved(administrativeState, possibleHosts);",
+    to: "return true;",
     complaint: /reported: /,
   },
   {
@@ -78,15 +76,15 @@ export const PLANTED_HOSTS = [
   },
   {
     name: "hosts: a new agent is ready before it holds its name",
-    file: OWN_NAME,
-    from: "this.#wasUnknownAtStart ? this.nameConflict : undefined",
+    file: "regional/src/workers/name-claim.ts",
+    from: "this.#findConflict()",
     to: "undefined",
     complaint: /ready: /,
   },
   {
     name: "hosts: removed hosts take their name from each other",
-    file: OWN_NAME,
-    from: ' || this.#workers.stateOf(nodeId) === "removed"',
+    file: "regional/src/workers/due-name-writes.ts",
+    from: 'if (workers.stateOf(nodeId) === "removed") return [];',
     to: "",
     complaint: /quiet: /,
   },
@@ -100,8 +98,8 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: an agent vouches for the former hosts of its own name",
     file: "regional/src/machines/former-hosts.ts",
-    from: "if (database.workers.nodesNamed(worker).length < 2 ||",
-    to: "if (worker === database.owners.self.worker || database.workers.nodesNamed(worker).length < 2 ||",
+    from: "if (!wasNameReused ||",
+    to: "if (worker === this.#daemon.database.owners.self.worker || !wasNameReused ||",
     complaint: /agreed: /,
   },
 ].map((bug) => ({ ...bug, test: HOSTS }));

@@ -141,7 +141,7 @@ export const PLANTED_IN_CLUSTERS = [
     name: "agent: a member without streams reports itself as synced",
     file: `${AGENT}/agent.ts`,
     from: "this.#seesNoPeer && !mayBeIgnored",
-    to: "this.#streams.reachable().length === 0 && !mayBeIgnored",
+    to: "this.#components.streams.reachable().length === 0 && !mayBeIgnored",
     test: `${AGENT}/agent.test.ts`,
   },
 ];

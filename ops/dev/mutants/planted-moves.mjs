@@ -6,15 +6,15 @@ const RULES = `${MOVES}/moves.test.ts`;
 export const PLANTED_MOVES = [
   {
     name: "moves: a note hides every row of its id",
-    file: "packages/endpoints/src/machine-locations.ts",
-    from: "originOf(it) === region",
+    file: "packages/endpoints/src/current-row.ts",
+    from: "regionOfCreation(note) === rowRegion",
     to: "true",
     test: HISTORIES,
   },
   {
     name: "moves: a copy outlives its machine",
-    file: "packages/endpoints/src/machine-locations.ts",
-    from: "return note.late !== true;",
+    file: "packages/endpoints/src/moved-row-copy.ts",
+    from: "return shouldBeIndexed !== true;",
     to: "return true;",
     test: HISTORIES,
   },
@@ -28,15 +28,15 @@ export const PLANTED_MOVES = [
   {
     name: "moves: a life claims its origin for ever",
     file: `${MOVES}/in-region.ts`,
-    from: "(note.life ?? 0) < MOVE_NOTES_FOR_MS",
-    to: "(note.life ?? 0) < Infinity",
+    from: "nowMs < firstRegionExpiryMs(stored.note)",
+    to: "nowMs < Infinity",
     test: RULES,
   },
   {
     name: "moves: a step overwrites a row that it has not read",
     file: `${MOVES}/in-region.ts`,
-    from: "return plannedRow === null && row === undefined;",
-    to: "return true;",
+    from: "if (planned === null) return current.row === undefined;",
+    to: "if (planned === null || current.row === undefined) return true;",
     test: HISTORIES,
   },
   {
@@ -49,13 +49,13 @@ export const PLANTED_MOVES = [
   {
     name: "moves: a row is deleted without its successor",
     file: `${MOVES}/finish-move.ts`,
-    from: "!hasRowOfItsNote(arrival) && !isFinished",
-    to: "false",
+    from: "if (hasNewRow) return false;",
+    to: "return false;",
     test: RULES,
   },
   {
     name: "moves: a newer row is taken for the old one",
-    file: `${MOVES}/lives.ts`,
+    file: `${MOVES}/first-move.ts`,
     from: " && rowWrittenMs <= firstMoveMs",
     to: "",
     test: RULES,

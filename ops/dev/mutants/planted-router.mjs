@@ -7,7 +7,7 @@ const RESOLVE = `${ROUTER}/resolve.test.ts`;
 export const PLANTED_ROUTER = [
   {
     name: "the old worker creates a machine again that has moved away",
-    file: "packages/database/src/write/local-writer.ts",
+    file: "packages/database/src/write/authorize-row.ts",
     from: "if (needsMoveCheck)",
     to: "if (false)",
     test: "packages/database/src/tables/moves.test.ts",
@@ -42,9 +42,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: "this.#isInMinority && !this.",
-    to: "this.#isInMinority && nowMs < 0 && !this.",
+    file: "packages/endpoints/src/host-presences.ts",
+    from: "isUncertain && this.#getsBenefitOfDoubt(",
+    to: "isUncertain && nowMs < 0 && this.#getsBenefitOfDoubt(",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {
@@ -70,9 +70,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a machine that moves is listed in both regions",
-    file: "packages/endpoints/src/machine-locations.ts",
-    from: "const rowNote = notes.find((it) => it.region === region);",
-    to: "return true;\n  const rowNote = notes.find((it) => it.region === region);",
+    file: "packages/endpoints/src/current-row.ts",
+    from: "const ownNote =",
+    to: "return true;\n  const ownNote =",
     test: "packages/moves/src/moves.test.ts",
   },
   {
@@ -112,8 +112,8 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a worker without a router denies an app in a far region",
-    file: "packages/features/src/dns/names.ts",
-    from: "if (!isTold) return UNKNOWN;",
+    file: "packages/features/src/dns/app-resolver.ts",
+    from: 'if (!haveAllRegionsReported) return { kind: "unknown" };',
     to: "",
     test: "packages/features/src/dns/names.test.ts",
   },

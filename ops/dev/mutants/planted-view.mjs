@@ -46,9 +46,9 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a changed app waits for its turn at a new agent",
-    file: `${VIEW}/link/link.ts`,
-    from: "this.mirror.prioritize(answer.recent ?? []);",
-    to: "this.mirror.prioritize([]);",
+    file: `${VIEW}/link/reply-handler.ts`,
+    from: "mirror.prioritize(answer.recent ?? []);",
+    to: "mirror.prioritize([]);",
     test: LINK,
   },
   {
@@ -67,7 +67,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: an agent of a replaced generation is followed",
-    file: `${VIEW}/link/link.ts`,
+    file: `${VIEW}/link/reply-handler.ts`,
     from: "if (answer.generation < wanted) {",
     to: "if (answer.generation < wanted * 0) {",
     test: LINK,
@@ -81,7 +81,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: frozen agents are tried again before the others",
-    file: `${VIEW}/link/link.ts`,
+    file: `${VIEW}/link/reply-handler.ts`,
     from: "      peer.failedMs = nowMs;\n",
     to: "",
     test: LINK,
@@ -110,14 +110,14 @@ export const PLANTED_VIEW = [
   {
     name: "view: machines of a generation that was rolled back are kept",
     file: `${VIEW}/sources/region-answers.ts`,
-    from: "Math.min(untilMs, link.handoverEndMs(generation))",
+    from: "Math.min(untilMs, link.handoverEndMs(ask.generation))",
     to: "untilMs",
     test: LINK,
   },
   {
     name: "view: a restored region loses its machines until the link reaches it",
     file: `${VIEW}/sources/region-answers.ts`,
-    from: "Math.min(untilMs, link.handoverEndMs(generation))",
+    from: "Math.min(untilMs, link.handoverEndMs(ask.generation))",
     to: "-Infinity",
     test: LINK,
   },
@@ -145,8 +145,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a worker without routers calls an app absent",
     file: `${VIEW}/worker/other-regions.ts`,
-    from: "return { ...allMissing(staleReason), regions, expiresAtMs, expectsNoOtherRegion: isRouterMapComplete };",
-    to: "return { regions, missing: part.missing, isWhole: isRouterMapComplete, expiresAtMs, liveAge: fleetAgeOf(mirror, entry) };",
+    from: "return { regions, missing, expiresAtMs, expectsNoOtherRegion: routerKnewAllRegions(appState) };",
+    to: "return { regions, missing: appState.missing, isWhole: routerKnewAllRegions(appState), expiresAtMs, liveAge: fleetAgeOf(mirror, entry) };",
     test: VIEWS,
   },
   {
@@ -159,13 +159,13 @@ export const PLANTED_VIEW = [
   {
     name: "view: an app that ended during a change of agents stays in the catalog",
     file: `${VIEW}/link/mirror.ts`,
-    from: "hasPrimaryReplied = entry.staleSinceMs === undefined ||",
-    to: "hasPrimaryReplied = entry.staleSinceMs !== null ||",
+    from: "entry.isFollowed || !isAwaitingNewPrimary(entry)",
+    to: "true",
     test: CATALOG,
   },
   {
     name: "view: the age of an answer hides a silent agent",
-    file: `${VIEW}/link/mirror.ts`,
+    file: `${VIEW}/link/mirror-ages.ts`,
     from: "nowMs - this.currentAtOf(entry)",
     to: "0 * (nowMs - this.currentAtOf(entry))",
     test: FLEETS,
@@ -179,7 +179,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a late app has the age of the others",
-    file: `${VIEW}/link/mirror.ts`,
+    file: `${VIEW}/link/mirror-ages.ts`,
     from: "staleSinceMs ?? lateSinceMs ??",
     to: "staleSinceMs ?? (lateSinceMs && undefined) ??",
     test: LARGE,

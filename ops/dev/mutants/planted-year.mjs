@@ -39,7 +39,7 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: a list behind a silent link claims to be new",
-    file: "packages/view/src/sources/ages.ts",
+    file: "packages/view/src/sources/snapshot-age.ts",
     from: "return oldestMs;",
     to: "return Math.min(oldestMs, 1000);",
     test: YEAR,
@@ -49,13 +49,18 @@ export const PLANTED_YEAR = [
   {
     name: "year: all apps rest after a change of a large one",
     file: "packages/view/src/feed/topics.ts",
-    from: "const wasCoolingDown = this.#coolingDown.has(app);",
-    to: `for (const other of topics.some(({ machines }) => machines >= 1000) ? this.#byApp.keys() : []) {
-      if (other === app || this.#coolingDown.has(other)) continue;
-      this.#coolingDown.set(other, undefined);
-      this.#options.clock.after(12_000, () => this.#endCooldown(other));
+    from: "this.#cooldowns.noteUpdate(app, workMs, topics);",
+    to: `const held = this.#cooldowns.heldSinceByApp;
+    for (const other of topics.some(({ machines }) => machines >= 1000) ? this.#byApp.keys() : []) {
+      if (other === app || held.has(other)) continue;
+      held.set(other, undefined);
+      this.#options.clock.after(12_000, () => {
+        const heldSinceMs = held.get(other);
+        held.delete(other);
+        if (heldSinceMs !== undefined) this.#passOnChange(other, heldSinceMs, "late");
+      });
     }
-    const wasCoolingDown = this.#coolingDown.has(app);`,
+    this.#cooldowns.noteUpdate(app, workMs, topics);`,
     test: YEAR,
     env: ONE_EPISODE,
     complaint: /bystanders: \w+ of bystander at \S+: (dead|missing)/,
@@ -71,9 +76,9 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: the proxy is told of only one machine",
-    file: "packages/features/src/dns/answers.ts",
-    from: "this.#weighted(ordered, set.seats) : interleave(ordered, this.#recordsMax);",
-    to: "this.#weighted(ordered, set.seats) : interleave(ordered, 1);",
+    file: "packages/features/src/dns/srv-subsets.ts",
+    from: "interleave(byRegion, this.#recordsMax)",
+    to: "interleave(byRegion, 1)",
     test: YEAR,
     complaint: /traffic: iad-\d got none of/,
   },

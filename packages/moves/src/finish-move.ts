@@ -27,11 +27,13 @@ import type { Survey } from "./survey.js";
  */
 export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const otherRegions = survey.places.filter((place) => place !== arrival);
+  // Until step 1, this finds iad. `isRowOf` matches a row of the moved machine, but not of another with the same id.
   const regionWithOldRow = otherRegions.find((place) => isRowOf(place, arrival));
 
-  // Before anything is deleted, make sure that fra's row is the one to keep.
-  if (regionWithOldRow !== undefined && mayOldRowBeNeeded(arrival))
+  // If someone has deleted fra's row during the move, iad's may be the machine's only one, and must not be deleted too.
+  if (regionWithOldRow !== undefined && wasNewRowDeletedEarly(arrival))
     return keepOldRow(survey, arrival, regionWithOldRow);
+  // If a concurrent move has also taken the machine to syd, fra first writes a newer note, so that its row wins.
   const hasAlsoMovedElsewhere = survey.notes.some((other) => isRivalMove(other, arrival));
   if (hasAlsoMovedElsewhere) return overruleRivalMove(survey, arrival);
 
@@ -39,16 +41,16 @@ export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefin
   return addMissingNote(survey, arrival, otherRegions) ?? closeMove(survey, arrival);
 }
 
-/** If fra's row was deleted before the move finished, iad's may be the machine's only one. */
-function mayOldRowBeNeeded(arrival: NotedAt): boolean {
+/** Whether fra's row is gone, although the move is not known to have finished. */
+function wasNewRowDeletedEarly(arrival: NotedAt): boolean {
   const hasNewRow = hasNotedRow(arrival);
   if (hasNewRow) return false;
-  // A note from an earlier release is not taken as proof that its move finished.
+  // Notes from earlier releases, which lack the field `life`, always count as unfinished here.
   const isFromEarlierRelease = arrival.note.life === undefined;
   return arrival.note.open === true || isFromEarlierRelease;
 }
 
-/** Normally no note is missing, and this returns undefined. */
+/** In two rare cases, iad needs another note before step 2. Otherwise this returns undefined. */
 function addMissingNote(survey: Survey, arrival: NotedAt, otherRegions: readonly MachineAt[]): Settling | undefined {
   // If iad's row has disappeared without step 1, iad must still note "gone to fra".
   const withoutGoneNote = otherRegions.find((place) => lacksGoneNote(survey, place, arrival));

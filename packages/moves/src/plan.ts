@@ -41,7 +41,7 @@ export type MovePlan =
  * leaves iad for fra, iad's place has `region: "iad"`, and its note has `region: "fra"`, the other end of the move.
  */
 export function planMove(places: readonly MachineAt[], request: MoveRequest): MovePlan {
-  const survey = new Survey(places, request.isWhole);
+  const survey = new Survey(places, request.isWhole); // `survey.at("fra")` is fra's place, if fra has answered.
   const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
   // `machine` is the place whose row is the machine now. Old rows that a move has left behind do not qualify.
@@ -54,24 +54,24 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
 
   // If the machine is already leaving, `arrive` is next. `hasNotedRow` rules out a note about an earlier row.
   const source = latestNotes.find((place) => place === machine && place.note.state === "leaving" && hasNotedRow(place));
-  const continuation = source && continueOrCancel(survey, source, to);
+  const continuation = source && planWhileLeaving(survey, source, to);
   if (continuation !== undefined) return continuation;
 
-  // Any other unfinished move is completed or cancelled ("settled"). This yields the steps `depart` and `stay`.
-  const settling = settleUnfinished(survey, latestNotes, to, machine);
-  if (settling !== undefined) return settling;
+  // If the machine has already arrived, `depart` and `stay` are next.
+  const cleanup = finishOrCancelOpenMoves(survey, latestNotes, to, machine);
+  if (cleanup !== undefined) return cleanup;
 
   // No move is in progress, so begin one with `leave`, if there is anything to move.
-  if (machine === undefined) return unblockId(survey, to, app);
+  if (machine === undefined) return planForAbsentMachine(survey, to, app);
   return machine === to ? { kind: "done" } : planLeaving(survey, machine, to);
 }
 
-/** Compares the request with the move that `source` has begun. Returns undefined to leave it to `settleUnfinished`. */
-function continueOrCancel(survey: Survey, source: NotedAt, requested: MachineAt): MovePlan | undefined {
+/** The machine is leaving iad for fra. A request for iad cancels that, one for syd fails, and one for fra continues. */
+function planWhileLeaving(survey: Survey, source: NotedAt, requested: MachineAt): MovePlan | undefined {
   const leavingFor = source.note.region;
   const isAskedToStay = requested.region === source.region;
   if (isAskedToStay) {
-    // `settleUnfinished` cancels the move too, but would wait for a destination that has not answered.
+    // Undefined leaves the cancelling to `finishOrCancelOpenMoves`. That needs fra's answer, so without one, do it now.
     const hasDestinationAnswered = survey.at(leavingFor) !== undefined;
     return hasDestinationAnswered ? undefined : cancelMoveFrom(survey, source);
   }
@@ -86,31 +86,30 @@ function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
   return keepMachineAt(survey, source, placeToKeep, abandonedDestination);
 }
 
-/** Returns undefined if no unfinished move is in the way. */
-function settleUnfinished(
+/** Finishes a move whose machine has arrived, or cancels one whose machine has not. Undefined if none is in the way. */
+function finishOrCancelOpenMoves(
   survey: Survey,
   latestNotes: readonly NotedAt[],
   to: MachineAt,
   machine: MachineAt | undefined,
 ): MovePlan | undefined {
-  const settling = settleLives(survey, latestNotes);
-  if (settling === undefined) return undefined;
+  // `settleLives` proposes the next step without knowing the request. The request overrides it in the cases below.
+  const proposal = settleLives(survey, latestNotes);
+  if (proposal === undefined) return undefined;
   // A move that only waits for an unreachable region does not hold up this request.
-  if (settling.kind === "unread") return undefined;
+  if (proposal.kind === "unread") return undefined;
   // The new row was deleted during the move. This request implies that the machine still runs, so revive the old row.
-  if (settling.kind === "orphaned") return step(settling.revival);
-  if (settling.kind === "step" && isTurningBack(settling.step, to, machine)) return cancelMoveFrom(survey, to);
-  return settling;
+  if (proposal.kind === "orphaned") return step(proposal.revival);
+  // The machine has arrived in fra, but is now wanted back in iad. Keep iad's old row instead of deleting it.
+  if (proposal.kind === "step" && isTurningBack(proposal.step, to, machine)) return cancelMoveFrom(survey, to);
+  return proposal;
 }
 
-/**
- * Detects a request to turn back halfway. A machine from iad has arrived in fra, and only iad's old row remains to be
- * deleted. If the request is now for iad, that row must be kept, and the move is cancelled instead.
- */
+/** Whether the proposed step would complete the machine's move away from the requested region (`to`). */
 function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
   const deletesRequestedRow = kind === "depart" && region === to.region;
   if (!deletesRequestedRow || !isNoted(to)) return false;
-  const { region: movedTo, number: moveNumber } = note;
+  const { region: movedTo, number: moveNumber } = note; // The step would note "gone to fra, in move 3".
   const hasArrivedElsewhere = machine?.region === movedTo;
   const isSameMove = to.note.number === moveNumber && to.note.region === movedTo;
   const isStillLeaving = isSameMove && to.note.state === "leaving";
@@ -121,10 +120,10 @@ function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine:
  * Handles a machine that no longer exists anywhere. If it once left the requested region, the note `gone` there would
  * make a new row with its id look like a leftover. This replaces the note, so that such a row counts as a new machine.
  */
-function unblockId(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
+function planForAbsentMachine(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
   if (!isNoted(to) || hasExpired(to)) return { kind: "absent" };
   const isIdBlocked = to.note.state === "gone" && isSameApp(appOfNote(to), app);
   if (!isIdBlocked || !survey.isWhole) return { kind: "absent" };
-  const note = firstNote(to, survey.nextNumber, "here", to.region);
-  return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note });
+  const newMachineNote = firstNote(to, survey.nextNumber, "here", to.region);
+  return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note: newMachineNote }); // `stay` writes only the note.
 }

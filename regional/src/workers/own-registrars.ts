@@ -20,38 +20,38 @@ import { WriteQueue } from "./write-queue.js";
 
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
-  readonly #queue: WriteQueue;
+  readonly #writeQueue: WriteQueue;
   /** The leases for machines on this worker, held by `patina register` or by a user's scheduler. */
   readonly #workerLeases: WorkerLeases;
   /** The leases for a Kubernetes cluster or namespace. They can move between agents, so they belong to `NO_WORKER`. */
   readonly #kubernetesLeases: ClusterLeases;
   /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
   readonly #holders: Holders;
+  /** An agent with a full disk cannot write that a lease has expired, so it tells its peers directly through this. */
   readonly #expiryExchange: ExpiryExchange;
 
   constructor(daemon: HostAgent, holders: Holders) {
     this.#daemon = daemon;
     this.#holders = holders;
-    this.#queue = new WriteQueue(daemon);
+    this.#writeQueue = new WriteQueue(daemon);
     this.#expiryExchange = new ExpiryExchange(daemon);
-    this.#workerLeases = new WorkerLeases(daemon, this.#queue);
+    this.#workerLeases = new WorkerLeases(daemon, this.#writeQueue);
     this.#kubernetesLeases = new ClusterLeases(daemon.database.owners.self.worker);
   }
 
   /** Renews a lease. The promise resolves once any resulting change has been written. */
   async renew(leaseName: string, report: RegistrarReport): Promise<void> {
     if (!isKubernetesLease(leaseName)) return this.#workerLeases.renew(leaseName, report);
-    return this.#queue.write(() => renewKubernetesLease(this.#daemon, this.#kubernetesLeases, leaseName, report));
+    return this.#writeQueue.write(() => renewKubernetesLease(this.#daemon, this.#kubernetesLeases, leaseName, report));
   }
 
-  /**
-   * Releases a lease. Unless `isForced`, it throws for a scheduler's expired lease that still has machines, because
-   * they would become healthy again.
-   */
+  /** Releases a lease, and deletes its row. */
   async forget(leaseName: string, isForced = false): Promise<void> {
+    // Unless forced, this throws if the lease has expired and still has machines, because they would become healthy.
     if (isSchedulerLease(leaseName)) return this.#workerLeases.releaseSchedulerLease(leaseName, isForced);
+    // Stop the lease's timer. This does nothing for a Kubernetes lease, whose timer ends once its row is gone.
     this.#workerLeases.inMemory.forget(leaseName);
-    return this.#queue.write(() => this.#rowDeletions(leaseName));
+    return this.#writeQueue.write(() => this.#rowDeletions(leaseName));
   }
 
   #rowDeletions(leaseName: string): RowWrite[] {
@@ -60,13 +60,15 @@ export class OwnRegistrars {
     return [registrars.forgetting(owners.self.worker, leaseName)];
   }
 
-  /** Ages the leases, and writes any expiries. Call it every second. */
+  /**
+   * Ages the leases, and writes any expiries. Call it every second. Returns, by node id, the names of the leases that
+   * have expired although their agent could not write that.
+   */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { database } = this.#daemon;
     this.#workerLeases.inMemory.tick(database.refusesWrites);
     this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
     if (!database.refusesWrites) this.#writeChanges();
-    // An agent that cannot write an expiry tells its peers instead. The result has all such expired leases, by node.
     return this.#expiryExchange.exchange(this.#workerLeases.unwrittenExpiries());
   }
 
@@ -76,7 +78,7 @@ export class OwnRegistrars {
       return [...this.#workerLeases.dueWrites(), ...kubernetesWrites];
     };
     if (dueWrites().length === 0) return;
-    this.#queue
+    this.#writeQueue
       .write(dueWrites)
       .catch((err: unknown) => this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"));
   }
@@ -84,7 +86,8 @@ export class OwnRegistrars {
   #dueKubernetesWrites(): RowWrite[] {
     // An agent that has not caught up must not expire a lease, which may long since have moved to another agent.
     if (!this.#daemon.hasSynced) return [];
-    // After a disk failure, all registrars get one lease period in which to renew.
+    // Registrars stop renewing while this agent's disk rejects writes, so afterwards they get one lease period to
+    // resume. `#workerLeases` times that grace period for both kinds of lease.
     const isInGracePeriod = !this.#workerLeases.inMemory.mayWriteLapses;
     if (isInGracePeriod) return [];
     const { registrars } = this.#daemon.database;

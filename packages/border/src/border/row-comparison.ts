@@ -1,8 +1,10 @@
 /**
  * Decides which rows of the global index a region's publishing agent may correct. Suppose the index says that `shop`
  * runs in this region, but this agent's database has no such app. Either the row is stale, or `shop` is so new that it
- * has not replicated here yet. A row whose timestamp (`highWater`) is older than the local data is therefore corrected
- * at once, and a newer row only after the change behind it has had time to arrive.
+ * has not replicated here yet.
+ *
+ * The later timestamp wins, so this file decides by choosing each correction's timestamp. If that is earlier than the
+ * row's own timestamp (`highWater`), the row stays as it is.
  */
 import type { Hlc, Now } from "@patina/base";
 import type { IndexRow } from "../summary-messages.js";
@@ -28,13 +30,15 @@ export interface LocalRegion {
 }
 
 interface Verdict {
-  /** The timestamp for the correction. `Summary` leaves the row alone if this is earlier than the row's own. */
   readonly correctionTime: Hlc;
   /** Set if the row is newer than the local data. It records when the wait for the change began. */
   readonly wait?: NewerRow;
 }
 
-/** Returns the rows for `Summary`, which makes the corrections, and each app's wait, for the next comparison. */
+/**
+ * Takes the rows as a router sent them, and returns them annotated for `Summary`, which publishes the corrections.
+ * Pass the returned `waits` to the next call as `earlierWaits`.
+ */
 export function compareRows(
   local: LocalRegion,
   indexRows: readonly IndexedRow[],
@@ -49,32 +53,35 @@ export function compareRows(
     // old generation could otherwise overwrite it.
     if (row.class === local.summary.classOf(app)) return { app, class: row.class, isOutdated: predatesRestore };
 
-    // A row from before a restore contains nothing that this agent could have missed.
+    // The row differs. If it predates a restore, it has nothing that this agent could have missed, so it always loses.
     const indexTime = predatesRestore ? 0n : row.highWater;
-    const { correctionTime, wait } = judgeDifference(local, row, indexTime, earlierWaits.get(app), now);
+    const { correctionTime, wait } = chooseCorrectionTime(local, row, indexTime, earlierWaits.get(app), now);
     if (wait !== undefined) waits.set(app, wait);
+    // `Summary` corrects the row unless `detailHighWater` is earlier than `highWater`.
     return { app, class: row.class, highWater: indexTime, detailHighWater: correctionTime };
   });
   return { rows, waits };
 }
 
-function judgeDifference(
+function chooseCorrectionTime(
   local: LocalRegion,
   row: IndexedRow,
   indexTime: Hlc,
   earlierWait: NewerRow | undefined,
   now: Now,
 ): Verdict {
-  const localTime = local.view.highWater(row.app);
-  if (indexTime < localTime) return { correctionTime: localTime };
+  const localTime = local.view.highWater(row.app); // When the app last changed in this agent's database.
+  if (indexTime < localTime) return { correctionTime: localTime }; // The row is stale, so correct it at once.
 
   const justAfterRow = indexTime + 1n;
   const isEarlierCorrection = indexTime - localTime <= CORRECTIONS_MAX;
   if (isEarlierCorrection) return { correctionTime: justAfterRow };
 
-  // The row is really newer. The wait for its change starts now, unless an earlier comparison saw the same row.
+  // The row is really newer, so give the change behind it time to replicate here. The wait counts from the first
+  // comparison that saw this row.
   const wait = earlierWait?.highWater === indexTime ? earlierWait : { highWater: indexTime, sinceMs: now.monotonicMs };
-  const showsLessThanRuns = presenceLevel(local.summary.classOf(row.app)) > presenceLevel(row.class);
-  if (isWaitOver(local, wait, showsLessThanRuns, now)) return { correctionTime: justAfterRow, wait };
+  // An agent with incomplete data may only upgrade a row (absent → standby → serving), so that it never hides an app.
+  const isUpgrade = presenceLevel(local.summary.classOf(row.app)) > presenceLevel(row.class);
+  if (isWaitOver(local, wait, isUpgrade, now)) return { correctionTime: justAfterRow, wait };
   return { correctionTime: localTime, wait }; // This is earlier than the row, which therefore stays.
 }

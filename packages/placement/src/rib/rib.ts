@@ -1,14 +1,11 @@
 /**
- * Keeps a router's in-memory map of apps (`fib`) and its regions' heartbeats in step with the global index tables. The
- * names come from IP routing, where the routing information base (RIB) feeds the forwarding table (FIB). A "route" says
- * that one region runs an app. Only local tables are read, so the map loads without any network.
+ * Copies a router's two index tables into memory. Only local tables are read, so this needs no network.
  *
- * Rows arrive in two ways: `reloading` reads all of them page by page, and `onChanged` reads those of one commit. Each
- * row then takes the same steps:
- * 1. It is validated ("checked"). An invalid row is quarantined, and a row whose table or writer an operator has
- *    switched off is ignored. In both cases, `RowFilter` supplies the row's previous content instead.
- * 2. It is noted in a journal, so that a row that crashes the process can be quarantined at the next start.
- * 3. It is written to the map, and the listeners are called.
+ * - A row of `placements` (a "route") says that one region runs an app. It goes into the map `fib`.
+ * - A row of `regions` is a region's heartbeat. It goes into the map `regions`.
+ *
+ * `reloading` copies all rows, and `onChanged` those of one commit. Invalid rows are set aside in a quarantine.
+ * The names come from IP routing, where the routing information base (RIB) feeds the forwarding table (FIB).
  */
 import { type ChangedRow, must } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
@@ -23,6 +20,7 @@ import { RowFilter } from "./row-filter.js";
 /** The most apps that one step of a load reads, and so holds in memory in addition to the map. */
 const LOAD_APPS = 500;
 
+/** An app's rows, each with the result of its validation. */
 type CheckedApp = readonly [app: string, rows: readonly CheckedRow<Route>[]];
 
 export class Rib {
@@ -32,6 +30,7 @@ export class Rib {
   readonly #options: RibOptions;
   readonly #appListeners = new Set<(app: string) => void>();
   readonly #regionListeners = new Set<(region: string) => void>();
+  /** Keeps a row's previous content if the row is invalid, or if an operator has switched its table or writer off. */
   readonly #filter: RowFilter;
 
   constructor(options: RibOptions) {
@@ -67,26 +66,26 @@ export class Rib {
   /** Loads all rows in steps, so that the process can keep serving. This is needed after a switch is turned back on. */
   *reloading(): Generator<void, void, undefined> {
     const { rows } = this.#options;
-    // A quarantined row that the load does not find was deleted while this process was down, and is released at the
-    // end.
-    const notFoundYet = new Map(this.quarantine.list().map((row) => [idOf(row), row]));
+    // Quarantined rows are crossed off this list as the load meets them. Those left at the end no longer exist, and so
+    // are released from the quarantine.
+    const unseenQuarantined = new Map(this.quarantine.list().map((row) => [idOf(row), row]));
     for (const checkedRow of rows.regions().map(checkRegion)) {
-      if (notFoundYet.size > 0) notFoundYet.delete(idOf(checkedRow));
-      this.#applyRegion(checkedRow);
+      if (unseenQuarantined.size > 0) unseenQuarantined.delete(idOf(checkedRow));
+      this.#writeHeartbeat(checkedRow);
     }
     this.#filter.forgetIgnoredRows(); // The load notes again which rows are still switched off.
-    yield* this.#loadingApps(notFoundYet);
+    yield* this.#loadingApps(unseenQuarantined);
     for (const row of this.quarantine.list()) {
       // A row that was quarantined anew during the load is a different object, and so stays quarantined.
-      const wasDeleted = notFoundYet.get(idOf(row)) === row;
+      const wasDeleted = unseenQuarantined.get(idOf(row)) === row;
       if (wasDeleted) this.quarantine.release(row);
     }
   }
 
-  /** Applies all apps in the order of their names, page by page, and crosses their rows off `notFoundYet`. */
-  *#loadingApps(notFoundYet: Map<string, RowName>): Generator<void, void, undefined> {
+  /** Applies all apps in the order of their names, page by page, and crosses their rows off `unseenQuarantined`. */
+  *#loadingApps(unseenQuarantined: Map<string, RowName>): Generator<void, void, undefined> {
     const { rows } = this.#options;
-    const alreadyApplied = this.#applyInterrupted();
+    const appliedSuspects = this.#applyCrashSuspects();
     // Only a map that already has apps can contain deleted ones.
     const mayHaveDeletedApps = this.fib.size > 0;
     const deletedApps = new DeletedAppSearch(this.fib, LOAD_APPS);
@@ -94,9 +93,10 @@ export class Rib {
     for (;;) {
       const isLastPage = page.next === undefined;
       const rowsByApp = checkedByApp(page.rows);
-      if (notFoundYet.size > 0)
-        for (const appRows of rowsByApp.values()) for (const row of appRows) notFoundYet.delete(idOf(row));
-      this.#applyBatch([...rowsByApp].filter(([app]) => !alreadyApplied.has(app)));
+      if (unseenQuarantined.size > 0)
+        for (const appRows of rowsByApp.values()) for (const row of appRows) unseenQuarantined.delete(idOf(row));
+      this.#applyBatch([...rowsByApp].filter(([app]) => !appliedSuspects.has(app)));
+      // If the map has the apps `a`, `b` and `c`, but the page only `a` and `c`, this passes `b` to the callback.
       if (mayHaveDeletedApps) yield* deletedApps.comparing(rowsByApp, isLastPage, (apps) => this.#rereadMissing(apps));
       if (isLastPage) break;
       yield;
@@ -113,13 +113,13 @@ export class Rib {
   }
 
   /**
-   * Rows that were being applied when the process crashed are loaded first, one app at a time. If one of them crashes
-   * the process again, the next start knows which it was.
+   * A journal records which rows are being applied, so that a row that crashes the process can be quarantined. After a
+   * crash, this applies the journal's apps one at a time, so that another crash identifies the culprit.
    */
-  #applyInterrupted(): ReadonlySet<string> {
+  #applyCrashSuspects(): ReadonlySet<string> {
     const { rows, journal } = this.#options;
     const apps = new Set(journal.interrupted.flatMap(appsOfEntry));
-    for (const app of apps) this.#applyApp([app, rows.placements(app).map(checkPlacement)]);
+    for (const app of apps) this.#applyOneApp([app, rows.placements(app).map(checkPlacement)]);
     return apps;
   }
 
@@ -133,36 +133,36 @@ export class Rib {
         const app = must(name, "an app");
         const earlierRegions = changedRegionsByApp.get(app) ?? [];
         changedRegionsByApp.set(app, [...earlierRegions, must(region, "a region")]);
-      } else if (table === "regions") this.#reloadRegion(must(name, "a region"));
+      } else if (table === "regions") this.#onHeartbeatChanged(must(name, "a region"));
     }
-    for (const [app, changed] of changedRegionsByApp) this.#reloadApp(app, new Set(changed));
+    for (const [app, changed] of changedRegionsByApp) this.#onAppChanged(app, new Set(changed));
   }
 
-  #reloadApp(app: string, changed: ReadonlySet<string>): void {
+  #onAppChanged(app: string, changed: ReadonlySet<string>): void {
     const rows = this.#options.rows.placements(app).map(checkPlacement);
     const regionsWithRow = new Set(rows.map(({ region }) => region));
     for (const region of changed) {
       if (!regionsWithRow.has(region)) this.quarantine.release({ table: "placements", app, region });
     }
-    this.#applyApp([app, rows], changed);
+    this.#applyOneApp([app, rows], changed);
   }
 
   /**
    * Applies one app, and journals each changed row. `changed` lists the regions whose rows changed, and defaults to
    * all.
    */
-  #applyApp([app, rows]: CheckedApp, changed?: ReadonlySet<string>): void {
+  #applyOneApp([app, rows]: CheckedApp, changed?: ReadonlySet<string>): void {
     const changedRows = rows.filter(({ region }) => changed === undefined || changed.has(region));
     const journalEntries = changedRows.map(journalEntryOf);
-    this.#writeToMap([[app, rows]], journalEntries);
+    this.#writeRoutes([[app, rows]], journalEntries);
   }
 
   /** Applies many apps, and journals only their names, which saves a fifth of a load's time. */
   #applyBatch(apps: readonly CheckedApp[]): void {
-    if (apps.length > 0) this.#writeToMap(apps, [batchOf(apps.map(([app]) => app))]);
+    if (apps.length > 0) this.#writeRoutes(apps, [batchOf(apps.map(([app]) => app))]);
   }
 
-  #writeToMap(apps: readonly CheckedApp[], journalEntries: readonly string[]): void {
+  #writeRoutes(apps: readonly CheckedApp[], journalEntries: readonly string[]): void {
     const routesOfApps = apps.map(([app, rows]) => this.#filter.routesToServe(app, rows));
     this.#options.journal.during(journalEntries, () => {
       apps.forEach(([app], at) => {
@@ -172,14 +172,14 @@ export class Rib {
     });
   }
 
-  #reloadRegion(region: string): void {
+  #onHeartbeatChanged(region: string): void {
     const [row] = this.#options.rows.regions(region);
-    if (row !== undefined) return this.#applyRegion(checkRegion(row));
+    if (row !== undefined) return this.#writeHeartbeat(checkRegion(row));
     this.quarantine.release({ table: "regions", app: undefined, region });
     this.regions.delete(region);
   }
 
-  #applyRegion(checkedRow: CheckedRow<RegionState>): void {
+  #writeHeartbeat(checkedRow: CheckedRow<RegionState>): void {
     const { region } = checkedRow;
     const state = this.#filter.stateToServe(checkedRow, () => this.regions.get(region));
     this.#options.journal.during([journalEntryOf(checkedRow)], () => {

@@ -1,15 +1,11 @@
 /**
- * Keeps the result of one live query (a SQL subscription) up to date, on behalf of `LiveQueries`. It has three states:
+ * Keeps the result of one live query (a SQL subscription) up to date. There are two ways to do that:
  *
- * 1. `dormant`: nothing is updated. Any earlier result is only in the journal, the database from which clients resume.
- * 2. `running`: a _whole run_ executes the full SQL on one snapshot, in a child process. The keys of rows that change
- *    meanwhile are collected. When the result arrives, clients are sent its differences from the previous result, and
- *    then the collected keys are applied.
- * 3. `current`: the query is updated _by key_, which rereads only the changed rows. It returns to `running` if its SQL
- *    does not allow that, if an update takes too long, or if keys were lost.
+ * - A _whole run_ executes the full SQL on a snapshot, in a child process. The state is `running` meanwhile.
+ * - An update _by key_ rereads only the changed rows, by their primary keys. It is used in the state `current`.
  *
  * For example, the first client of `SELECT * FROM machines` causes one whole run. When a machine later stops, only that
- * row is reread.
+ * row is reread. Either way, clients are sent only the differences from the previous result.
  */
 import { AppError, asAppError } from "@patina/base";
 import { ChangedKeys, type TableKeys } from "./changed-keys.js";
@@ -29,7 +25,7 @@ interface Waiter {
 
 export class LiveQuery {
   readonly id: string;
-  /** The query's key in the journal. */
+  /** The query's key in the journal, the database that stores results so that clients can resume. */
   readonly number: number;
   /** The hash of `spec`, by which clients with the same query share this object. */
   readonly identity: string;
@@ -44,20 +40,24 @@ export class LiveQuery {
   readonly budget: QueryBudget;
   /** Between whole runs, turns changed keys into changed result rows. */
   readonly tracker: ChangeTracker<LiveQuery>;
-  readonly #context: QueryContext<LiveQuery>;
+  /** Shared by all queries. Its `publish` sends a query's pending changes to the clients, and `end` closes a query. */
+  readonly #engine: QueryContext<LiveQuery>;
+  /** The keys of rows that changed after the run's snapshot. They are applied on top of the run's result. */
   readonly #changedDuringRun: ChangedKeys;
+  /** A query is `dormant` until its first run in this process. Any earlier result is then only in the journal. */
   #state: "dormant" | "running" | "current" = "dormant";
   /** Why the query was closed. It is undefined while the query is open. */
   #closeError: AppError | undefined;
   /** Whether a whole run has been requested since the last one began. */
-  #needsRun = false;
+  #isRunRequested = false;
+  /** Counts the whole runs, to tell `publish` which run a chunk of changes comes from. */
   #runNumber = 0;
-  /** Whether the rows are a complete result in the query's order, so that they can be sent to a new client. */
-  #hasCompleteOrderedRows = false;
+  /** Whether `result` is complete and in the query's order. Only a whole run makes this true. */
+  #canServeNewClient = false;
   #waitingClients: Waiter[] = [];
 
   constructor(context: QueryContext<LiveQuery>, stored: StoredQuery) {
-    this.#context = context;
+    this.#engine = context;
     this.id = stored.id;
     this.number = stored.number;
     this.spec = stored.spec;
@@ -83,19 +83,19 @@ export class LiveQuery {
    */
   whenReady(needsRows: boolean, waiter: Waiter): void {
     const canBeginWithoutRows = !needsRows && this.isCurrent;
-    if (this.#hasCompleteOrderedRows || canBeginWithoutRows) return waiter.onReady();
+    if (this.#canServeNewClient || canBeginWithoutRows) return waiter.onReady();
     this.#waitingClients.push(waiter);
     if (this.#state !== "running") this.runAgain();
   }
 
   /** Requests a whole run. If one is in progress, another follows it. */
   runAgain(): void {
-    this.#needsRun = true;
+    this.#isRunRequested = true;
     if (this.#state === "running" || this.#closeError !== undefined) return;
     // A dormant query that has had a result must first load its rows from the journal.
     const hasStoredRows = this.isDormant && this.columns !== undefined;
     this.#state = "running";
-    this.#runUntilCurrent(hasStoredRows).catch((thrown: unknown) => this.#context.end(this, asAppError(thrown)));
+    this.#runUntilCurrent(hasStoredRows).catch((thrown: unknown) => this.#engine.end(this, asAppError(thrown)));
   }
 
   /** Whether the query reads this table. It is also true before the query has been planned. */
@@ -111,15 +111,18 @@ export class LiveQuery {
     for (const { table, keys } of changes) for (const key of keys) this.#changedDuringRun.add(table, key);
   }
 
-  /** Applies changed keys, or starts a whole run if that is not possible. Nothing is sent before `publish`. */
+  /**
+   * Updates the result by key. It starts a whole run instead if the SQL does not allow that, or if it takes too long.
+   * Nothing is sent before `publish`.
+   */
   update(changes: readonly TableKeys[]): void {
     const updates = this.tracker.readUpdates(changes);
     if (updates === "needs-whole-run") return this.runAgain();
     for (const [key, cells] of updates) this.result.set(key, cells);
     // An update by key does not reorder rows, so a new client of a sorted query has to wait for a whole run.
-    if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#hasCompleteOrderedRows = false;
+    if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#canServeNewClient = false;
     const limitError = this.budget.limitError(this.result.size, this.result.bytes);
-    if (limitError !== undefined) return this.#context.end(this, limitError);
+    if (limitError !== undefined) return this.#engine.end(this, limitError);
     // Updates by key remember each _match_ (a combination of joined rows). A whole run drops them if they are too many.
     if (this.tracker.matchCount > this.budget.matchesMax()) this.runAgain();
     this.#claimMemory(this.result.size, this.result.bytes);
@@ -127,7 +130,7 @@ export class LiveQuery {
 
   close(error: AppError): void {
     this.#closeError = error;
-    this.#context.collecting.delete(this);
+    this.#engine.collecting.delete(this);
     this.tracker.stop();
     this.budget.release();
     for (const { onFailure } of this.#waitingClients.splice(0)) onFailure(error);
@@ -136,9 +139,10 @@ export class LiveQuery {
   /** The state `running`. It repeats whole runs until no further one is requested, and no client is waiting. */
   async #runUntilCurrent(hasStoredRows: boolean): Promise<void> {
     if (hasStoredRows) await this.#runInChunks(this.#loadStoredRows());
-    while (this.#needsRun || this.#waitingClients.length > 0) {
+    while (this.#isRunRequested || this.#waitingClients.length > 0) {
+      // Each pass suspends updates by key, runs the SQL, adopts its result, and catches up with what changed meanwhile.
       this.tracker.stop();
-      const run = await this.#context.run(this.id, () => this.#beginRun());
+      const run = await this.#engine.run(this.id, () => this.#beginRun());
       await this.#applyRun(run);
       // There must be no `await` between the end of this loop and the change of state, or keys that arrived then would
       // be lost.
@@ -149,7 +153,7 @@ export class LiveQuery {
   }
 
   *#loadStoredRows(): Generator<void> {
-    const { journal } = this.#context;
+    const { journal } = this.#engine;
     let rows = journal.rowsAfter(this.number, 0);
     while (rows.length > 0) {
       for (const row of rows) yield this.result.restore(row);
@@ -164,7 +168,7 @@ export class LiveQuery {
   /** Starts collecting changed keys, just before the child process takes its snapshot, and returns its request. */
   #beginRun(): RunRequest {
     this.#throwIfClosed();
-    this.#needsRun = false;
+    this.#isRunRequested = false;
     this.#startCollectingKeys();
     return {
       spec: this.spec,
@@ -172,18 +176,18 @@ export class LiveQuery {
       rowsMax: this.budget.rowsMax(),
       resultBytesMax: Math.max(0, this.budget.bytesMax()),
       matchesMax: this.tracker.isSuspended ? COLLECT_NO_MATCHES : this.budget.matchesMax(),
-      groupRowsMax: this.#context.limits.groupRowsMax,
+      groupRowsMax: this.#engine.limits.groupRowsMax,
     };
   }
 
   /** `LiveQueries` passes all changed keys to `collect` while the query is in the set `collecting`. */
   #startCollectingKeys(): void {
     this.#changedDuringRun.clear();
-    this.#context.collecting.add(this);
+    this.#engine.collecting.add(this);
   }
 
   #stopCollectingKeys(): void {
-    this.#context.collecting.delete(this);
+    this.#engine.collecting.delete(this);
     this.#changedDuringRun.clear();
   }
 
@@ -203,18 +207,19 @@ export class LiveQuery {
 
     this.#runNumber++;
     this.planned = run.planned;
-    this.#hasCompleteOrderedRows = false;
+    this.#canServeNewClient = false; // Until the last chunk, `result` is a mix of old and new rows.
     // A result that can only be recomputed as a whole has no row keys, so its rows are identified by their cells.
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
     const isRanked = plan.isSorted && this.spec.form === "ranked"; // Each row gets a number by which clients sort it.
     await this.#runInChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));
     this.columns = plan.columns;
-    if (isFirst) this.#context.journal.define(this, this.result.changeId);
-    this.#hasCompleteOrderedRows = true;
+    if (isFirst) this.#engine.journal.define(this, this.result.changeId); // The query now survives a restart.
+    this.#canServeNewClient = true;
 
     for (const { onReady } of this.#waitingClients.splice(0)) onReady();
-    this.#context.onExact(this.id); // Reports that the clients' rows now equal the result in one snapshot.
-    if (!this.#needsRun) await this.#runInChunks(this.#startTracking(run));
+    this.#engine.onExact(this.id); // Reports that the clients' rows now equal the result in one snapshot.
+    // If another whole run follows at once, there is no point in preparing for updates by key.
+    if (!this.#isRunRequested) await this.#runInChunks(this.#startTracking(run));
   }
 
   /** Prepares for the changes after this run: they are applied by key if possible, and otherwise cause a whole run. */
@@ -229,38 +234,38 @@ export class LiveQuery {
   #applyCollectedKeys(): "more-keys" | "done" {
     // If too many keys of a table have changed, they were dropped, and only another whole run can catch up.
     const tablesWithLostKeys = this.#changedDuringRun.takeOverflown();
-    if (tablesWithLostKeys.some((table) => this.reads(table))) this.#needsRun = true;
+    if (tablesWithLostKeys.some((table) => this.reads(table))) this.#isRunRequested = true;
 
-    const chunk = this.#changedDuringRun.take(this.#context.limits.rowsPerChunk);
+    const chunk = this.#changedDuringRun.take(this.#engine.limits.rowsPerChunk);
     const changes = chunk.filter(({ table }) => this.reads(table));
     if (changes.length > 0) {
-      this.#context.inOneSnapshot(() => {
+      this.#engine.inOneSnapshot(() => {
         // This is checked only now, because `inOneSnapshot` may detect a new schema and request a run.
-        if (!this.#needsRun) this.update(changes);
+        if (!this.#isRunRequested) this.update(changes);
       });
     }
-    this.#context.publish(this);
-    return this.#needsRun || this.#changedDuringRun.isEmpty ? "done" : "more-keys";
+    this.#engine.publish(this);
+    return this.#isRunRequested || this.#changedDuringRun.isEmpty ? "done" : "more-keys";
   }
 
   /** Records the result's new size. If all queries together are then too large, some are closed. */
   #claimMemory(rows: number, bytes: number): void {
     this.budget.record(rows, bytes, this.tracker.matchCount);
-    this.#context.makeRoom();
+    this.#engine.makeRoom();
   }
 
   /** Runs a generator to its end. After each chunk of steps, it publishes the changes and lets other queries run. */
   async #runInChunks(steps: Iterator<void>): Promise<void> {
     for (let count = 1; steps.next().done !== true; count++) {
-      if (count % this.#context.limits.rowsPerChunk !== 0) continue;
-      this.#context.publish(this, this.#runNumber);
+      if (count % this.#engine.limits.rowsPerChunk !== 0) continue;
+      this.#engine.publish(this, this.#runNumber);
       await this.#pause();
     }
-    this.#context.publish(this, this.#runNumber);
+    this.#engine.publish(this, this.#runNumber);
   }
 
   async #pause(): Promise<void> {
-    await this.#context.pause();
+    await this.#engine.pause();
     this.#throwIfClosed();
   }
 

@@ -17,6 +17,7 @@ import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export class PieceWriter {
   readonly #database: DatabasePort;
+  /** Decides how far in the future a change's timestamp may be. */
   readonly #earlyChanges: EarlyChanges;
 
   constructor(database: DatabasePort, earlyChanges: EarlyChanges) {
@@ -32,7 +33,7 @@ export class PieceWriter {
   /** Recovers lost rows, without bringing deleted rows back. Sets `progress.hasRecovered` if any row changes. */
   rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const database = this.#database;
-    const skipUpTo = this.#untrustedVersions(progress);
+    const skipUpTo = this.#versionsThatMayUndoDeletions(progress);
     const changes = piece.changes.filter(
       (it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0),
     );
@@ -48,13 +49,14 @@ export class PieceWriter {
    * wrote a row, version 8 deleted it, and this replica has since purged its record of the deletion. A peer that never
    * got version 8 still sends the row, and nothing here would reject it.
    */
-  #untrustedVersions(progress: MergeProgress): Heads {
+  #versionsThatMayUndoDeletions(progress: MergeProgress): Heads {
     const { deletions } = this.#database;
     const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
-    const purgedHere = deletions.forgotten();
+    const purgedHere = deletions.forgotten(); // Each origin's latest purged deletion: version 8 in the example.
     // The peer knows of a deletion if it holds that version, or has purged it too.
     const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
-    // `settled` returns the versions that this replica held in full when it purged.
+    // Nothing here says any more that the deleted row came from version 3. It could be from any version that this
+    // replica had at the time of the purge (`settled`), so all of those are skipped. An empty map skips nothing.
     return hasPeerMissedDeletions ? deletions.settled() : new Map();
   }
 
@@ -64,8 +66,8 @@ export class PieceWriter {
    */
   #write(changes: readonly Change[], dependencies: Heads, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const latestTimestamp = this.#earlyChanges.latestAccepted(now, this.#database.highWater());
-    const dueChanges = changes.filter(({ hlc }) => hlc <= latestTimestamp);
-    const { rows, quarantined: rejected, conflicts } = this.#database.join(dueChanges, dependencies);
+    const timelyChanges = changes.filter(({ hlc }) => hlc <= latestTimestamp);
+    const { rows, quarantined: rejected, conflicts } = this.#database.join(timelyChanges, dependencies);
     for (const { origin, version, hlc } of changes) if (hlc > latestTimestamp) progress.noteSkipped(origin, version);
     for (const { change } of rejected) progress.noteSkipped(change.origin, change.version);
     const effects: ReplicaEffect[] = conflicts.map(event);

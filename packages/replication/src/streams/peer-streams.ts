@@ -71,13 +71,15 @@ export class PeerStreams {
     return (this.#reachable = [...nodes].sort());
   }
 
+  // Choosing which members to dial.
+
   /** Keeps a stream to a live member at this address. */
   connect(node: NodeId, address: string): Effect[] {
     const previousAddress = this.#schedule.wantedAddresses.get(node);
     this.#schedule.want(node, address);
     // If the address has changed, closing the old stream causes a redial at the new address.
     if (this.#outgoingStreamIds.has(node))
-      return previousAddress === address ? [] : this.#closeDialed(node, "member moved");
+      return previousAddress === address ? [] : this.#closeOutgoingStream(node, "member moved");
     return this.#queueDials([node]);
   }
 
@@ -90,9 +92,10 @@ export class PeerStreams {
   /** Closes our stream to a live member that does not need one any more. Streams that it opened stay. */
   release(node: NodeId): Effect[] {
     this.#schedule.forget(node);
-    return this.#closeDialed(node, "not needed");
+    return this.#closeOutgoingStream(node, "not needed");
   }
 
+  /** Dials a member again once its backoff has passed. */
   redial(node: NodeId): Effect[] {
     this.#schedule.onRedialTimer(node);
     return this.#queueDials([node]);
@@ -107,7 +110,7 @@ export class PeerStreams {
     return this.#queueDials(this.#schedule.wantedAddresses.keys());
   }
 
-  /** Ages the pending dials, and starts waiting ones. The agent calls it on a periodic timer (`markEveryMs`). */
+  /** Ages the pending dials, and starts waiting ones. The agent calls it periodically. */
   onRound(): Effect[] {
     for (const stream of this.#pendingDials()) stream.rounds = (stream.rounds ?? 0) + 1;
     return this.#startQueuedDials();
@@ -118,7 +121,9 @@ export class PeerStreams {
     return this.#open(undefined, address);
   }
 
-  /** Handles a new connection. The dialling end greets first. */
+  // Greeting: the dialling end sends `hello` first, and the accepting end replies with its own.
+
+  /** Handles a new connection, which this agent has either accepted (`in`) or dialled (`out`). */
   onOpened(id: StreamId, direction: "in" | "out", authenticatedNode?: NodeId): Effect[] {
     if (direction === "in") {
       this.#add(id, direction, undefined, authenticatedNode);
@@ -130,6 +135,7 @@ export class PeerStreams {
     return this.#greet(stream);
   }
 
+  /** Handles the timer that `#closeUnlessReadyInTime` has set. */
   onGreetingDue(id: StreamId): Effect[] {
     return this.#streams.get(id)?.isReady === false ? this.close(id, "no greeting") : [];
   }
@@ -147,8 +153,8 @@ export class PeerStreams {
   ): { effects: Effect[]; node?: NodeId; refused?: Refused } {
     const stream = this.#streams.get(id);
     if (stream === undefined) return { effects: [] };
-    const refused = findGreetingFault(stream, hello, this.#self.nodeId, this.#cluster);
-    if (refused !== undefined) return { effects: this.close(id, refused.reason), refused };
+    const fault = findGreetingFault(stream, hello, this.#self.nodeId, this.#cluster);
+    if (fault !== undefined) return { effects: this.close(id, fault.reason), refused: fault };
     if (hello.node === this.#self.nodeId) {
       // The other end claims this node's id. The stream never becomes ready, but stays open, so that
       // `duplicate-self.ts` can find out which of the two processes started later.
@@ -170,6 +176,8 @@ export class PeerStreams {
     // The completed dial frees a slot for the next queued one.
     return this.#startQueuedDials();
   }
+
+  // Rejecting and closing. To reject a stream, one end calls `refuse`, and the other end then gets `onRefused`.
 
   /**
    * Stops reading from a stream, and sends the reason. Closing is left to the other end, because the reason might be
@@ -220,6 +228,8 @@ export class PeerStreams {
     const { node, address } = stream;
     if (address !== undefined && !stream.isReady) this.#noteFailedDial(address, isConnectionRefused);
     if (node === undefined || stream.direction === "in") return { effects: [], node };
+
+    // This was our own stream to a member, so redialling is up to this agent.
     if (this.#outgoingStreamIds.get(node) === id) this.#outgoingStreamIds.delete(node);
     const queuedDials = this.#startQueuedDials();
     const isStillWanted = this.#schedule.wantedAddresses.has(node);
@@ -234,6 +244,8 @@ export class PeerStreams {
     return { effects: [...unreachableReport, ...queuedDials, ...redialTimers], node };
   }
 
+  // Sending. A member is "lagging" if its send queue has overflowed, so that no more changes are queued for it.
+
   /** Sends the next frames after this many bytes have left. `caughtUp` is the node if it was lagging until now. */
   onFlushed(id: StreamId, bytes: number): { effects: Effect[]; caughtUp: NodeId | undefined } {
     const stream = this.#streams.get(id);
@@ -242,18 +254,17 @@ export class PeerStreams {
     return { effects: sendQueued(stream), caughtUp: hasCaughtUp ? stream.node : undefined };
   }
 
-  /** Whether the member's send queue has overflowed, so that no more changes are queued for it. */
   isLagging(node: NodeId): boolean {
-    return this.#streamTo(node)?.lanes.isLagging === true;
+    return this.#readyStreamTo(node)?.lanes.isLagging === true;
   }
 
-  /** Whether the last dial to this address got TCP's "connection refused", so probably no agent is listening there. */
+  /** Whether the last dial got TCP's ECONNREFUSED, so probably no agent is listening. It is unrelated to `refuse`. */
   hasRefused(address: string): boolean {
     return this.#addressesWithoutListener.has(address);
   }
 
   isReachable(node: NodeId): boolean {
-    return this.#streamTo(node) !== undefined;
+    return this.#readyStreamTo(node) !== undefined;
   }
 
   /**
@@ -261,7 +272,7 @@ export class PeerStreams {
    * because the periodic comparison of versions recovers lost changes.
    */
   send(node: NodeId, lane: Lane, bytes: Uint8Array, isContinuation = false): Effect[] {
-    const stream = this.#streamTo(node);
+    const stream = this.#readyStreamTo(node);
     if (stream === undefined) return [];
     const wasLagging = stream.lanes.isLagging;
     stream.lanes.add(lane, bytes, isContinuation);
@@ -274,10 +285,10 @@ export class PeerStreams {
    * frame is skipped if control frames are already queued.
    */
   sendHeads(node: NodeId, bytes: Uint8Array): Effect[] {
-    return this.#streamTo(node)?.lanes.isIdle("control") === true ? this.send(node, "control", bytes) : [];
+    return this.#readyStreamTo(node)?.lanes.isIdle("control") === true ? this.send(node, "control", bytes) : [];
   }
 
-  #streamTo(node: NodeId): Stream | undefined {
+  #readyStreamTo(node: NodeId): Stream | undefined {
     const dialedId = this.#outgoingStreamIds.get(node);
     const dialed = dialedId === undefined ? undefined : this.#streams.get(dialedId);
     if (dialed?.isReady === true) return dialed;
@@ -291,6 +302,8 @@ export class PeerStreams {
     stream.lanes.add("control", encodeFrame({ kind: "start", boot, address }));
     return sendQueued(stream);
   }
+
+  // Dialling: a member waits in a queue until a slot is free, and its stream is then opened.
 
   #queueDials(nodes: Iterable<NodeId>): Effect[] {
     for (const node of nodes) if (!this.#outgoingStreamIds.has(node)) this.#schedule.enqueueIfWanted(node);
@@ -361,7 +374,7 @@ export class PeerStreams {
     return { kind: "wake", afterMs, timer: { kind: "greeting", stream } };
   }
 
-  #closeDialed(node: NodeId, reason: string): Effect[] {
+  #closeOutgoingStream(node: NodeId, reason: string): Effect[] {
     const id = this.#outgoingStreamIds.get(node);
     return id === undefined ? [] : this.close(id, reason);
   }

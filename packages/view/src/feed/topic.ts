@@ -15,7 +15,8 @@ import { type AppVersion, type OutgoingUpdate, TopicMessages } from "./topic-mes
 
 const LARGE_MACHINES_MIN = 33;
 /**
- * An app with fewer machines is always sent whole. The limit is higher if only subscribers to all apps want it, because
+ * Patches pay off only for larger apps. A version with at least this many machines is marked `isBase`, which tells
+ * subscribers to store it for later patches. The limit is higher if only subscribers to all apps want the app, because
  * patches would require the feed to keep every app in memory.
  */
 const BASE_MACHINES_MIN = { subscribedByName: 3, subscribedToAll: LARGE_MACHINES_MIN };
@@ -31,8 +32,10 @@ export class Topic<Reader> {
   /** The last read gave nothing, because this agent was itself waiting for the app, as a router waits for a region. */
   isWithheld = false;
   readonly #options: FeedOptions;
+  /** Versions have no numbers. Each is a new object, so a subscriber is up to date if it was sent this very object. */
   #present: AppVersion | undefined;
   #lastReadAtMs = -Infinity;
+  /** Serialises patches and whole states, and caches the text if several readers need it. */
   readonly #messages: TopicMessages;
 
   constructor(app: string, format: AppFormat, options: FeedOptions) {
@@ -57,9 +60,9 @@ export class Topic<Reader> {
     const { clock } = this.#options;
     this.#lastReadAtMs = clock.monotonicMs();
     try {
-      this.#storeReply(this.#options.source.replyOf(this.app, this.format));
+      this.#onReply(this.#options.source.replyOf(this.app, this.format));
     } catch (thrown) {
-      this.#storeException(thrown);
+      this.#startFailedVersion(thrown);
     }
     this.workedMs += clock.monotonicMs() - this.#lastReadAtMs;
   }
@@ -70,26 +73,26 @@ export class Topic<Reader> {
     return this.machines >= LARGE_MACHINES_MIN;
   }
 
-  /** The present version. Undefined if there is none yet, or if it was already delivered and `mustSend` is false. */
-  versionToSend(delivered: AppVersion | undefined, mustSend: boolean): AppVersion | undefined {
+  /** Returns undefined if there is nothing new. `evenIfUnchanged` is for a subscriber that is waiting for a reply. */
+  versionToSend(delivered: AppVersion | undefined, evenIfUnchanged: boolean): AppVersion | undefined {
     this.#readIfNeeded();
-    return this.#present === delivered && !mustSend ? undefined : this.#present;
+    return this.#present === delivered && !evenIfUnchanged ? undefined : this.#present;
   }
 
   /** The message that brings a subscriber from the delivered version to the present one. */
-  next(delivered: AppVersion | undefined, mustSend: boolean): OutgoingUpdate | undefined {
+  next(delivered: AppVersion | undefined, evenIfUnchanged: boolean): OutgoingUpdate | undefined {
     const { clock } = this.#options;
-    const present = this.versionToSend(delivered, mustSend);
+    const present = this.versionToSend(delivered, evenIfUnchanged);
     if (present === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     try {
-      // Patches pay off only for larger apps. Their versions are marked as bases, which subscribers store, and a patch
-      // always leads from one base to another.
+      // A patch is possible only between two versions that the subscriber stores.
       if (delivered?.isBase === true && present.isBase)
         return this.#messages.patch(delivered, present, this.readers.size);
       return this.#messages.wholeState(present, this.readers.size);
     } catch (thrown) {
-      const failed = this.#storeException(thrown);
+      // Send the error instead. It becomes the present version, so the message is not of an earlier one (`isEarlier`).
+      const failed = this.#startFailedVersion(thrown);
       return { text: JSON.stringify(failed.reply), version: failed, isEarlier: false };
     } finally {
       this.workedMs += clock.monotonicMs() - beganMs;
@@ -105,25 +108,26 @@ export class Topic<Reader> {
   }
 
   /** Makes the source's reply the present version. `reply` is undefined while the source is waiting for the app. */
-  #storeReply(reply: AppReply<AnyPart> | undefined): void {
+  #onReply(reply: AppReply<AnyPart> | undefined): void {
     this.isWithheld = reply === undefined;
     if (reply === undefined) return;
-    if (reply.part === undefined) this.#storeFailedReply(reply);
-    else this.#storeState(reply, reply.part);
+    if (reply.part === undefined) this.#onFailureReply(reply);
+    else this.#onStateReply(reply, reply.part);
   }
 
-  #storeFailedReply(reply: AppReply<AnyPart>): void {
+  #onFailureReply(reply: AppReply<AnyPart>): void {
     const previous = this.#present;
     const isRepeated = previous !== undefined && previous.reply.failure === reply.failure;
+    // A repeated failure keeps its version, so that subscribers are not sent it again.
     if (isRepeated) previous.reply = reply;
-    else this.#setPresent({ reply, isBase: false });
+    else this.#startVersion({ reply, isBase: false });
   }
 
-  #storeState(reply: AppReply<AnyPart>, state: AnyPart): void {
+  #onStateReply(reply: AppReply<AnyPart>, state: AnyPart): void {
     const previous = this.#present;
     const previousState = previous?.reply.part;
     if (previous === undefined || previousState === undefined) {
-      this.#setPresent({ reply, isBase: this.#isWorthPatching(state) });
+      this.#startVersion({ reply, isBase: this.#isWorthPatching(state) });
       return;
     }
     const patch = patchOf(previousState, state, this.format.columns);
@@ -133,7 +137,7 @@ export class Topic<Reader> {
       previous.reply = reply;
       return;
     }
-    const present = this.#setPresent({ reply, isBase: this.#isWorthPatching(state) });
+    const present = this.#startVersion({ reply, isBase: this.#isWorthPatching(state) });
     if (previous.isBase && present.isBase) this.#messages.storePatch(previous, patch);
   }
 
@@ -143,11 +147,11 @@ export class Topic<Reader> {
     return machineCount(part) >= machinesMin;
   }
 
-  #storeException(thrown: unknown): AppVersion {
-    return this.#setPresent({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
+  #startFailedVersion(thrown: unknown): AppVersion {
+    return this.#startVersion({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
   }
 
-  #setPresent(version: AppVersion): AppVersion {
+  #startVersion(version: AppVersion): AppVersion {
     this.#present = version;
     this.#messages.invalidate();
     return version;

@@ -1,7 +1,8 @@
 /**
- * The part of `Mirror`, a cache of apps, that says how far out of date they may be. Another agent (the primary) pushes
- * the apps' changes, and its responses to pings confirm up to which time it has pushed everything. Most apps share
- * that time. An app has an earlier one if its updates have stopped (stale), or arrive more slowly than the rest (late).
+ * Computes how far out of date the apps in an agent's cache may be. The cache, `Mirror`, extends this class.
+ *
+ * Another agent (the primary) pushes the apps' changes. Each of its responses to a ping says up to which time it has
+ * pushed everything, and lists the exceptions: `late` apps and `slow` regions.
  */
 import type { AgentStatus } from "../wire/messages.js";
 import { ReportedLags } from "./reported-lags.js";
@@ -20,15 +21,19 @@ export abstract class MirrorAges {
   /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
   protected abstract readonly entries: ReadonlyMap<string, EntryAge>;
-  /** After a switch to a new primary, it tracks the apps that have yet to arrive from there. */
+  /** If the primary is lost, all apps are requested again from a new one. This tracks their arrival. */
   protected abstract readonly resumption: Resumption;
+  /** The late apps and slow regions in the last response. */
   readonly #lags = new ReportedLags();
 
   /** Handles a ping's response. If a ping sent at 1000 ms reports a lag of 20 ms, the cache is current up to 980 ms. */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
+    // A slow region's lag is reported relative to 980, but stored relative to `currentAtMs`. If an earlier ping has
+    // already confirmed 990, the difference of 10 ms is therefore added to it.
     this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
+    // This updates the entries: an app that is 300 ms late gets `lateSinceMs` 700, and one that has caught up loses it.
     this.#lags.replaceLateApps(late, sentMs, this.entries);
   }
 
@@ -54,8 +59,9 @@ export abstract class MirrorAges {
 
   /** The time up to which all apps except `lateApps` are current. */
   get allCurrentAtMs(): number {
-    // After a switch of primary, the whole cache counts as old until only a few apps (stragglers) have yet to arrive.
+    // Normally, no apps or only a few ("stragglers") have yet to arrive from a new primary. `lateApps` lists those.
     if (this.resumption.hasOnlyStragglers) return this.currentAtMs;
+    // Otherwise, the whole cache counts as current only up to the last time that the lost primary confirmed.
     return this.resumption.interruptedAtMs ?? this.currentAtMs;
   }
 

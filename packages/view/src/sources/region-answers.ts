@@ -1,8 +1,6 @@
 /**
- * Turns what one region has sent about an app (a `RegionPart`, or "part") into that region's answer in a lookup. Parts
- * arrive over a connection (link) to one of the region's agents, and are cached in `link.mirror`.
- *
- * The three sections below cover a region that responds, a region that does not, and parts with incomplete rows.
+ * Builds one region's answer in the lookup of an app. The input is the app's state in that region (a `RegionPart`). It
+ * arrives over a connection (`link`) to one of the region's agents, and is cached in `link.mirror`.
  */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
@@ -38,17 +36,20 @@ export function answerOf(region: string, part: RegionPart, delays: Delays, hasWa
   return { region, outcome: "here", generation, ...machinesIn(part), ...age, ...warning, ...waitResult };
 }
 
-/** Measures the delays of a cached part, for `answerOf`. */
+/**
+ * Collects the delays of a cached part: how far we are behind the agent (`linkMs`), how long the part has been in our
+ * cache (`heldMs`), and how long the agent may have been missing its region's changes (`staleMs`).
+ */
 export function agesOf(link: RegionLink, entry: CacheEntry, nowMs: number, linkMs = 0): Delays {
   return { linkMs, heldMs: nowMs - entry.atMs, staleMs: link.staleness.msAt(nowMs) };
 }
 
-/** An app that the region has is of the class `serving` or `standby`. */
+/** A part's `class` is `serving` or `standby`, or null if the region does not have the app. */
 function lacksApp(part: RegionPart): boolean {
   return part.class === null;
 }
 
-/** A part's machines and the details about them, under the field names that a placement uses. */
+/** Copies a part's machines and their optional details unchanged, apart from converting the names to camel case. */
 export function machinesIn({
   machines,
   hosts,
@@ -93,6 +94,7 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, retentio
   if (entry?.part === undefined) return withoutMachines;
   if (nowMs > keptUntilMs(ask, link, retention)) return withoutMachines;
 
+  // The machines are as old as the agent's last confirmation, or older if the agent's own lag is greater.
   const sinceLastConfirmedMs = link.mirror.ageMs(entry, nowMs);
   const agentBehindRegionMs = agentLagMs(entry.part, agesOf(link, entry, nowMs));
   const ageMs = Math.max(sinceLastConfirmedMs, agentBehindRegionMs);
@@ -119,12 +121,13 @@ function predatesRestore(part: RegionPart, { generation: currentGeneration }: As
   return part.generation < currentGeneration;
 }
 
-// Parts with incomplete rows.
+// Parts with incomplete rows. There are two causes, each with its own flag:
+// - `short`: we subscribed to only the columns that endpoint lists use.
+// - `shortened`: the region left out long values, because the app is very large.
 
-/** The flag `shortened` warns that rows are incomplete. Only a caller that needs whole rows gets that warning. */
+/** A caller that needs whole rows gets `shortened` as a warning for either cause. Other callers need no warning. */
 export function partFor(need: Need, part: RegionPart): RegionPart {
   if (need === "rows") return hasOnlySomeColumns(part) ? { ...part, shortened: true } : part;
-  // The region itself sets the flag if it has left out the long values of a very large app.
   const { shortened, ...withoutWarning } = part;
   return shortened === undefined ? part : withoutWarning;
 }
@@ -136,7 +139,6 @@ export function rowsAwaitedUntilMs(entry: Readonly<MirrorEntry<AnyPart>>, within
   return hasOnlySomeColumns(entry.part) ? wholeRowsRequestedAtMs + withinMs : NOT_AWAITED;
 }
 
-/** A subscription may request just the columns that endpoint lists use. */
 function hasOnlySomeColumns(part: AnyPart | undefined): boolean {
   return part?.short === true;
 }

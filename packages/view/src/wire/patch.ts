@@ -1,10 +1,12 @@
 /**
- * Computes and applies the difference between two states of an app. Links send these patches instead of whole states,
- * and workers save them in `followed.db`.
+ * Computes and applies the difference between two states of an app, which agents send and save in place of the whole
+ * state. A state ("part") has one of two shapes, and its patch mirrors that shape:
  *
- * A state ("part") is either that of one region, with its rows in `machines`, or a router's list of `regions`, each
- * with its rows in `instances`. A region's rows and its other fields are compared separately. If only fra's rows have
- * changed in a router's state, the patch is `{ regions: [["iad"], ["fra", { rows: [...] }]] }`.
+ *   sender     state                                               patch, if only fra's rows have changed
+ *   a region   { machines: [rows], … }                             { rows: [changes] }
+ *   a router   { regions: [{ region, instances: [rows], … }], … }  { regions: [["iad"], ["fra", { rows: [changes] }]] }
+ *
+ * This file walks those shapes. The imported `rowsPatch` compares lists of rows, and `fieldsPatch` the other fields.
  */
 import { assert } from "@patina/base";
 import type { MachineRow, RegionMachines } from "@patina/endpoints";
@@ -13,6 +15,7 @@ import type { AnyPart, PartPatch, RegionPatch } from "./messages.js";
 import { type Columns, shortRecord, withShortNotes } from "./parts.js";
 import { applyToRows, type Rows, rowsPatch } from "./rows-patch.js";
 
+/** One region in either shape. The type omits the rows, because the shapes keep them under different names. */
 type Region = Pick<RegionMachines, "hosts" | "moves">;
 type RowsField = "machines" | "instances";
 
@@ -24,34 +27,37 @@ export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): Par
   if (before === after) return undefined;
   // A part without `regions` is the state of a single region.
   if (!("regions" in before && "regions" in after))
-    return regionPatch(before as Region, after as Region, "machines", columns);
+    return diffRegion(before as Region, after as Region, "machines", columns);
+
+  // A router's state is compared region by region. A new region is compared with `{}`, and so is sent in full.
   const earlier = new Map(before.regions.map((it) => [it.region, it]));
   // An unchanged region is listed by its name alone.
   const regions = after.regions.map((it) => {
-    const patch = regionPatch(earlier.get(it.region) ?? {}, it, "instances", columns);
+    const patch = diffRegion(earlier.get(it.region) ?? {}, it, "instances", columns);
     return patch === undefined ? ([it.region] as const) : ([it.region, patch] as const);
   });
+  // The list can be left out only if no region was changed, removed or reordered.
   const areRegionsUnchanged =
     regions.length === earlier.size &&
     regions.every(([name, patch], at) => patch === undefined && name === before.regions[at]?.region);
-  const fields = patchOfFieldsExcept("regions", before, after);
+  const fields = diffFieldsExcept("regions", before, after);
   return areRegionsUnchanged ? fields : { ...fields, regions };
 }
 
-function regionPatch(before: Region, after: Region, rowsField: RowsField, columns?: Columns): RegionPatch | undefined {
+function diffRegion(before: Region, after: Region, rowsField: RowsField, columns?: Columns): RegionPatch | undefined {
   // The notes about moving machines contain copies of rows, which are reduced to `columns` too.
   const asSent = (region: Region): object => (columns === undefined ? region : withShortNotes(region, columns));
-  const fields = patchOfFieldsExcept(rowsField, asSent(before), asSent(after));
-  const rows = patchOfRows(before, after, rowsField, columns);
+  const fields = diffFieldsExcept(rowsField, asSent(before), asSent(after));
+  const rows = diffOrResendRows(before, after, rowsField, columns);
   return rows === undefined ? fields : { ...fields, rows };
 }
 
-function patchOfFieldsExcept(ignoredField: string, before: object, after: object) {
+function diffFieldsExcept(ignoredField: string, before: object, after: object) {
   return fieldsPatch(asFields(before), asFields(after), ignoredField);
 }
 
 /** Returns the changes to a region's rows, or all its rows if the subscriber has none that can be patched. */
-function patchOfRows(before: Region, after: Region, rowsField: RowsField, columns?: Columns) {
+function diffOrResendRows(before: Region, after: Region, rowsField: RowsField, columns?: Columns) {
   const rowsBefore = asFields(before)[rowsField] as Rows | undefined;
   const rowsAfter = asFields(after)[rowsField] as Rows | undefined;
   const asSent = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
@@ -60,7 +66,10 @@ function patchOfRows(before: Region, after: Region, rowsField: RowsField, column
   return rowsPatch(rowsBefore, rowsAfter ?? [], asSent);
 }
 
-/** The columns that name a row's worker. They are always sent, in addition to the subscriber's `columns`. */
+/**
+ * The keys of `hosts` are the columns that name a row's worker. They are always sent in addition to `columns`, so if
+ * they change, the subscriber's stored rows have the wrong columns.
+ */
 function workerColumns({ hosts = {} }: Region): string {
   return Object.keys(hosts).join();
 }

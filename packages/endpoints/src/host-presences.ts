@@ -12,10 +12,12 @@ import { checkMajority } from "./minority.js";
 import { type Roll, ROLL_CALL } from "./roll-call.js";
 
 const WAIT_FOR_ROUTERS_MS = ROLL_CALL.validMs;
+/** These presences end by themselves, for example when a grace period runs out. */
 const TRANSIENT_PRESENCES: readonly Presence[] = ["awaited", "restarting", "catching-up"];
 
 export class HostPresences {
   readonly byNode = new Map<string, Presence>();
+  /** The silent hosts that are never doubted, such as one that died an hour before this agent became isolated. */
   readonly definitelyDown: DownHosts;
   isolation: Isolation = { minoritySinceMs: undefined, roll: undefined };
   /** Whether a later update may give another result even if no agent has changed. */
@@ -31,15 +33,16 @@ export class HostPresences {
     // 1. Judge each host by this agent's own contact with it.
     const hosts = agents.map((agent) => this.#observe(agent, nowMs));
 
-    // 2. Find out whether this agent is in a minority.
+    // 2. Find out whether this agent is in a minority. `roll` is undefined unless a router was asked and has responded.
     const { isMinority, roll, isAskingRouters } = checkMajority(hosts, askRouters);
     const minoritySinceMs = isMinority ? (this.isolation.minoritySinceMs ?? nowMs) : undefined;
     this.isolation = { minoritySinceMs, roll };
     this.mayChangeWithTime = isAskingRouters;
 
-    // 3. Give the silent hosts that may still be running the benefit of the doubt.
+    // 3. In a minority, change `silent` to `doubted` for the hosts that may still be running.
     for (const host of hosts) {
       const { node } = host.agent;
+      // A silent host is uncertain at first, and becomes definitely down as time passes without a sign of life.
       this.definitelyDown.update(host, this.contactWith(node), this.isolation, nowMs);
       const isUncertain = host.presence === "silent" && this.definitelyDown.mayBeRunning(host, roll);
       if (isUncertain || TRANSIENT_PRESENCES.includes(host.presence)) this.mayChangeWithTime = true;
@@ -50,18 +53,19 @@ export class HostPresences {
   }
 
   #observe(agent: AgentSeen, nowMs: number): ObservedHost {
-    // After this agent restarts, a host that was definitely down must not get the grace period for unheard hosts.
+    // A restarted agent gives each host some time to make contact. `wasDead` denies that to one that was already down.
     const facts = this.definitelyDown.has(agent.node) ? { ...agent, wasDead: true } : agent;
     return { agent, presence: this.contactWith(agent.node).observe(facts, nowMs) };
   }
 
   #getsBenefitOfDoubt(node: string, nowMs: number): boolean {
     const { minoritySinceMs, roll } = this.isolation;
-    if (minoritySinceMs === undefined) return false;
+    if (minoritySinceMs === undefined) return false; // An agent in the majority trusts its own view.
+    // `byNode` still has the last update's result. A host that was not silent then is doubted without further evidence.
     const previousPresence = this.byNode.get(node);
     if (previousPresence !== "silent") return true;
-    // When most hosts die at once, some lose their traffic before this agent notices that it is in a minority. They get
-    // it back only if a router has seen them, or if no router responds in time.
+    // This host lost its traffic before the agent noticed the minority, as happens when most hosts really die at once.
+    // It gets its traffic back only if a router has seen it, or if no router responds in time.
     if (roll !== undefined) return roll.nodes.includes(node);
     return nowMs - minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
   }

@@ -1,12 +1,8 @@
 /**
  * Finds agents of this region that gossip cannot see, for example across a network partition, or after all of this
- * host's seeds and peers have been replaced. One agent of each region, its publisher, sends the routers heartbeats that
- * list the agents it can reach. This class polls the routers for the last heartbeat, and uses it in three ways:
- *
- * 1. It tries to join an "unknown peer", a listed agent with which it has no contact.
- * 2. It keeps an agent with an empty database from founding a second copy of the region. If an empty `iad-4` learns
- *    that `iad-1` is running, it must join `iad-1` before it may publish.
- * 3. It warns of a `divided-region` if a second publisher (a "rival") is active on the other side of a partition.
+ * host's seeds and peers have been replaced. One agent of each region, its publisher, sends the routers (the global
+ * index servers) heartbeats that list the agents it can reach. This class polls the routers for the last heartbeat, and
+ * tries to join any "unknown peer": a listed agent with which it has no contact.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -48,17 +44,14 @@ const mayBeRunning = (state: string | undefined): boolean => isUpFor("presence",
 export class RegionFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
-  /** Compares the agents in the heartbeats with the members known here. */
+  /** Holds the conclusions from the last heartbeat, which `#compareWithMembers` updates. */
   readonly #otherAgents: OtherAgents;
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
   /** Each router's "roll call", which lists the agents that have contacted it recently. */
   readonly #rollCalls = new Rolls();
-  /**
-   * True if `isUndivided` or the roll call has been used since the last request. The routers are then polled more
-   * often.
-   */
+  /** `isUndivided` and `roll` rely on recent responses, so each call sets this to bring the next poll forward. */
   #needsFrequentPolls = false;
 
   constructor(daemon: Daemon, routers: Routers) {
@@ -67,12 +60,15 @@ export class RegionFinder implements RouterReports {
     this.#otherAgents = new OtherAgents(daemon.joining.beganEmpty);
   }
 
-  /** This agent started empty, and has not yet ruled out that its region already exists without it. */
+  /**
+   * An agent that starts with an empty database could found a second copy of a running region. This is true from such a
+   * start until the routers' list of agents has ruled that out.
+   */
   get #mightDuplicateRegion(): boolean {
     return this.#otherAgents.isUnproven;
   }
 
-  /** This agent started empty, and a router has shown that its region does exist without it. */
+  /** A router has confirmed that risk. For example, the empty `iad-4` has learned of `iad-1`, and must now join it. */
   get #isWaitingToJoin(): boolean {
     return this.#otherAgents.mustJoin;
   }
@@ -84,7 +80,7 @@ export class RegionFinder implements RouterReports {
     this.#daemon.onEvent((event) => {
       if (event.kind === "synced" && this.#isWaitingToJoin) setImmediate(() => this.#recheckUnknownPeers());
       if (event.kind !== "member") return;
-      // Record each contact, because a publisher is a rival only if it keeps publishing after contact was lost.
+      // Record the last contact with each member. If it keeps publishing after that, it is cut off rather than dead.
       const isOrWasLive = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
       if (!isOrWasLive) return;
       const api = usableApi(event.member.meta.api);
@@ -104,7 +100,7 @@ export class RegionFinder implements RouterReports {
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
-  /** True if the routers confirm that no rival is publishing, or if there are no routers to ask. */
+  /** True if the routers confirm that nobody is publishing from behind a partition, or if there are no routers. */
   isUndivided(): boolean {
     this.#needsFrequentPolls = true;
     const hasRouters = this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
@@ -170,7 +166,8 @@ export class RegionFinder implements RouterReports {
    */
   #recheckUnknownPeers(): void {
     if (!this.#isWaitingToJoin) return;
-    // Both durations are zero, so that the recheck concludes neither that the peers are gone nor that no rival exists.
+    // Only the list matters here, so both durations are zero. A high `ageMs` would mean that the peers are gone, and a
+    // high `solePublisherMs` (the time without a second publisher) that there is no partition.
     this.#compareWithMembers({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
@@ -198,21 +195,19 @@ export class RegionFinder implements RouterReports {
     if (peer?.cluster.name === database.cluster.name && !this.#stopped.signal.aborted) joining.call(peer.self.address);
   }
 
-  /**
-   * The URLs of this agent and its live peers. `hasPast` is true if the database also lists absent or evicted members.
-   * Its data is then older than the present members, so this agent is not founding a second copy of the region.
-   */
+  /** Returns the URLs of this agent and its live peers. */
   #knownAgents(): KnownHere {
     const { database, apiUrl, nodeId } = this.#daemon;
-    const enlisted = new Set(database.members.roster()).add(nodeId);
-    const live = this.#daemon.members().filter((it) => mayBeRunning(it.state) && enlisted.has(it.nodeId));
+    const recordedMembers = new Set(database.members.roster()).add(nodeId);
+    const live = this.#daemon.members().filter((it) => mayBeRunning(it.state) && recordedMembers.has(it.nodeId));
     const apis = new Set([apiUrl, ...live.map(({ meta }) => meta.api)].flatMap((api) => usableApi(api) ?? []));
-    const everMemberCount = enlisted.size + database.members.evicted().length;
+    const pastAndPresentCount = recordedMembers.size + database.members.evicted().length;
     const liveCountWithSelf = live.length + 1;
-    return { apis, hasPast: everMemberCount > liveCountWithSelf };
+    // A database that also lists absent or evicted members has a past, so it cannot be a new copy of the region.
+    return { apis, hasPast: pastAndPresentCount > liveCountWithSelf };
   }
 
-  /** The text of the finding `divided-region`. */
+  /** The health warning for an agent that is waiting to join, or is cut off from a second publisher (a rival). */
   #dividedRegionText(): string | undefined {
     const { unknownAgents } = this.#otherAgents;
     // Every new agent waits for a moment, which is not worth reporting.

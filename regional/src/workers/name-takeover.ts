@@ -1,11 +1,9 @@
 /**
- * Computes the writes with which this host takes over its worker name from another host. For example:
+ * Computes the writes with which a replacement host takes over a worker name. Several hosts may be configured with the
+ * same name, but only one is its holder: the host that took over last, or else the oldest. For example:
  *
- *   10:00   A new host starts with the name `iad-2`, while the old `iad-2` is still running.
- *   10:05   The old host drains itself and shuts down. The new host clears that drain, evicts the old agent, and
- *           records that it has taken over.
- *
- * From 10:00, both hosts _have_ the name, but only one _holds_ it: the one that took over last, or else the oldest.
+ *   10:00   This host starts with the name `iad-2`. The old `iad-2` is still running, and remains the holder.
+ *   10:05   The old host shuts down. This host records its takeover, and so becomes the holder.
  */
 import type { RowWrite } from "@patina/base";
 import { holderAt, withTakeover } from "@patina/endpoints";
@@ -17,9 +15,9 @@ interface TakeoverContext {
   readonly daemon: Pick<HostAgent, "database" | "nodeId" | "now">;
   readonly workers: Workers;
   readonly worker: string;
-  /** All hosts that have had the name, each with its node ids. */
+  /** All hosts that have used the name, including this one. A host's `nodes` are the ids that its agent has had. */
   readonly hosts: ReturnType<HostAgent["database"]["workerRows"]["hosts"]>;
-  /** The other reachable nodes that have the name. */
+  /** The node ids of the other hosts with this name that are reachable now. */
   readonly runningDuplicates: readonly string[];
 }
 
@@ -29,15 +27,19 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
   if (ownHost === undefined) return [];
   const { gotNameAtMs, hasTakenOverBefore } = readTenure(context);
 
+  // 1. A host that shuts down drains its name, which would keep traffic from this host too. Once no other host with the
+  // name is running, `cleanup` clears such a drain and evicts its author. This happens with or without a takeover.
   const otherNodes = hosts.filter((host) => host !== ownHost).flatMap(({ nodes }) => nodes);
   const cleanup = runningDuplicates.length === 0 ? shutdownCleanup(daemon, { worker, otherNodes, gotNameAtMs }) : [];
 
-  const latestHolder = holderAt(hosts, Infinity);
+  // 2. Take over, unless this host is already the holder or has to wait.
+  const latestHolder = holderAt(hosts, Infinity); // The holder after all recorded takeovers.
   if (latestHolder === ownHost) return cleanup;
-  // A known stop of the older hosts suffices, even a restart: a row assigned to the name meanwhile is meant for us.
+  // Wait until the older hosts have stopped. It does not matter if one is only restarting, because a row that is
+  // assigned to the name in the meantime is meant for this host.
   if (mayOlderHostBeRunning(context)) return cleanup;
-  // A second takeover needs more proof. Two hosts that can reach the region, but not each other, would otherwise pass
-  // the name back and forth.
+  // Before taking over a second time, also wait until the region has recorded the older hosts as gone. Two hosts that
+  // can reach the region, but not each other, would otherwise pass the name back and forth.
   if (hasTakenOverBefore && !areOlderHostsRecordedAsGone(context)) return cleanup;
 
   const takeoverTimes = withTakeover(ownHost, nowMs); // Appends the present time.
@@ -52,6 +54,7 @@ function readTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number;
   return { gotNameAtMs, hasTakenOverBefore: takeoverTimes.length > 0 };
 }
 
+/** `orders` is the table of workers' administrative records, and `ordering` builds the write that stores one. */
 function tenureWrite({ daemon, worker }: TakeoverContext, gotNameAtMs: number, takeoverTimes: number[]): RowWrite {
   return daemon.database.orders.ordering(worker, `tenure/${daemon.nodeId}` as const, gotNameAtMs, takeoverTimes);
 }

@@ -1,13 +1,10 @@
 /**
- * Executes live queries (SQL subscriptions) in full, each on one snapshot. Such a _whole run_ can take arbitrarily
- * long, so this class is used in a child process that can be killed. A run has three steps:
+ * Executes a live query (a SQL subscription) in full, on one snapshot. That can take arbitrarily long, so this class is
+ * used in a child process that can be killed.
  *
- * 1. Plan the query, unless its last plan still fits the schema. If the plan has the field `keyed`, later changes may
- *    be applied _by key_, without another whole run. `keyed.unit` says how much a relevant change recomputes: one
- *    result `row`, one GROUP BY `group`, or the whole `query`.
- * 2. Read the result, and give each row a key by which it is recognised later.
- * 3. For updates by key, collect the _matches_, which are the primary keys of the rows that the query joined. In
- *    `tasks JOIN hosts`, the match (task 7, host 2) tells which result row to reread when host 2 changes.
+ * If possible, a run also prepares for incremental ("keyed") updates, by collecting the query's _matches_: the primary
+ * keys of the table rows that it joined. In `tasks JOIN hosts`, the match (task 7, host 2) tells which result row to
+ * reread when host 2 changes.
  */
 import { AppError, type SqlValue } from "@patina/base";
 import { sqlError } from "@patina/database/threads";
@@ -20,7 +17,7 @@ import type { QuerySpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
 import { cellsText, keyText, typedCellsText } from "./value-text.js";
 
-/** The `matchesMax` of a query that will not be updated by key. */
+/** The `matchesMax` of a query that will not be updated incrementally. */
 export const COLLECT_NO_MATCHES = 0;
 
 export interface RunRequest {
@@ -31,6 +28,7 @@ export interface RunRequest {
   readonly resultBytesMax: number;
   /** The most matches to collect. */
   readonly matchesMax: number;
+  /** The most matches in one GROUP BY group. */
   readonly groupRowsMax: number;
 }
 
@@ -39,6 +37,7 @@ export interface Planned {
   readonly schemaVersion: number;
 }
 
+/** One result row: an id by which later updates recognise it, and its serialised values. */
 export type KeyedCells = readonly [key: string, cells: string];
 
 /**
@@ -53,7 +52,7 @@ export interface Run {
   readonly planned: Planned;
   /** The result, in the query's order. */
   readonly rows: readonly KeyedCells[];
-  /** Whether the query can be updated by key from now on. */
+  /** Whether the query can be updated incrementally. If not, each change needs another full run. */
   readonly isKeyed: boolean;
   /** The query's matches. The list is empty if they are the same as the keys of `rows`. */
   readonly matches: readonly string[];
@@ -78,7 +77,7 @@ export class WholeRuns {
       return this.#db.transaction(() => {
         const planned = this.#plan(request);
         const rows = this.#readRows(planned.plan, request);
-        const { keyed } = planned.plan;
+        const { keyed } = planned.plan; // The SQL for incremental updates, if the query's form allows them.
         const matches = keyed === undefined ? undefined : this.#collectMatches(planned.plan, keyed, request);
         return { planned, rows, isKeyed: matches !== undefined, matches: matches ?? [] };
       })();
@@ -88,7 +87,7 @@ export class WholeRuns {
   }
 
   #plan({ spec, planned }: RunRequest): Planned {
-    // Makes the connection read a new schema, which compiling does not.
+    // Running a statement makes the connection notice a new schema. Merely compiling one would not.
     this.#db.prepare("SELECT 1 FROM sqlite_schema").get();
     const schemaVersion = Number(this.#db.pragma("schema_version", { simple: true }));
     if (planned?.schemaVersion === schemaVersion) return planned;
@@ -105,10 +104,11 @@ export class WholeRuns {
     const rows: KeyedCells[] = [];
     const unique = duplicateNumberer();
     let bytes = 0;
+    // `rowsSql` is the user's query, with any columns that identify a result row appended.
     for (const row of this.#iterate(keyed?.rowsSql ?? sql, bound)) {
       const cells = formatCells(row.slice(0, columns.length));
       if (rows.length === rowsMax) throw tooLarge(rowsMax, "rows");
-      // After the query's own columns, `rowsSql` selects what identifies the row: its match, or its GROUP BY values.
+      // `unit` is what an update recomputes. A `row` is identified by its match, and a `group` by its GROUP BY values.
       let key: string;
       if (keyed?.unit === "row") key = matchText(keyed, row, columns.length);
       else if (keyed?.unit === "group") key = unique(keyText(row.slice(columns.length)));
@@ -120,16 +120,15 @@ export class WholeRuns {
     return rows;
   }
 
-  /**
-   * Collects the matches. Returns undefined if there are too many, or if the query is too costly to be updated by key.
-   */
+  /** Returns the matches, or undefined to rule out incremental updates. */
   #collectMatches(
     { bound, isCheap }: Plan,
     keyed: KeyedPlan,
     { matchesMax, groupRowsMax }: RunRequest,
   ): string[] | undefined {
+    // Incremental updates run in a thread that cannot be killed, so the work for each row must be cheap.
     if (matchesMax === COLLECT_NO_MATCHES || !isCheap) return undefined;
-    // Without this statement, the keys of the result rows already are the matches.
+    // The plan has no separate query for the matches if `#readRows` has already returned them all as row keys.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
     const groupSizes = new Map<string, number>();
@@ -152,8 +151,8 @@ export class WholeRuns {
     return matches;
   }
 
-  #iterate(sql: string, bound: Plan["bound"]): IterableIterator<SqlValue[]> {
-    return this.#db.prepare(sql).raw().safeIntegers().iterate(bound) as IterableIterator<SqlValue[]>;
+  #iterate(sql: string, parameters: Plan["bound"]): IterableIterator<SqlValue[]> {
+    return this.#db.prepare(sql).raw().safeIntegers().iterate(parameters) as IterableIterator<SqlValue[]>;
   }
 }
 

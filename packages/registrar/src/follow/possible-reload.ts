@@ -37,7 +37,7 @@ export interface PollDifference {
 export class PossibleReload {
   /** The items whose return is awaited. */
   #awaitedItems: Items;
-  /** The phase that the reload would be in, if it is one. */
+  /** A reload is taken to be removing items until a poll gains one, and to be restoring them from then on. */
   #phase: "removing" | "restoring" = "removing";
   #calmPolls = 0;
   #furtherReloads = 0;
@@ -59,41 +59,43 @@ export class PossibleReload {
     const notReturned = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
     const hasAnyReturned = notReturned.size < this.#awaitedItems.size;
 
-    // The poll counts as calm, unless one of the rules below sees a sign of a reload and restarts the wait.
+    // The poll counts as calm, unless one of three signs of a reload resets the count.
     this.#calmPolls++;
-    // A reload returns items without losing others, whereas with many crashing services, every poll loses something.
-    if (hasAnyReturned && poll.lostCount === 0) this.#restartWait();
-    if (poll.isCertainReload) this.#restartWait();
+    // Sign 1: items return, and none is lost. If many services were crashing, every poll would lose something.
+    if (hasAnyReturned && poll.lostCount === 0) this.#resetCalmPolls();
+    // Sign 2: many checks have come or gone without their services.
+    if (poll.isCertainReload) this.#resetCalmPolls();
 
-    if (this.#phase === "removing") this.#observeRemoving(poll);
-    else this.#observeRestoring(poll, notReturned);
+    if (this.#phase === "removing") this.#attributeLossesToReload(poll);
+    else this.#observeWhileRestoring(poll, notReturned);
   }
 
-  /** As in 300, 120, 0. The reload explains this poll's losses too, so everything that is missing is awaited. */
-  #observeRemoving(poll: PollDifference): void {
+  /** Treats the poll's losses as part of the reload, so everything that is missing now is awaited. */
+  #attributeLossesToReload(poll: PollDifference): void {
     this.#awaitedItems = poll.missing;
     this.#phase = poll.hasGained ? "restoring" : "removing";
-    if (isMassLoss(poll) && !poll.hasGained) this.#restartWait();
+    // Sign 3: many items vanish, and none appears, as in 300, 120, 0.
+    if (isMassLoss(poll) && !poll.hasGained) this.#resetCalmPolls();
   }
 
-  /** As in 0, 90, 300, unless another reload interrupts. */
-  #observeRestoring(poll: PollDifference, notReturned: Items): void {
+  /** A reload that is restoring items loses none. New losses are therefore either another reload, or unrelated. */
+  #observeWhileRestoring(poll: PollDifference, notReturned: Items): void {
     if (isMassLoss(poll) && this.#furtherReloads < FURTHER_RELOADS_MAX) {
-      // As in 0, 90, 10: assume that another reload has begun.
+      // Probably another reload, as in 0, 90, 10.
       this.#furtherReloads++;
-      this.#observeRemoving(poll);
-      this.#phase = "removing"; // Even if the poll has also gained items.
+      this.#attributeLossesToReload(poll);
+      this.#phase = "removing"; // The new reload starts in its first phase, even if this poll has also gained items.
     } else if (poll.isCertainReload) {
-      // This cannot be a crash loop, so the limit does not apply.
-      this.#observeRemoving(poll);
+      // Certainly a reload and not a crash loop, so `FURTHER_RELOADS_MAX` does not apply.
+      this.#attributeLossesToReload(poll);
     } else {
-      // The awaited set only shrinks, so a service that keeps crashing and returning extends the wait just once.
-      // New losses get their own `PossibleReload`.
+      // The usual case, as in 0, 90, 300. Any new loss is unrelated, and gets its own `PossibleReload`. An item that
+      // has returned is no longer awaited, so a service that keeps crashing extends the wait just once.
       this.#awaitedItems = notReturned;
     }
   }
 
-  #restartWait(): void {
+  #resetCalmPolls(): void {
     this.#calmPolls = 0;
   }
 }

@@ -1,13 +1,7 @@
 /**
- * Responds to a peer that is measuring its replication lag. `FreshnessMonitor` passes on the peer's `mark-want` frame.
- *
- * A mark states the number of a writer's latest transaction at some moment. For example, `{ origin: b, head: 42,
- * ageMs: 700 }` says that 700 ms ago, the database `b` had written nothing after transaction 42. A response has:
- *
- * 1. this member's own mark;
- * 2. marks for the members that the peer asks about, and for those that are late (lagging) here;
- * 3. the heads (latest transaction numbers) of recent writers, so that the peer can ask them before their turn;
- * 4. lapses, which are expired leases that an agent could not write to its database.
+ * Responds to a peer that is measuring its replication lag. The response consists mainly of marks, which the peer
+ * compares with the transactions that it has received. For example, the mark `{ origin: b, head: 42, ageMs: 700 }` says
+ * that 700 ms ago, the latest transaction of the writer `b` was number 42.
  */
 import type { NodeId, Now } from "@patina/base";
 import { encodeFrame, type Frame, type FreshnessMark, MARKS_MAX } from "@patina/gossip";
@@ -23,6 +17,7 @@ const NO_ROUND_YET = Infinity;
 export class MarkResponder {
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
+  /** Expired leases that agents could not write to their databases. These responses spread that news instead. */
   readonly #lapses: Lapses;
   /** Earlier values of the database's revision, which changes whenever it gains transactions. */
   #revisionAtLastRound = NO_ROUND_YET;
@@ -44,20 +39,26 @@ export class MarkResponder {
   respond(to: NodeId, request: Extract<Frame, { kind: "mark-want" }>, freshness: Freshness, now: Now): Effect[] {
     const { database, streams, delivery } = this.#agent;
     const { stamp, nodes: askedAbout } = request;
-    // Get newer marks for the peer's next request. A member is `askable` if it is up, and this agent streams to it.
+    // The peer may also ask about third members. If they are up and connected to this agent (`askable`), measure them
+    // soon, so that the peer's next request gets newer marks.
     for (const node of askedAbout) if (this.#members.askable.has(node)) this.#members.askNextRound(node);
     const marks = this.#buildMarks(to, askedAbout, freshness, now);
+
+    // Name the recent writers, so that the peer can measure them ahead of their turn.
     const recentWriters = database.held.changedSince(this.#revisionTwoRoundsAgo).slice(0, MARKS_MAX);
     const heads = new Map(recentWriters.map((origin) => [origin, latestVersion(database, origin)]));
+
+    // Say whether this replica is itself behind (stale), or even unable to catch up (stuck).
     const isStale = freshness.staleSinceMs !== undefined;
-    const ownState = { isStale, isStuck: freshness.isStuck, lapses: this.#lapses.own };
+    const ownHealth = { isStale, isStuck: freshness.isStuck, lapses: this.#lapses.own };
     // In a large (relayed) cluster, the peer does not ask every member, so other members' lapses are forwarded.
     const forwarded = delivery.isRelayed ? this.#lapses.toForward(to, now.monotonicMs) : [];
-    const effects = streams.send(to, "control", encodeFrame({ kind: "mark", stamp, ...ownState, marks, heads }));
+    const effects = streams.send(to, "control", encodeFrame({ kind: "mark", stamp, ...ownHealth, marks, heads }));
     if (forwarded.length === 0) return effects;
     return [...effects, ...streams.send(to, "control", encodeFrame({ kind: "lapses", stamp, lapses: forwarded }))];
   }
 
+  /** Returns marks for this member, for those asked about, and for those whose writes are overdue here (`late`). */
   #buildMarks(to: NodeId, askedAbout: readonly NodeId[], { late, staleSinceMs }: Freshness, now: Now): FreshnessMark[] {
     const { database } = this.#agent;
     // If this replica is itself behind (stale), it reports no late members, because healthy ones would look late too.
@@ -68,7 +69,7 @@ export class MarkResponder {
     for (const node of new Set([...askedAbout, ...lateMembers])) {
       if (marks.length > MARKS_MAX) break;
       if (node === to || !this.#members.askable.has(node)) continue;
-      // `proven` is the member's latest mark whose transaction has arrived here.
+      // Pass on the member's latest mark whose transaction has arrived here, with the age that the mark has by now.
       const proven = this.#members.watermarks.get(node)?.proven;
       if (proven === undefined) continue;
       const mark = { origin: proven.origin, head: proven.head, ageMs: Math.ceil(now.monotonicMs - proven.atMs) };

@@ -12,9 +12,14 @@ import type { ReplicaEffect } from "./replica-effect.js";
 
 export class DivergenceRepair {
   readonly #database: DatabasePort;
+  /** The queue of peers to pull from. */
   readonly #differingPeers: DifferingPeers;
   #shouldAskPeersToMerge = false;
   #lastComparisonAgreed = false;
+  /**
+   * One cause of different rows is a fork: this database was restored from an old copy, and has reused version numbers.
+   * This flag says that a restart has interrupted the repair of a fork, and that `onRound` has yet to resume it.
+   */
   #hasForkFromLastRun: boolean;
 
   constructor(database: DatabasePort, config: AgentConfig) {
@@ -29,23 +34,20 @@ export class DivergenceRepair {
     else this.#differingPeers.add(peer);
   }
 
-  /**
-   * In a fork, this database was restored from an old copy, and has reused version numbers for different rows. Each
-   * side then has rows that the other lacks, so both must pull.
-   */
+  /** Starts the repair of a fork. Each side has rows that the other lacks, so both must pull. */
   noteFork(peer: NodeId): void {
     this.#differingPeers.add(peer);
     this.askPeersToMerge();
-    this.#lastComparisonAgreed = false;
+    this.#lastComparisonAgreed = false; // Only a later comparison can show that the fork is repaired.
     this.#hasForkFromLastRun = false;
   }
 
-  /** The database records a fork, so that merges do not treat its rows as deleted just because a peer lacks them. */
+  /** A fork stays on record until it is repaired. Otherwise, a merge would delete the rows that only this side has. */
   get #hasRecordedFork(): boolean {
     return this.#database.lineage.forks.size > 0;
   }
 
-  /** Resumes the repair of a fork after a restart, and clears the fork's record once the peers have the same rows. */
+  /** Runs periodically. It resumes an interrupted fork repair, and clears the fork's record once the rows agree. */
   onRound([anyPeer]: readonly NodeId[]): void {
     if (this.#hasForkFromLastRun && anyPeer !== undefined) this.noteFork(anyPeer);
     const haveRowsConverged = this.#lastComparisonAgreed && this.#differingPeers.isEmpty;
@@ -63,8 +65,8 @@ export class DivergenceRepair {
       this.#differingPeers.pauseAfterMerge(hasGainedRows, now);
       return;
     }
-    // Any other merge means that this replica was behind. Peers ignore the forked rows of such a replica, because it
-    // may have missed deletions, so the repair of a fork starts again.
+    // This replica was behind, and has merged to catch up. Until now, peers ignored the rows that only it has, because
+    // it might have missed their deletion. If it has such rows from a fork, the peers must pull them again.
     if (this.#hasRecordedFork) this.noteFork(peer);
   }
 

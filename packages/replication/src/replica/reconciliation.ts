@@ -4,7 +4,8 @@
  * versions that it has. In a round between A and B:
  *
  * 1. A sends a `sum`, with a hash of its holdings and a digest of its rows (`onRoundDue`).
- * 2. If B has the same hash, it compares the digests, and replies with a `sum`. Different rows lead to a merge.
+ * 2. If B has the same hash, it compares the digests, and replies with a `sum`. Different digests lead to a merge, in
+ *    which a member reads a snapshot of all the other's rows.
  * 3. Otherwise, B reports its holdings, in full (`onHoldings`) or only for recently active writers (`onRecent`).
  * 4. A requests the versions that it lacks. If B lacks some too, A replies with its own holdings.
  * 5. B's response ends with a `repaired` frame. If there may be more to fetch, A starts again (`onRepaired`).
@@ -51,11 +52,9 @@ export interface ReconciliationParts {
 export class Reconciliation {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Purges the records of deleted rows. It needs to know which versions each peer has on disk (`isDurable`). */
   readonly #tombstoneGc: TombstoneGc;
-  /** Detects that this database is an old copy, which shows if a peer has writes of this member that it lacks. */
   readonly #diskCheck: StaleDiskCheck;
-  /** Decides when to merge, which means reading a snapshot of all of a peer's rows instead of single versions. */
+  /** Decides when to merge, from what each comparison shows about the peer. */
   readonly #planner: MergePlanner;
   /** Times the rounds, and picks their peers. Its `onAnswer` ends the round with a peer. */
   readonly #antiEntropy: AntiEntropy;
@@ -69,8 +68,9 @@ export class Reconciliation {
   /** Peers that held the same versions at the last comparison. */
   readonly #peersWithSameVersions = new Set<NodeId>();
   readonly #rowAgreement = new RowAgreement();
+  /** Builds this member's outgoing `sum` frames and reports of its holdings. */
   readonly #reports: Reports;
-  /** Receives peers' holdings. Full ones are costly, so it asks one peer at a time, and postpones the others. */
+  /** Decodes a peer's report, and replies with this member's holdings if the peer lacks versions. */
   readonly #receiver: ReportReceiver;
   /** `database.held.revision`, a counter of changes to this member's holdings, at the last round. */
   #revisionAtRound: number | undefined;
@@ -110,6 +110,7 @@ export class Reconciliation {
    */
   onRoundDue(peers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
     const revision = this.#database.held.revision;
+    // A round is idle if no peer has differed, no version was added, and no dependency is missing (`isComplete`).
     const hasNews = this.#hasDiffered || revision !== this.#revisionAtRound || !this.#database.isComplete;
     this.#hasDiffered = false;
     this.#revisionAtRound = revision;
@@ -117,7 +118,8 @@ export class Reconciliation {
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
-    // A peer with other versions cannot tell from the hash what is on disk here, so it gets a separate report.
+    // Before a peer purges tombstones, it must know which versions are on disk (durable) here. If its own versions
+    // differ, the hash cannot tell it that, so it gets a separate report.
     const durableReport = this.#peersWithSameVersions.has(peer) ? [] : this.#reports.durable(peer);
     return [this.wakeForRound(), this.#reports.sum(peer, INVITING_REPLY), ...durableReport];
   }
@@ -160,14 +162,16 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     this.#peersWithSameVersions.add(from);
     this.#planner.noteEqualHoldings(from);
-    // With no exceptions listed, this records that the peer has all of this member's versions on disk.
+    // For purging tombstones, record that the peer has all of this member's versions on disk, without exceptions.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [
-      ...this.#caughtUp.announce(from, now),
+      ...this.#caughtUp.announce(from, now), // Emits the `synced` event.
       ...this.dependencies.remindWriter(from),
+      // Full reports are costly, so only one peer at a time is asked for one. Now compare with those that had to wait.
       ...this.#receiver.resumePostponedPeers(from),
     ];
-    // Nothing has to be requested from the peer, so it confirms at once that this database is not an old copy.
+    // If this member's disk had been restored from an old copy, peers would have writes of this member that it lacks.
+    // This peer has none, and no response from it is pending, so it confirms at once that the disk is current.
     const awaitsResponse = false;
     this.#diskCheck.onHoldings(from, this.#database.held, awaitsResponse, now);
     const ours = this.#database.comparableDigest();
@@ -180,7 +184,7 @@ export class Reconciliation {
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
     this.#planner.noteCompared(peer, ours === theirs);
     this.#hasDiffered ||= ours !== theirs;
-    return this.#rowAgreement.record(peer, ours, theirs);
+    return this.#rowAgreement.record(peer, ours, theirs); // May emit an `agreed` or a `divergence` event.
   }
 
   // Steps 3 and 4: read the peer's holdings, and request what is missing.
@@ -207,10 +211,10 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
     return [
-      ...this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now),
-      ...this.#planner.onHoldings(from, theirs, now),
+      ...this.#diskCheck.onHoldings(from, theirs, isPeerAhead, now), // Looks for own writes that this disk has lost.
+      ...this.#planner.onHoldings(from, theirs, now), // Starts a merge if this member is far behind.
       ...this.#requestMissingVersions(from, theirs, now),
-      ...this.#caughtUp.onReport(from, fullHoldings, now),
+      ...this.#caughtUp.onReport(from, fullHoldings, now), // Emits `synced` if this member has caught up.
       ...this.dependencies.remindWriter(from),
     ];
   }
@@ -223,7 +227,10 @@ export class Reconciliation {
 
   // Step 5: handle the response to the request.
 
-  /** Handles a peer's list of dependencies. If it names a version that this database has lost, the disk is old. */
+  /**
+   * Handles a `repairing` frame, which lists each writer's highest version on which the peer's rows depend. If this
+   * member lacks the version that is listed as its own, its disk is an old copy.
+   */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
     this.dependencies.onReceived(dependencies);
     return this.#diskCheck.onOwnVersion(dependencies.get(this.#database.origin) ?? 0, now);
@@ -232,8 +239,8 @@ export class Reconciliation {
   /** Handles the end of a peer's response, and compares again immediately if there may be more to fetch. */
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
-    this.#diskCheck.onAnswered(from, now);
-    // There may be more if the response was incomplete, or if other peers' reports were postponed for this response.
+    this.#diskCheck.onAnswered(from, now); // A peer that was ahead confirms only now that this disk is current.
+    // `onFetchEnded` returns true if other peers had to wait for this response. They may have further versions.
     const mayHaveMore = !isComplete || this.#receiver.onFetchEnded(from);
     // If the last request has brought nothing new, repeating it at once would loop.
     const hasAdvanced = this.#database.held.revision !== this.#revisionAtRequest;

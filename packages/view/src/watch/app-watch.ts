@@ -22,8 +22,8 @@ import { planEvents, type WatchedState } from "./plan-events.js";
 
 export type { WatchLine };
 
-/** The caller's list, with the machines of all regions. */
-type Listed = Partial<Pick<CallerList, "endpoints" | "complete">>;
+/** The app's endpoints in all regions. */
+type EndpointList = Partial<Pick<CallerList, "endpoints" | "complete">>;
 
 /** One event for a watcher. */
 export type WatchEvent =
@@ -36,13 +36,13 @@ export type WatchEvent =
         readonly app: string;
         readonly regions: readonly PlacedRegion[];
         readonly missing?: readonly Missing[];
-      } & Listed;
+      } & EndpointList;
       readonly token: string;
     }
   /** The new state of this region. */
-  | ({ readonly region: PlacedRegion; readonly token: string } & Listed)
+  | ({ readonly region: PlacedRegion; readonly token: string } & EndpointList)
   /** The region no longer has the app. */
-  | ({ readonly gone: string; readonly token: string } & Listed)
+  | ({ readonly gone: string; readonly token: string } & EndpointList)
   | GapNotice;
 
 export interface WatchConfig {
@@ -64,16 +64,17 @@ export class AppWatch {
   readonly #endpointQuery: Question;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
-  /** Set only while the lookup cannot tell whether the app exists (`unknown`). Lists the regions that it lacks. */
+  /** If it is unknown whether the app exists, the regions whose data is missing. Otherwise undefined. */
   #missingWhileUnknown: readonly Missing[] | undefined;
-  /** Everything other than the regions' states on which the list depends, kept to detect changes. */
+  /** The last result of `listInputsOf`, which is only compared with the next one. */
   #listInputs: unknown;
+  /** Whether the endpoint list lacks nothing. Undefined before the first update. */
   #isComplete: boolean | undefined;
   /** The endpoint list as JSON without the outer braces, so that `#withList` can splice it into each event. */
   #listJson = '"endpoints":[],"complete":true';
   #cachedSnapshot: WatchLine | undefined;
 
-  /** `epoch` distinguishes this history from all others. */
+  /** `epoch` is a unique id, by which this watch tells its own tokens from those of other watches. */
   constructor(app: string, epoch: string, config: WatchConfig, question: Question = {}) {
     assert(config.historyMax >= 1, "some history is kept");
     this.app = app;
@@ -91,22 +92,24 @@ export class AppWatch {
 
   /** `at` says where the watchers are, which decides the order of the regions. */
   update(state: KnownApp, at: Viewpoint): void {
+    // 1. Stop early if nothing has changed that could affect the endpoint list.
     const before = this.#watchedState();
     const changed = state.placement.regions.filter((placed) => !isSameRegion(this.#regions.get(placed.region), placed));
-    const listInputs = otherListInputs(state, at);
+    const listInputs = listInputsOf(state, at);
     const isUnchanged = changed.length === 0 && isSameJson(listInputs, this.#listInputs);
     if (isUnchanged) {
       this.#storeRegions(state, before.regionNames); // Later snapshots must still show the regions' new ages.
       return;
     }
 
+    // 2. Build the watchers' new endpoint list, and store the new state.
     const list = callerList(state, this.#endpointQuery, at);
     this.#storeRegions(state, namesOf(list.regions));
-
     this.#listInputs = listInputs;
     this.#isComplete = list.complete;
     this.#listJson = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
 
+    // 3. Record the difference, normally as one event per changed region. The callback serialises each event.
     const events = planEvents(before, this.#watchedState(), changed, this.#config.historyCharsMax);
     if (events.length === 0) return;
     this.#history.append(events, (event) =>
@@ -151,7 +154,7 @@ export class AppWatch {
     return this.#cachedSnapshot;
   }
 
-  /** Appends the endpoint list, which is the longest part of an event and is serialised only once. */
+  /** Turns `{ gone: "iad" }` into `{"gone":"iad","endpoints":…}`. Joining text avoids serialising the list again. */
   #withList(fields: object): WatchLine {
     return { text: `${JSON.stringify(fields).slice(0, -1)},${this.#listJson}}` };
   }
@@ -162,7 +165,11 @@ function isSameRegion(a: PlacedRegion | undefined, b: PlacedRegion): boolean {
   return a !== undefined && isSameJson({ ...a, ageMs: 0, note: "" }, { ...b, ageMs: 0, note: "" });
 }
 
-function otherListInputs({ placement, hasPartialMap, expectsNoOtherRegion }: KnownApp, at: Viewpoint): unknown {
+/**
+ * Collects what can change the endpoint list even if each region's state stays the same: which regions there are,
+ * whether the lookup may have missed any, and where they are located.
+ */
+function listInputsOf({ placement, hasPartialMap, expectsNoOtherRegion }: KnownApp, at: Viewpoint): unknown {
   const { regions, missing, result, complete } = placement;
   const locations = at.places && [...at.places];
   return [namesOf(regions), namesOf(missing), result, complete, hasPartialMap, expectsNoOtherRegion, locations];

@@ -1,9 +1,7 @@
 /**
- * Decides which regions need a forwarding note for a machine that has moved. After a move from iad to fra, the old
- * worker or a delayed move could create the machine's row in iad again. The note "gone to fra" in iad prevents that.
- *
- * A region has at most one row and one note for a machine id. `candidate` is that pair in the region being checked.
- * `arrival` is the pair in fra, whose note says "here, from iad". Notes expire a week after their move has finished.
+ * Decides which regions need a forwarding note for a machine that has moved. After `m1` moves from iad to fra, its old
+ * worker or a delayed move could create its row in iad again. The note "gone to fra" in iad prevents that. A region has
+ * at most one row and one note for each machine id.
  */
 import { originOf } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -19,28 +17,32 @@ import {
 } from "./lives.js";
 import type { Survey } from "./survey.js";
 
-/** Whether a region that does not have the machine's row has yet to note that the machine is gone. */
+/**
+ * Whether "gone to fra" still has to be written in a region that does not have `m1`. `candidate` is what that region
+ * stores under the id. `arrival` is what fra stores, including the note "here, from iad".
+ */
 export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival: NotedAt): boolean {
   // A note such as "leaving for fra" shows this machine's move as still under way, and must always be replaced.
   if (hasUnfinishedNoteAbout(candidate, arrival)) return true;
-  if (hasExpired(arrival)) return false;
+  if (hasExpired(arrival)) return false; // Notes are needed for only a week after the move has finished.
   // The region has room for only one note, and another machine with the same id takes priority.
   if (isIdUsedByAnotherMachine(allRegions, candidate, appOfNote(arrival))) return false;
 
   // Only two regions need the note: the source of the last move, and the region in which the machine was created.
   const { region: sourceRegion, number: moveNumber } = arrival.note;
   if (candidate.region === sourceRegion) return lastRecordedMove(candidate) < moveNumber;
-  if (candidate.region === firstRegionOf(arrival)) return !hasValidNote(candidate);
+  if (candidate.region === firstRegionOf(arrival)) return !hasUnexpiredNote(candidate);
   return false;
 }
 
 function isIdUsedByAnotherMachine(allRegions: Survey, candidate: MachineAt, app: string | undefined): boolean {
-  // The moved machine has no row in this region, so any row here is another machine's.
+  // The same app has since created a new `m1` in this region.
   const hasSameAppReusedId = candidate.row !== undefined && isSameApp(candidate.app, app);
   if (hasSameAppReusedId) return true;
+  // Another app's `m1` is in this region. That matters only if the existing note describes a move of that machine.
   const isNoteAboutLocalRow = hasNotedRow(candidate);
   if (isNoteAboutLocalRow) return true;
-  // Another app may have moved a machine with this id, and still need the region's note for that move.
+  // Even without a row here, another app's `m1` may still need this region's note for its own move.
   return allRegions.isReserved(candidate, app);
 }
 
@@ -49,12 +51,13 @@ function lastRecordedMove({ note }: MachineAt): number {
   return note?.number ?? 0;
 }
 
-function hasValidNote(candidate: MachineAt): boolean {
+function hasUnexpiredNote(candidate: MachineAt): boolean {
   return isNoted(candidate) && !hasExpired(candidate);
 }
 
 /** The region in which the machine was created. Undefined from a week after its first move, to free the id there. */
 export function firstRegionOf(arrival: NotedAt): string | undefined {
+  // The note records that region in a field which expires separately from the rest.
   const unexpiredFields = visibleNoteAt(arrival);
   if (unexpiredFields === undefined) return undefined;
   return originOf({ region: arrival.region, note: unexpiredFields });

@@ -1,10 +1,10 @@
 /**
- * One entry of the view, an agent's in-memory cache of subscribed apps. There is an entry for each app and `Need`,
- * which says whether callers want only endpoints or whole `rows`. It holds the app's current snapshot and the listeners
- * that wait for changes. A change only invalidates the snapshot, and the next request builds a new one.
+ * One app in an agent's in-memory cache (the view). The entry holds the app's current snapshot, from which responses
+ * are formatted and cached. A change calls `invalidate`, and the next request calls `compose` for a new snapshot.
  *
- * Formatted responses are cached per snapshot. If a change turns out to affect only columns that endpoints do not use,
- * the invalidated snapshot is therefore "renewed": it becomes current again, with its cached responses.
+ * Formatting a large app is slow, so its old snapshot can survive a change in two ways:
+ * - It is renewed, with its cached responses, if the change turns out not to affect any endpoint.
+ * - It is pinned for a moment, during which polling clients get it although it is outdated.
  */
 import { callerList } from "@patina/placement";
 import {
@@ -26,6 +26,7 @@ const RENEWED_MACHINES_MIN = 32;
 
 export class Entry implements SnapshotOwner {
   readonly app: string;
+  /** Whether callers want only endpoints, or whole `rows`. An app has one entry for each need. */
   readonly need: Need;
   /** When a client last requested the app. */
   askedMs: number;
@@ -37,7 +38,7 @@ export class Entry implements SnapshotOwner {
   snapshot: AppSnapshot | undefined;
   /** The invalidated snapshot, kept in case the change turns out not to affect it. */
   #awaitingRenewal: AppSnapshot | undefined;
-  /** To save work, clients that poll a very large app keep getting this snapshot for a moment, despite changes. */
+  /** The pinned snapshot, and the time until which it is served. */
   #pin: Pin | undefined;
   /** The regions and their locations when the last snapshot was built. */
   #regionsAtLastBuild: ViewSource["regions"] | undefined;
@@ -46,7 +47,7 @@ export class Entry implements SnapshotOwner {
   #dependents: SnapshotOwner["dependents"] | undefined;
   readonly #refresh: (entry: Entry) => void;
 
-  /** `refresh` must call `entry.compose` with the view's data source, which the entry does not keep. */
+  /** `refresh` calls this entry's `compose`, and supplies the data source for it. */
   constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;
@@ -58,10 +59,11 @@ export class Entry implements SnapshotOwner {
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    return snapshot.recheck(nowMs); // True if the snapshot is current or can be renewed, and has not expired.
+    // This calls `tryToRenew` below, and then tests that the snapshot is `this.snapshot` and has not expired.
+    return snapshot.recheck(nowMs);
   }
 
-  /** Reads the app again if this snapshot is waiting for renewal. */
+  /** If this snapshot is waiting for renewal, has `compose` either renew or replace it now. */
   tryToRenew(snapshot: AppSnapshot): void {
     if (this.#awaitingRenewal === snapshot) this.#refresh(this);
   }
@@ -97,6 +99,7 @@ export class Entry implements SnapshotOwner {
     this.#awaitingRenewal = undefined;
     if (!latest.isPending) this.#wasEverReady = true;
 
+    // `renew` succeeds if the old and the latest data agree in all the columns that endpoints use.
     if (renewable?.renew(latest, source.columns) === true) this.snapshot = renewable;
     else this.snapshot = new AppSnapshot(latest, this, source.rules, nowMs);
     return this.snapshot;

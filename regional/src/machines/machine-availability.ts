@@ -1,9 +1,7 @@
 /**
- * Knows the reasons, beyond a machine's own row, why the machine should not get traffic. For example, draining `iad-2`
- * changes none of its machines' rows. Every response therefore calls `about`, and sends the result along with the rows.
- * Caches of responses listen to `onChanged`.
- *
- * Drains, shutdowns and removals are read from "orders", the replicated administrative records about each worker.
+ * Collects the reasons why a machine should not get traffic although its row looks healthy. For example, draining the
+ * worker `iad-2` changes none of its machines' rows. Every response therefore calls `about`, and sends the result along
+ * with the rows. Caches of responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
 import {
@@ -28,9 +26,9 @@ import { reportOnWorkers } from "./worker-report.js";
 import type { Workers } from "./workers.js";
 
 export interface Unavailability {
-  /** The workers that are down, grouped by the column that names them. */
+  /** The workers that are down, under the column that names them: `{ worker: { "iad-2": "dead" } }`. */
   readonly hosts: DownWorkers;
-  /** All other reasons to avoid machines. Absent if there are none. */
+  /** Everything else that takes machines out of service, such as a drain. Absent if nothing does. */
   readonly out?: ReasonsToAvoid;
 }
 
@@ -38,8 +36,10 @@ export interface Unavailability {
 const ALL_WORKERS = undefined;
 
 export class MachineAvailability {
+  /** If a new host takes over the name `iad-2`, this finds the old host's rows, whose machines are probably gone. */
   readonly formerHosts: FormerHosts;
   readonly #addressColumn: string;
+  /** Its `orders` are the administrative records of each worker: drains, shutdowns and removals. */
   readonly #database: HostAgent["database"];
   readonly #workers: Workers;
   readonly #leases: LeaseStates;
@@ -72,7 +72,7 @@ export class MachineAvailability {
    * Returns the reasons to avoid any of these machines. `columns` are the columns that hold a machine's worker name.
    */
   about(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
-    // Workers that are down, drained or lagging.
+    // Find the machines' workers, and which of them are down. `this` supplies the excluded and the lagging ones.
     const { workers, hosts, reasons } = reportOnWorkers(machines, columns, this.#workers.down, this);
     // Rows that come from a former host with the same worker name.
     const leftBehind = findLeftBehind(this.formerHosts, machines, workers, this.#addressColumn);
@@ -82,7 +82,8 @@ export class MachineAvailability {
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
   }
 
-  // Exclusions. An excluded worker's machines are not listed, even if their app has no others.
+  // Exclusions. An unreachable worker's machines are still listed if their app has no others, but an excluded worker's
+  // machines never are.
 
   /** A worker is excluded by an automatic removal, on request, or by the way it went down, such as an eviction. */
   exclusionOf(worker: string): Exclusion | undefined {

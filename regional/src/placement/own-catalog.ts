@@ -1,7 +1,7 @@
 /**
- * Some features list all machines of a region, rather than those of one app. They read a "catalog", which is filled
- * from one connection (`Link`) per region to an agent's stream of app updates (`Feed`). A worker's catalog has only its
- * own region, so a worker in `iad` supplies a single link, which leads to its own feed within the same process.
+ * Supplies the data for a worker's catalog, from which some features list all machines rather than those of one app.
+ * The catalog's code is shared with routers, so it expects a connection (`Link`) to an agent in each region. A worker
+ * lists only its own region, and therefore gives it a single link, which leads back to the worker itself.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -24,36 +24,37 @@ import {
 interface OwnCatalogInputs {
   readonly daemon: Daemon;
   readonly rules: EndpointRules;
+  /** The stream of app updates that this worker serves from its replica. */
   readonly feed: Feed;
-  /** Its `borrowed` holds the apps that a worker with a stale replica reads through a router. */
   readonly source: WorkerSource;
   /** The cache of the apps that this worker subscribes to. */
   readonly view: View;
 }
 
 export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInputs): CatalogParts {
-  const { name } = daemon.database.cluster;
+  const { name: ownRegion } = daemon.database.cluster;
   // Both ends of this link are in the same process, so it can ping less often than a link over the network.
   const config = { ...defaultLinkConfig, pingEveryMs: 1000 };
   return {
     rules,
     keepMs: Infinity, // The machines stay listed however long the link is silent.
-    regions: () => [name],
-    mayHave: () => true, // A worker has no index of apps by region, so it rules out no app in advance.
-    follow: (app) => subscribeInOwnRegion(view, app),
-    // The listener is called once, immediately, because no further region can appear.
-    onRegion: (listener) => {
+    regions: () => [ownRegion],
+    mayHave: () => true, // Could this region have the app? Only a router has an index that could rule that out.
+    follow: (app) => subscribeInOwnRegion(view, app), // Called when a client requests an app.
+    // The catalog calls this to be told of each region's link. Here, the only region is added at once.
+    onRegion: (addRegion) => {
       const connect = connectLocally<RegionPart>(feed, clock);
       const link: RegionLink = new Link({
         clock,
         config,
         connect,
         columns: columnsOf(rules),
-        agents: () => [name],
+        agents: () => [ownRegion], // A placeholder for the address, which an in-process connection does not need.
         sizeOf: sizeOfRegionPart,
       });
       daemon.onStop(() => link.close());
-      listener(name, link, source.borrowed);
+      // While this worker's replica is stale, `borrowed` has fresher copies of apps, fetched through a router.
+      addRegion(ownRegion, link, source.borrowed);
     },
   };
 }

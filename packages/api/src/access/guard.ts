@@ -42,7 +42,7 @@ export interface GuardOptions extends IdentifierOptions {
   readonly onOperated: (entry: AuditEntry) => void;
 }
 
-/** `discover` only allows looking up apps. At the other end, `operate` is the administrator's permission. */
+/** `discover` only allows looking up apps. */
 const LOOKUP_PERMISSION: Need = { right: "discover" };
 
 export class Guard {
@@ -71,7 +71,7 @@ export class Guard {
    * Checks a request, and returns its lease, which identifies the caller for as long as the request runs. Throws
    * `origin-refused` in every mode. Under `enforce`, it also throws `credential-missing`, `credential-refused` or
    * `right-missing`. After many failures from one address, it throws `too-many`. Rejected requests that needed
-   * `operate` are written to the audit log here.
+   * `operate`, the administrator's permission, are written to the audit log here.
    */
   async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
@@ -136,19 +136,19 @@ export class Guard {
   }
 
   /**
-   * Creates the lease of an admitted request. It also claims one of the listener's limited connections (a _slot_), and
-   * has the request closed if its credential becomes invalid. Throws `too-many` if there is no slot.
+   * Creates the lease of an admitted request, after claiming one of the listener's limited connection slots. Throws
+   * `too-many` if no slot is free.
    */
   #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
     const { socket, held: response, from, operation } = request;
-    // A strict listener requires credentials in every mode.
+    // A listener with its own token (`isStrict`) enforces access in every mode, by checking the returned lease itself.
     const isEnforcing = this.isEnforced || access.isStrict === true;
     // A token's restriction to certain apps applies only if access is enforced.
     const caller = isEnforcing ? identifiedCaller : { ...identifiedCaller, apps: undefined };
     const share = quotaKey(caller, from);
 
-    // A caller with neither credential nor permission is served on a public route, but reserves no slot. Otherwise
-    // anybody could use up the slots.
+    // A stranger has neither a credential (`name`) nor a permission (`level`). It is served on a public route, but
+    // reserves no slot, because anybody could otherwise use up the slots.
     const isStranger = caller.name === undefined && caller.level === undefined;
     const mayTakeSlot = !isEnforcing || !isStranger;
     if (mayTakeSlot && socket !== undefined) {
@@ -156,12 +156,14 @@ export class Guard {
       if (!hasSlot) throw listenerFullError();
     }
 
-    // A streaming response can outlast its credential. In every mode, it is also closed if this agent is revoked.
+    // A response may stream for hours. The watcher closes it if this agent is revoked or, when enforcing, if the
+    // caller's credential expires or is revoked.
     if (access.right !== "public" && response !== undefined) {
       const recheckCredential = isEnforcing ? caller.whyEnded : undefined;
       this.#credentialWatcher.watch(response, socket, recheckCredential);
     }
 
+    // When enforcing, only this cluster's agents and administrators may read secrets.
     const isPrivileged = caller.isMember || caller.level === "operate";
     const mayReadSecrets = !isEnforcing || isPrivileged;
     return leaseOn(response, { caller, share, mayReadSecrets, from: from?.replace(IPV4_MAPPED_PREFIX, ""), operation });

@@ -15,25 +15,28 @@ const CLAIM_TTL_MS = 10 * 60_000;
  */
 const UNVERIFIED_CLAIM_TTL_MS = 6 * 3_600_000;
 
-/** Returns whether this member has won. `base` is the newest base, and `verified` the last successful test restore. */
+/**
+ * Returns whether this member has won. `base` is the newest base's id, which contains its date. `verified` has the time
+ * of the last successful test restore, and the id that it tested (`manifest`).
+ */
 export async function claimRepair(
   { objects, cluster, self: by }: UpkeepOptions,
   { base, verified }: AnnouncedCheckpoints,
 ): Promise<boolean> {
-  // Claims compete only if they have the same `period`, which is part of the record's key. Each successful test restore
-  // changes that key, so that an old claim does not delay the repair of new damage.
-  const period = verified?.atMs ?? 0;
+  // The claim is named after the time of the last successful test restore. Once a repair has passed its test, later
+  // damage thus gets a claim with a new name, and need not wait for the old claim to expire.
+  const claimName = verified?.atMs ?? 0;
   const newestBase = { takenAtMs: partsOfId(base ?? "")?.takenAtMs ?? 0, hasPassedTest: verified?.manifest === base };
   return claimPeriod(objects, cluster.name, {
     work: "repair",
-    period,
+    period: claimName,
     generation: cluster.generation,
     by,
+    // If the claim already exists, this member can win only after it has expired.
     ttlMs: (claimedAtMs) => lifetimeOfExistingClaim(claimedAtMs, newestBase),
   });
 }
 
-/** If the store already has a claim, this member can win only once that claim is older than this. */
 function lifetimeOfExistingClaim(
   claimedAtMs: number,
   newestBase: { readonly takenAtMs: number; readonly hasPassedTest: boolean },

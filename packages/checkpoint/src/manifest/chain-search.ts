@@ -1,11 +1,8 @@
 /**
- * Searches for the most complete checkpoints that can be restored when some may be damaged. A chain is a base (a full
- * checkpoint) and the deltas that follow it, and its last checkpoint is its tip. Checkpoints belong to a generation,
- * the numbered period between two restores.
+ * Finds the best checkpoints to restore when some may be damaged. A restore needs a chain: a base (a full checkpoint)
+ * and the deltas that follow it, up to the chain's tip. Only restoring a chain shows whether it is intact, so:
  *
- * Only an actual restore shows whether a chain is intact, so a restoring agent or command uses the search in a loop:
- *
- * 1. `next` proposes chains, such as [base, A, B, C]. If it has none left, the caller throws `exhausted`.
+ * 1. `next` proposes a chain, such as [base, A, B, C]. If it has none left, the caller throws `exhausted`.
  * 2. If the restore finds that B is damaged, the caller tells `reject`. `next` then proposes [base, A].
  * 3. `lossesOf` says whether restoring that shorter chain loses any writes.
  */
@@ -40,13 +37,13 @@ const TRIES_MAX = 10;
 /** How many manifests are read in one batch while looking for a checkpoint that does not build on a damaged one. */
 const READ_AHEAD = 64;
 
-/** Either one checkpoint that the caller has named, or a list in which the search may fall back on older ones. */
+/** `--from ID` allows only that `single` checkpoint. `--from latest` or a time gives a `list` to fall back through. */
 type Candidates =
   | { readonly kind: "single"; readonly id: string }
   | { readonly kind: "list"; readonly newestFirst: readonly CatalogEntry[] };
 
 export class ChainSearch {
-  /** The tips whose writes the last call of `lossesOf` found to be lost, if their manifests are readable. */
+  /** A second result of `lossesOf`: the readable manifests of the tips that were given up, such as C above. */
   lostTips: Manifest[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
@@ -86,7 +83,10 @@ export class ChainSearch {
     return this.#damage.damaged;
   }
 
-  /** Adds to `damaged` the bases that are newer than all candidates, but have disappeared from the store. */
+  /**
+   * Counts a newer base as damaged if it is gone from the store, and only the record of its test restore remains.
+   * It looks within one generation, which is the numbered period between two restores of the cluster.
+   */
   async findVanished(generation: number): Promise<void> {
     if (this.#candidates.kind === "single") return;
     const vanished = vanishedBases(this.#objects, this.#cluster, generation, this.#candidates.newestFirst);
@@ -124,8 +124,8 @@ export class ChainSearch {
   }
 
   /**
-   * Repeats the last `next`, but never ends a chain with a checkpoint for which `isRefused` is true. A chain may still
-   * pass through such a checkpoint, because the agent that took the later one already had those writes.
+   * Repeats the last `next`, but lets the caller refuse tips. Refusing C turns [base, A, B, C] into [base, A, B].
+   * Refusing only B changes nothing, because the agent that took C already had B's writes.
    */
   async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
     if (this.#candidates.kind === "single") return undefined;
@@ -169,7 +169,7 @@ export class ChainSearch {
     const hasDamage = this.damaged.length > 0;
     if (candidates.kind === "single") return hasDamage ? [] : [candidates.id];
     const usable = hasDamage ? await this.#withoutDamage(candidates.newestFirst) : candidates.newestFirst;
-    // The checkpoints that different restores have written are not branches of one history, so only the newest counts.
+    // A checkpoint that an earlier restore prepared replaces all history before it, so nothing competes with it.
     const [newest] = usable;
     const compared = newest !== undefined && isWrittenByRestore(newest) ? [newest] : usable;
     return findTips(this.#objects, this.#cluster, compared, async (id) => this.#damage.checkUsable(id));

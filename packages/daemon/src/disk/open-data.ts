@@ -1,8 +1,6 @@
 /**
  * Prepares the data directory of a starting agent, before its database is opened. It restores a checkpoint if
- * necessary, rejects a database that belongs elsewhere, and locks the directory. SQLite cannot open a database on an
- * unwritable disk, so in that case the agent gets a temporary copy of the database (`fallbackCopy`), from which it can
- * still serve reads.
+ * necessary, rejects a database that belongs to another fleet, and locks the directory.
  */
 import { AppError } from "@patina/base";
 import { DataDir, FallbackCopy } from "@patina/data-dir";
@@ -30,6 +28,7 @@ interface OpenedData {
   /** The result of checking whether a restore was needed. */
   readonly restoreCheck: Omit<Awaited<ReturnType<typeof restoreIfNecessary>>, "generation">;
   readonly dataDir: DataDir;
+  /** A temporary copy of the database, to be opened in its place. Undefined unless the disk is unwritable. */
   readonly fallbackCopy: FallbackCopy | undefined;
 }
 
@@ -43,20 +42,26 @@ export async function openData(
   closing.add(() => agentStore?.close());
   const objects = agentStore?.objects;
 
-  const copy = await FallbackCopy.ifNecessary(config.node_dir);
-  closing.add(async () => copy?.remove());
+  // SQLite cannot open a database on an unwritable disk. In that case, copy it elsewhere, so that reads still work.
+  const copyBeforeRestore = await FallbackCopy.ifNecessary(config.node_dir);
+  closing.add(async () => copyBeforeRestore?.remove());
 
   const { store = "", keyFile } = agentStore?.location ?? {};
   // Restore from the store that the agent uses now, which may differ from the one in its configuration.
-  const effectiveConfig = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
-  const { generation, ...restoreCheck } = await restoreIfNecessary(effectiveConfig, credentials, log, {
-    databasePath: copy?.databasePath,
+  const restoreConfig = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
+  const { generation, ...restoreCheck } = await restoreIfNecessary(restoreConfig, credentials, log, {
+    databasePath: copyBeforeRestore?.databasePath,
     generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
   });
 
-  // If the generation has changed, a restore has just succeeded. The disk then works again, and the copy is outdated.
-  const fallbackCopy = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
+  // Use the copy unless a restore has just changed the generation. The disk then works again, and has newer data.
+  const fallbackCopy =
+    copyBeforeRestore !== undefined && generationIn(copyBeforeRestore.databasePath) === generation
+      ? copyBeforeRestore
+      : undefined;
   await refuseForeignDatabase(config, credentials, objects, fallbackCopy?.databasePath);
+
+  // Lock the directory, and then remove what an earlier process has left behind.
   const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, fallbackCopy?.databasePath);
   closing.add(() => dataDir.close());
   await Promise.all([removeLeftovers(dataDir.path), removeCheckpointTempFiles(dataDir.path)]).catch((err: unknown) =>

@@ -1,18 +1,16 @@
 /**
  * Works out when tables and columns were dropped from a cluster's schema, and when they were added again. After
  * `patina schema drop machines.note`, every agent must erase the values written before the drop, but keep those of a
- * later column with the same name. The times come from two kinds of rows in the replicated schema table:
+ * later column with the same name.
  *
- * - A schema version has the schema's SQL and a list of dropped names, which later versions inherit.
- * - A record notes a single event, with a text such as "dropped 7 machines.note", where 7 is the schema version.
- *
- * Earlier releases write no records, so their drops and additions must be inferred from the lists.
+ * The schema table has a row for each schema version, which lists the names dropped so far. This release also adds a
+ * row for each event, called a record. Earlier releases do not, so their events are inferred from the versions' lists.
  */
 import type { Hlc } from "@patina/base";
 
 export type DropEventKind = "dropped" | "added";
 
-/** Builds a record's text. It includes the version, so that a second drop of the same name changes the row. */
+/** For example, "dropped 7 machines.note". The schema version makes a second drop of that name change the row. */
 export function recordText(kind: DropEventKind, version: number, name: string): string {
   return `${kind} ${version} ${name}`;
 }
@@ -25,9 +23,9 @@ export interface DropEvent {
 
 /** What this file needs of a row in the schema table. */
 interface SchemaRow {
-  /** The text of the schema, or of the record. */
+  /** A version's SQL. A record keeps its `recordText` in this column instead. */
   readonly sql: string;
-  /** Maps each name that a version lists as dropped to whether that drop also has a record. */
+  /** A version's list of dropped names. The value is true if that drop has a record. */
   readonly listed: ReadonlyMap<string, boolean>;
   /** When the row was written. */
   readonly hlc: Hlc;
@@ -38,15 +36,7 @@ export function eventInRecord({ sql, hlc }: SchemaRow): DropEvent {
   return { kind: kind === "dropped" ? "dropped" : "added", name: name.join(" "), hlc };
 }
 
-/**
- * Infers events from the schema versions, given oldest first. Suppose that versions 7 and 8 list `machines.note`:
- *
- *   the drop has   what follows                      inferred event
- *   a record       nothing                           none, because the record already tells of the drop
- *   a record       version 9 uses the name again     `added` at version 9
- *   no record      nothing                           `dropped` at version 7
- *   no record      version 9 stops listing the name  `dropped` at version 9, which erases all data written until then
- */
+/** Infers events by following each name as it enters and leaves the lists of the versions, given oldest first. */
 export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
   const events: DropEvent[] = [];
   const dropsInForce = new Map<string, DropInForce>();
@@ -59,7 +49,7 @@ export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
     }
     addListedDrops(dropsInForce, version);
   }
-  // These names have never returned.
+  // These names are still dropped. Unless a record gives the time, use that of the first version that listed them.
   for (const [name, { firstListedAt, hasRecord }] of dropsInForce) {
     if (!hasRecord) events.push({ kind: "dropped", name, hlc: firstListedAt });
   }
@@ -75,7 +65,10 @@ interface DropInForce {
 /** Returns undefined if the name stays dropped in this version. */
 function eventIfNameReturns(name: string, drop: DropInForce, { listed, sql, hlc }: SchemaRow): DropEvent | undefined {
   if (listed.has(name)) return undefined;
+  // The name has left the list. If its drop has no record, date that drop to this version, so that everything written
+  // until now is erased, and the name starts out empty.
   if (!drop.hasRecord) return { kind: "dropped", name, hlc };
+  // The record already dates the drop, so only the name's return to the schema is left to report.
   return usesName(sql, name) ? { kind: "added", name, hlc } : undefined;
 }
 

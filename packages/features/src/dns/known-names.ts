@@ -29,7 +29,7 @@ const STALLED_AFTER_MS = 8000;
 const QUESTIONS_MAX = 10_000;
 
 export interface KnownName<Prepared> extends ReportedName {
-  /** The counters with which the responder puts each machine first in turn. They survive changes to the app. */
+  /** The round-robin positions, which put each machine first in turn. They survive changes to the app. */
   readonly rotationCounters: number[];
   /** The JSON that the main thread sent. It is kept to detect whether an update changes anything. */
   readonly meaning: string;
@@ -47,7 +47,7 @@ export interface KnownNamesOptions<Prepared> {
   readonly onResumed: () => void;
 }
 
-/** The query cannot get the data that it was waiting for. */
+/** The main thread's lookup has failed, or too many questions are already waiting for it. */
 export const WAIT_FAILED = null;
 
 /** The result of `ask`. Undefined if the name has already been evicted, and must be asked again. */
@@ -57,7 +57,10 @@ export class KnownNames<Prepared> {
   /** Lookups of machines' host names, which use the same message channel. */
   readonly hostLookups = new MainThreadLookups((message) => this.#send(message));
   readonly #options: KnownNamesOptions<Prepared>;
-  /** The cache. The main thread enforces its size by saying which names to drop. */
+  /**
+   * The cache. The main thread chooses its keys, and says which to evict. DNS ignores case, so a key is normally the
+   * lower-case name. But while `Web` and `web` may be different apps, each is stored under its own `exactKey(name)`.
+   */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
   readonly #waitersByName = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
@@ -96,8 +99,6 @@ export class KnownNames<Prepared> {
 
   /** Returns the cached name, or undefined if it is missing or outdated and the main thread has to be asked. */
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
-    // DNS ignores case, so all spellings normally share the lower-case entry. App names are case-sensitive, however.
-    // While `Web` and `web` may be different apps, each has its own entry under its `exactKey`.
     const cached = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
     if (cached?.isCurrent !== true) return undefined;
     this.#useReports.noteUse(cached);
@@ -152,11 +153,11 @@ export class KnownNames<Prepared> {
     if (before !== undefined) before.isCurrent = isCurrent;
     // An update without a meaning only changes whether the name is current.
     if (meaning === undefined || meaning === before?.meaning) return;
-    // A name moves from its exact key to its lower-case key once it is clear that no app has another spelling.
+    // Continue the round robin where it was, even if the name is just moving from its exact key to its lower-case key.
     const predecessor = before ?? this.#names.get(exactKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-    const reportedIn = before?.reportedIn; // The last report of cache hits that listed this very key.
+    const reportedIn = before?.reportedIn; // `#useReports` keeps this, so as to list a key only once per report.
     this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn });
   }
 }

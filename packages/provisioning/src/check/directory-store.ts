@@ -21,7 +21,7 @@ export interface AccessTest {
   /** The user to whom root switches for the test. If undefined, the test runs as this process's user. */
   readonly user: UnitUser | undefined;
   /**
-   * When denied access counts as a problem rather than a note:
+   * When denied access fails the check (a `problem`), instead of only being mentioned (a `note`):
    *
    *   always     the agent is known to run as this user
    *   if-stuck   the agent has no other source of data, so it would wait until the directory's permissions are fixed
@@ -54,7 +54,7 @@ export async function checkDirectoryStore(
   });
   const failure = await testWriting(directory, cluster, user);
   if (failure !== undefined) return [...findings, describeWriteFailure(directory, { user, fails }, failure)];
-  return [...findings, ...checkRunningAgent(directory, { user, fails })];
+  return [...findings, ...checkRunningAgentHasGroup(directory, { user, fails })];
 }
 
 async function testWriting(
@@ -70,7 +70,7 @@ async function testWriting(
 }
 
 async function tryAs(user: UnitUser | undefined, work: () => Promise<unknown>): Promise<AppError | undefined> {
-  return errorOf(user === undefined ? work() : asUser(user, work));
+  return catchError(user === undefined ? work() : asUser(user, work));
 }
 
 /** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
@@ -87,10 +87,10 @@ function describeWriteFailure(
   { error, isAtTopLevel }: WriteFailure,
 ): Finding {
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
-  // Only denied access can be a problem. An agent can restore from a read-only store, and a full or unreachable one may
-  // recover.
+  // Any error but denied access gives only a note. An agent can restore from a read-only store, and a full or
+  // unreachable one may recover.
   if (errnoOf(error) !== "EACCES") return { ...note(WHAT, text), hint: error.hint };
-  const looksUnmounted = mayBeUnmounted(directory);
+  const looksUnmounted = mayBeUnmounted(directory); // If so, we have tested the bare mount point, and not the volume.
   if (fails === "always") return problem(WHAT, text, error.hint);
   // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
   const isStuck = isAtTopLevel && !looksUnmounted;
@@ -101,7 +101,7 @@ function describeWriteFailure(
 }
 
 /** The user may have joined the store's group after the agent started. A running process does not get a new group. */
-function checkRunningAgent(directory: string, { user, fails }: AccessTest): Finding[] {
+function checkRunningAgentHasGroup(directory: string, { user, fails }: AccessTest): Finding[] {
   const stats = statSync(directory);
   const needsGroup = isShared(stats) && user?.groups.includes(stats.gid) === true;
   if (!needsGroup) return [];
@@ -117,10 +117,11 @@ async function whyUntestable(directory: string, user: AgentUser): Promise<string
   const untried = `it was not tried as the user ${user.name}`;
   try {
     const statDirectory = async () => statSync(directory);
-    const error = await asUser(user, async () => errorOf(statDirectory()));
+    // A failure of `stat` is returned, so only a failure to switch users reaches the `catch` below.
+    const statError = await asUser(user, async () => catchError(statDirectory()));
     // systemd's sandbox hides some paths from the agent, and the unit mounts a store below such a path back in. The
     // agent may then reach a directory that its user cannot reach from outside, so the failure proves nothing.
-    const isOnlyReachableInUnit = error !== undefined && isHiddenByUnits(directory);
+    const isOnlyReachableInUnit = statError !== undefined && isHiddenByUnits(directory);
     return isOnlyReachableInUnit ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {
     return `${untried}: ${messageOf(thrown)}`; // Root of a user namespace may be unable to change its ids.
@@ -152,7 +153,7 @@ function mayBeUnmounted(directory: string): boolean {
   }
 }
 
-async function errorOf(work: Promise<unknown>): Promise<AppError | undefined> {
+async function catchError(work: Promise<unknown>): Promise<AppError | undefined> {
   return work.then(() => undefined, asAppError);
 }
 

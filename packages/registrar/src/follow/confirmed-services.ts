@@ -30,11 +30,12 @@ export class ConfirmedServices {
   /** Whether the last poll left no change waiting to be confirmed. */
   isSettled = false;
   readonly #poller: AgentPoller;
-  /** The _view_: Consul's latest lists, plus whatever a reload may have removed only for a moment. */
+  /** Consul's latest lists, in which anything that disappears stays for a grace period, in case of a reload. */
   readonly #viewWithoutReloads = new SteadyView();
   readonly #absences: AbsenceChecks;
   /** The entries of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
   #lastPollEntries: Entries | undefined;
+  /** From Patina's rows. After a restart, only they still have the name of a service that Consul no longer lists. */
   #namesInRows: Names = new Map();
 
   constructor(api: ConsulApi, poller: AgentPoller) {
@@ -47,15 +48,15 @@ export class ConfirmedServices {
     const view = this.#viewWithoutReloads;
     const snapshot = await this.#poller.poll();
     for (const { ID } of snapshot.services) this.#absences.markListed(ID);
-    // Filter 1: the view retains a missing service for a while, and then lists it as `lost`.
+    // Filter 1: start the grace period of whatever this poll lacks.
     view.observe(snapshot);
 
-    // Filter 2: ask Consul about each lost service. If it still exists, `keep` restarts the view's wait.
+    // Filter 2: ask Consul about each service whose grace period is over.
     const goneIds: string[] = [];
     for (const id of view.lost) {
       const name = this.entries.get(id)?.service?.app ?? this.#namesInRows.get(id);
       if (await this.#absences.isGone(id, name)) goneIds.push(id);
-      else view.keep(id);
+      else view.keep(id); // It still exists, so it gets a new grace period.
     }
     view.forget(goneIds);
 
@@ -75,8 +76,8 @@ export class ConfirmedServices {
   }
 
   /**
-   * Polls until the service of each row is confirmed as either present or gone. After a restart, `entries` is empty,
-   * and copying it at once would delete every row. Later, the regular polls have usually done this work already.
+   * Call this before copying `entries` to the rows. After a restart, `entries` is empty, and copying it would delete
+   * every row. This therefore polls until each row's service is confirmed as present or gone, unless it already is.
    */
   async resolveRows(rows: Names): Promise<void> {
     this.#namesInRows = rows;
@@ -86,7 +87,7 @@ export class ConfirmedServices {
       const hasPolled = this.#lastPollEntries !== undefined;
       if (unresolved.length === 0 && hasPolled) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
-      // The view may never have seen these services. `expect` makes them count as missing if the next poll lacks them.
+      // A service that vanished before our first poll would never be missed. Add it, so that the filters check it.
       for (const id of unresolved) this.#viewWithoutReloads.expect(id);
       await delay(CONFIRM_AFTER_MS);
       await this.update();

@@ -1,8 +1,8 @@
 /**
- * Decides whether merging one peer's snapshot has brought every row that may be missing here.
+ * A replica that lacks some rows repairs itself by merging a peer's rows. This decides whether that peer was enough.
  *
- * Rows go missing because peers send old transactions (versions) without the rows that were overwritten since. Any of
- * our versions may have arrived like that. The peer must therefore have had all of them, and lacked no rows itself.
+ * Rows go missing because an old transaction (a version) is sent without the rows that were overwritten since. Any of
+ * our versions may have arrived like that, so the peer must have had them all, and lacked no rows itself.
  */
 import { type Heads, withVersions, type Holdings, holdsUpTo, NO_HOLDING } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
@@ -12,13 +12,16 @@ import { appliedIn } from "./held.js";
 interface PeerState {
   /** The versions that the peer had, for each writer (origin). */
   readonly holdings: Holdings;
-  /** For each writer, the version that the peer had to reach in order to lack no rows. */
+  /** If the peer was sent a version without a row that B's version 9 has overwritten, it depends on B up to 9. */
   readonly dependencies: Heads;
 }
 
 export class FullCopyCheck {
   readonly #database: DatabasePort;
-  /** A saved list of our versions, which the peer must have had. Undefined while it needs to be read again. */
+  /**
+   * Our versions as of some time before the merge. The peer is compared with this list rather than the current one,
+   * because new writes keep arriving during a merge, and those have all their rows. Undefined if the list is outdated.
+   */
   #requiredVersions: Holdings | undefined;
 
   constructor(database: DatabasePort) {
@@ -26,25 +29,27 @@ export class FullCopyCheck {
     this.#requiredVersions = appliedIn(database);
   }
 
-  /** More versions have arrived that may omit rows, so the saved list is too short. */
+  /** Discards the list, because more versions have arrived that may omit rows. The peer must have those too. */
   noteMoreRowsOmitted(): void {
     this.#requiredVersions = undefined;
   }
 
-  /** Saves the list, so that versions which arrive whole during the merge are not required of the peer. */
+  /** Takes a new list if the last one was discarded. */
   beforeMerge(): void {
     this.#requiredVersions ??= appliedIn(this.#database);
   }
 
   passes(peer: PeerState): boolean {
     if (!this.#lackedNoRows(peer)) return false;
+    // If the list was discarded during the merge, require everything that we have now.
     const ourVersions = this.#requiredVersions ?? appliedIn(this.#database);
     return !hasVersionsBeyond(ourVersions, peer.holdings);
   }
 
+  /** Whether the peer had received every version that it depends on. */
   #lackedNoRows({ holdings, dependencies }: PeerState): boolean {
     return [...dependencies].every(([origin, version]) => {
-      // A peer does not list versions that its database has rejected. Excuse those that ours has rejected too.
+      // A version that a database rejects leaves a gap in its `holdings`. Ignore the gap if we rejected it as well.
       const rejectedHere = this.#database.quarantinedIn(origin);
       const heldOrExcused = withVersions(holdings.get(origin) ?? NO_HOLDING, rejectedHere);
       return holdsUpTo(heldOrExcused, version);

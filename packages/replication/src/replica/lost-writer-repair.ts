@@ -1,9 +1,9 @@
 /**
  * Recovers rows that this replica lacks because a writer is permanently gone (design decision 5).
  *
- * Suppose that `a` writes a row, and `b` overwrites it. A peer that rebuilds `a`'s transaction (version) for us from
- * its current rows omits that row, so our replica is incomplete until `b`'s version arrives. If that version is lost,
- * we have to merge other replicas' rows into ours: those of one complete peer, or else those of all members.
+ * Suppose that A writes a row, and B overwrites it. A peer then sends us A's transaction (version) without that row,
+ * and our replica is "incomplete" until B's version arrives. If it never will, we merge other replicas' rows into ours.
+ * One complete peer can be enough. Failing that, we merge all members.
  *
  * `MergePlanner` calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
  */
@@ -56,7 +56,10 @@ export class LostWriterRepair {
     this.#lostVersions = new LostVersions(database);
   }
 
-  /** Brings the repair's state up to date, and returns the peer whose rows to merge now, if any. */
+  /**
+   * Returns the peer whose rows to merge now, if any. It starts a repair if versions are lost, and marks that repair as
+   * finished once no member is left to merge.
+   */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     const lost = this.#lostVersions.find();
     if (lost.size === 0) {
@@ -64,7 +67,8 @@ export class LostWriterRepair {
       return undefined;
     }
     const self = originNode(this.#database.origin);
-    const rank = peers.filter((peer) => peer < self).length; // This member's position in the order of node ids.
+    // Many members may need this repair at once. Their rank by node id spreads them over different peers and times.
+    const rank = peers.filter((peer) => peer < self).length;
     const repair = this.#continueOrStartRepair(lost, rank, monotonicMs);
     if (monotonicMs < repair.notBeforeMs || this.#awaitsWritersBesides(lost)) return undefined;
 
@@ -72,6 +76,7 @@ export class LostWriterRepair {
     // Even if no peer was complete, there is nothing more to recover once all have been merged.
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
     const chosen = repair.peerChoice.next(unmergedPeers, this.#completePeers, rank, monotonicMs);
+    // Remember which versions we have now, so that `onMerged` can check that the peer had them all.
     if (chosen !== undefined) repair.fullCopyCheck.beforeMerge();
     return chosen;
   }
@@ -144,7 +149,7 @@ export class LostWriterRepair {
 
   // The remaining methods take news from normal replication.
 
-  /** Records whether a peer is complete. Only a complete replica sends a digest of its rows for comparison. */
+  /** Records whether a peer is complete, which it shows by offering a digest of its rows for comparison. */
   noteComparable(peer: NodeId, isComplete: boolean): void {
     if (!isComplete) return void this.#completePeers.delete(peer);
     // A peer that has just become complete is worth merging again.
@@ -164,7 +169,7 @@ export class LostWriterRepair {
     this.#lostVersions.checkWriter(peer, peerHoldings);
   }
 
-  /** More rebuilt versions were applied. They may omit rows too, so a peer that was enough may no longer be. */
+  /** More versions have arrived that may omit rows, like A's above. A peer that was enough may no longer be. */
   noteRebuiltChanges(): void {
     const repair = this.#repair;
     if (repair === undefined) return;

@@ -1,8 +1,7 @@
 /**
- * A router can subscribe to a region's apps at several of its workers, and a worker can subscribe at several routers.
- * A `Peer` is one of these possible senders. It holds the connection to that agent, its unanswered requests, its last
- * failure, and the health that it last reported. `Link` compares its peers to choose the one from which it reads apps.
- * For example, a router leaves iad-1 for iad-2 if iad-1 keeps reporting that it is cut off from most of its region.
+ * One remote agent from which apps can be read: a worker as seen by a router, or a router as seen by a worker. A `Peer`
+ * holds the connection to that agent, and the health that it last reported. `Link` compares several peers and reads
+ * from the best. For example, a router leaves iad-1 for iad-2 if iad-1 reports that it is cut off from its region.
  */
 import { messageOf } from "@patina/base";
 import type { LinkConfig } from "../config.js";
@@ -16,7 +15,7 @@ export interface PeerEvents<Part> {
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
-/** Ranks an unlisted agent behind a healthy one, but ahead of any agent that reports a problem. */
+/** An agent that its cluster no longer lists ranks between a healthy one (0 flaws) and one with a problem (1). */
 const UNLISTED_FLAWS = 0.5;
 
 /** `Part` is the type of one app's state. */
@@ -35,20 +34,23 @@ export class Peer<Part> {
   /** When it last failed, was late or reported `flaws`. The agent with the earliest time is tried first. */
   failedMs = -Infinity;
   failure = "not asked yet";
-  /** The agent has not caught up with its cluster. */
+
+  // The agent's condition. Most of it is copied from its last response by `noteStatus`.
+
+  /** The agent has not caught up with its cluster, so it may lack rows altogether. */
   isBehind = false;
   /** The agent was asked for all apps, and has not finished sending them. */
   isLoading = false;
   /**
-   * For a router, the number of regions from which it has no current data. For a worker, 1 if it can reach less than
-   * half of its region. This field and the next four come from the agent's last response.
+   * The number of regions from which the agent is cut off. A router counts those from which it has no current data.
+   * A worker counts only its own region, if it reaches less than half of it.
    */
   unreached = 0;
-  /** The worker reaches less than half of its region, but learns from the routers which hosts are running. */
+  /** The worker is cut off, but the routers tell it which of its region's hosts are running. */
   hasRollCall = false;
-  /** The agent's replica is complete only up to some time in the past, and may lack any member's later changes. */
+  /** The agent has all rows up to some time in the past, but may lack later changes. */
   isStale = false;
-  /** Some member of the agent's region lags in replication, so the routers' index of its apps may be outdated. */
+  /** Even if this agent is current, some member of its region lags, so the routers' index may be outdated. */
   isUneven = false;
   /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;

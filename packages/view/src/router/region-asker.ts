@@ -1,13 +1,8 @@
 /**
  * Gets each region's answer when a client asks a router where an app runs (`/placement`). If `shop` runs in iad and
- * fra, and fra is down, the client should get iad's machines without waiting for fra to time out. For each region:
+ * fra, and fra is down, the client should get iad's machines without waiting for fra to time out.
  *
- * 1. If the connection (link) to the region has cached a recent enough state of the app (`part`), that is the answer.
- * 2. If the link is timing out (`isSilent`), the region is reported as unreachable without being asked, provided that
- *    the caller still gets something: another region's answer, or this region's last known machines.
- * 3. Otherwise, the region is asked. If that fails, it is reported as unreachable, with any last known machines.
- *
- * A `Plan` describes the whole lookup. An `Ask` names one region and its generation, which each restore increases.
+ * The router has a connection (link) to each region, which caches that region's machines of each app (its `part`).
  */
 import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
 import type { Clock } from "../clock.js";
@@ -37,7 +32,7 @@ export class RegionAsker {
     this.#options = options;
   }
 
-  /** `progress` says whether other regions have already found the app in this lookup. */
+  /** `plan` describes the lookup, and each of `asks` names a region. `progress` is the result of any earlier round. */
   askAll(
     plan: Plan,
     asks: readonly Ask[],
@@ -59,15 +54,16 @@ export class RegionAsker {
     }
   }
 
+  /** Answers from the cache, or skips a region that is timing out. Returns undefined if the region must be asked. */
   #answerWithoutAsking(plan: Plan, ask: Ask, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
     const { keptMaxMs: cacheAgeMaxMs } = plan;
     const mayUseCache = cacheAgeMaxMs > 0;
     const cached = mayUseCache ? this.cachedAnswer(plan, ask) : undefined;
     if (cached !== undefined) return cached;
-    const { isSilent, failure = "" } = this.#options.links.to(ask.region);
-    if (!isSilent) return undefined;
-    // Asking an unresponsive region takes the whole deadline, which is worthwhile only if the caller would otherwise
-    // get nothing.
+    const { isSilent: isTimingOut, failure = "" } = this.#options.links.to(ask.region);
+    if (!isTimingOut) return undefined;
+    // Asking would take the whole deadline. Skip the region if the client gets something anyway: either another
+    // region's answer, or this region's last known machines.
     const skipped = this.#unreachableAnswer(plan, ask, `not asked: ${failure}`);
     if (canOtherRegionAnswer) return skipped;
     const hasLastKnown = skipped.outcome === "unreachable" && skipped.last !== undefined;
@@ -82,7 +78,7 @@ export class RegionAsker {
     const nowMs = this.#options.clock.monotonicMs();
     if (entry?.part === undefined) return undefined;
     const lacksColumns = entry.part.short === true;
-    const predatesRestore = entry.part.generation < generation;
+    const predatesRestore = entry.part.generation < generation; // Each restore raises the region's generation.
     if (lacksColumns || predatesRestore) return undefined;
     const isStillUpdated = link.whyStale(entry, nowMs) === undefined;
     if (!isStillUpdated) return undefined;
@@ -96,7 +92,7 @@ export class RegionAsker {
       // `result.api` is the agent that responded. If none did, the result has only a `failure`.
       const response = result.api === undefined ? undefined : result;
       const awaitsLargeApp = response?.isUnsent === true && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS;
-      // `find` returns undefined if the region has left the router's map meanwhile.
+      // Ask again shortly, unless the router has dropped the region and its link meanwhile.
       if (awaitsLargeApp && links.find(ask.region) !== undefined) {
         clock.after(UNSENT_AGAIN_MS, () => this.#sendRequest(plan, ask, onAnswer, beganMs));
         return;
@@ -113,7 +109,7 @@ export class RegionAsker {
 
   #toAnswer(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
     if (result.api === undefined) return this.#unreachableAnswer(plan, ask, result.failure);
-    const { reply, isUnsent, waited: ownsAwaitedWrite, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
+    const { reply, isUnsent, waited: isWriteFromRegion, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
     if (reply?.part === undefined) {
       const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
       return this.#unreachableAnswer(plan, ask, reply?.failure ?? whyNoState);
@@ -121,10 +117,11 @@ export class RegionAsker {
     // A state from before the region's last restore does not count as an answer.
     const replacedReason = whyReplaced(ask, reply.part);
     if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
-    // An answer states how outdated it may be. The region has just responded, so the link adds nothing to that.
+    // Three delays decide how outdated an answer may be: the link's (none, as the region has just responded), the time
+    // for which we have held the state, and the responding agent's lag behind its own region.
     const ages = { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs: replicaLagMs };
     // The client expects whole rows, so `partFor` flags the state if its rows are incomplete.
-    return answerOf(ask.region, partFor("rows", reply.part), ages, ownsAwaitedWrite);
+    return answerOf(ask.region, partFor("rows", reply.part), ages, isWriteFromRegion);
   }
 
   /** Includes the region's last known machines, unless they are older than `silentKeepMs`. */

@@ -7,10 +7,7 @@ import type { PlacedRegion } from "@patina/placement";
 import type { Composed } from "../app-snapshot.js";
 import type { LinkAge } from "./ages.js";
 
-/**
- * The age changes while the snapshot stays the same, so this returns a function that each request calls. An empty list
- * of wanted regions is special: it asks for the age of all links, without that of any region.
- */
+/** The age changes while the snapshot stays the same, so this returns a function that each request calls. */
 export function snapshotAgeFunction(
   regions: readonly PlacedRegion[],
   builtAtMs: number,
@@ -22,15 +19,18 @@ export function snapshotAgeFunction(
   const [onlyLinkAge] = linkAges;
   if (outdatedRegions.length === 0 && linkAges.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
 
-  return (nowMs, wantedRegions, exemptRegions) => {
+  return (nowMs, wantedRegions, regionsWithLaggardsOmitted) => {
     let oldestMs = 0;
     for (const { region, ageMs } of outdatedRegions) {
+      // A request may want only some regions, such as `["iad"]`. Undefined means all of them.
       if (wantedRegions !== undefined && !wantedRegions.includes(region)) continue;
-      // A caller exempts a region if only some of its workers lag behind, and it leaves their machines out.
-      if (exemptRegions?.includes(region) === true) continue;
+      // One lagging worker makes its whole region outdated, unless the caller omits that worker's machines.
+      if (regionsWithLaggardsOmitted?.includes(region) === true) continue;
       // A region that was 5 s old when the snapshot was built is 7 s old two seconds later.
       oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
     }
+    // Each link returns its current delay, or 0 if the request names only regions that the link does not carry.
+    // With `wantedRegions = []`, the result is thus the delay of the links alone.
     for (const linkAge of linkAges) oldestMs = Math.max(oldestMs, linkAge(nowMs, wantedRegions));
     return oldestMs;
   };

@@ -15,7 +15,9 @@ import type { OwnRegionState } from "./own-state.js";
 
 interface FoundApp {
   readonly app: string;
+  /** The app in the worker's own region. `local.here` has its machines, and is undefined if it does not run there. */
   readonly local: OwnRegionState;
+  /** What a router last reported about the app in all other regions. */
   readonly others: OtherRegions;
   /** How other regions spell the app's name. DNS needs this to find `Shop` under `shop`. */
   readonly remoteSpellings: Spellings | undefined;
@@ -23,7 +25,7 @@ interface FoundApp {
 
 interface ThisWorker {
   readonly replica: OwnRegion;
-  /** Labels the own region as lost some time after the worker has stopped reaching most of it. */
+  /** A while after the worker stops reaching most of its region, the region is "lost", and clients prefer others. */
   readonly outage: OwnOutage;
   readonly locations: ReadonlyMap<string, Location | undefined>;
 }
@@ -33,13 +35,14 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
   const { replica, outage } = worker;
   // `liveAge` measures the delay of the connection to a router, and is set only while that router is sending changes.
   const hearsRouter = others.liveAge !== undefined;
+  // A worker that reaches no router either is probably isolated itself, so it never declares its region lost.
   const lostAtMs = hearsRouter ? outage.lostAtMs : Infinity;
   const regions = listRegions(found, worker, hearsRouter);
   return {
     placement: combineRegions(app, regions, { name: replica.name, failure: local.failure }, others),
     isPending: local.isPending === true || others.isPending === true,
     hasPartialMap: others.isWhole !== true, // The app may run in regions that this worker does not know about.
-    expectsNoOtherRegion: others.expectsNoOtherRegion,
+    expectsNoOtherRegion: others.expectsNoOtherRegion, // A router's last report is at hand, or there are no routers.
     names: joinSpellings(replica.spellingsOf(app), remoteSpellings),
     expiresAtMs: snapshotExpiryMs(local, others, lostAtMs, nowMs),
     ageMs: snapshotAge(local, others, regions, nowMs),
@@ -48,12 +51,12 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
 
 /** The regions that have the app, with the nearest first. */
 function listRegions({ local, others }: FoundApp, { replica, outage, locations }: ThisWorker, hearsRouter: boolean) {
-  const labels = outage.labels(hearsRouter);
+  const labels = outage.labels(hearsRouter); // Normally `{}`, and `{ contact: "lost" }` for a lost region.
   const unsorted = local.here === undefined ? [...others.regions] : [{ ...local.here, ...labels }, ...others.regions];
   const sorted = nearestFirst(unsorted, replica.name, (region) => locations.get(region));
   if (hearsRouter) return sorted;
-  // A machine that moves between regions has a row in both for a while. Without a router, the absence of one of these
-  // regions does not prove that the machine is gone, so the copy in the other is trusted and stays listed.
+  // When a machine moves from iad to fra, iad keeps a copy of its row. If fra is later missing from this list, the
+  // machine normally counts as gone. Without a router, the list may just be incomplete, so the copy stays listed.
   return sorted.map(withTrustedCopies);
 }
 

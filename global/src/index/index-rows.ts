@@ -1,11 +1,7 @@
 /**
  * Reads the global index from a router's database. The index has one "placement" row for each app in each region, and
- * one heartbeat row per region. The router builds its in-memory map from these rows, and publishers read them to audit
- * their regions. There can be millions of rows, so they are read in pages. Values are returned unvalidated, so that the
- * map can quarantine a damaged row.
- *
- * Paging must get past damaged rows too. A page ends at an app's name, which may be invalid UTF-8 or even a blob, so a
- * `PageEnd` holds the name's raw bytes, and whether SQLite stores them as text.
+ * one heartbeat row per region. There can be millions of rows, so they are read in pages. Values are returned
+ * unvalidated, so that the router can quarantine a damaged row.
  */
 import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
@@ -15,10 +11,10 @@ import { readPlacementsFast } from "./fast-placements.js";
 import { RegionNames } from "./region-names.js";
 
 /**
- * Selects one region's tombstones by the end of their encoded key, which is the region. Filtering in SQL avoids
- * decoding the many rows of other regions.
+ * Selects a page of one region's tombstones. A key is the encoded pair `[app, region]`, so `substr` compares its end
+ * with the encoded region. This avoids decoding the many rows of other regions.
  */
-const WITHDRAWN = `SELECT key, epoch, hlc FROM _patina_tombstones
+const TOMBSTONES = `SELECT key, epoch, hlc FROM _patina_tombstones
   WHERE tbl = 'placements' AND key > ? AND substr(key, ?) = ? ORDER BY key LIMIT ?`;
 
 /** The tombstone of an app that has left a region. Its timestamp still wins against older writes. */
@@ -32,16 +28,16 @@ export interface WithdrawnRow {
  * The columns that decide which of two writes is newer. In a placement, `epoch` rises when the region is restored from
  * a backup, and `hlc` is the latest timestamp of the app's rows there. `origin` identifies the writer's database.
  */
-const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin)`;
-const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
-const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
+const VERSION = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin)`;
+const PLACEMENTS = `SELECT app, region, class, ${VERSION} FROM _patina_rows_placements`;
+const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${VERSION} FROM _patina_rows_regions`;
 
 const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
 
 /** How many rows of all regions one step scans in search of one region's rows. */
 const SCANNED_PER_STEP = 5000;
 
-/** One end of a range of app names, as an SQL condition. */
+/** One end of a range of app names, as an SQL condition such as `app > ?`. */
 interface Bound {
   readonly sql: string;
   readonly params: readonly SqlValue[];
@@ -56,52 +52,55 @@ export class IndexRows implements RibRows {
     this.#database = database;
   }
 
+  // The router builds its in-memory map from the rows of all regions.
+
   placements(app: string): readonly StoredPlacement[] {
     return this.#database.read(`${PLACEMENTS} WHERE app = ? ORDER BY region`, [app]).map(this.#toPlacement);
   }
 
   /**
    * Reads the next `rowsWanted` rows that follow `after`, and the remaining rows of the last app, so that no app is
-   * split. `next` is undefined once no rows remain.
+   * split. `next` is that app's name, to be passed as the next `after`. It is undefined once no rows remain.
    */
   placementsPage(after: PageEnd | undefined, rowsWanted: number): PlacementsPage {
-    const from = after === undefined ? { sql: "TRUE", params: [] } : bound(">", after);
+    const from = after === undefined ? { sql: "TRUE", params: [] } : whereApp(">", after);
     const next = this.#findPageEnd(from, rowsWanted);
     if (next === undefined) return { rows: [], next };
-    const to = bound("<=", next);
+    const to = whereApp("<=", next);
     const range = `${from.sql} AND ${to.sql}`;
     const params = [...from.params, ...to.params];
     const pageSql = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
-    // A damaged row may have a blob as its app's name, which the fast query cannot return. Blobs sort after all text,
-    // so a page that ends in text has none.
-    // Both queries return the same rows, and `pageSql` is also the fallback if the fast one returns undefined.
+    // Try a faster equivalent of `pageSql` first. It cannot read a damaged row whose name is a blob, but blobs sort
+    // after all text, so a page that ends in text has none.
     const fastRows = next.isText ? readPlacementsFast(this.#database, range, params, this.#regionNames) : undefined;
     return { rows: fastRows ?? this.#database.read(pageSql, params).map(this.#toPlacement), next };
   }
 
+  // Each region reads its own rows back, to check that the index is correct.
+
   /**
    * Reads a region's rows in order of app name, starting after the app `after`, or at the beginning. No SQL index has
-   * this order, so it scans the rows of all regions, and yields between steps.
+   * this order, so it scans the rows of all regions, and lets other work run between the steps.
    */
   async placementsOf(region: string, after: string | undefined, rowsMax: number): Promise<StoredPlacement[]> {
-    const slices = new Slices();
+    const timeSlices = new Slices();
     const rows: StoredPlacement[] = [];
     let from: Bound = { sql: `app ${after === undefined ? ">=" : ">"} ?`, params: [after ?? ""] };
     while (rows.length < rowsMax) {
       const end = this.#findPageEnd(from, SCANNED_PER_STEP);
       if (end === undefined) break;
-      const to = bound("<=", end);
+      const to = whereApp("<=", end);
       // The unary `+` keeps SQLite from using the index on `region`, so that it scans only this range of apps.
       const pageSql = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
       const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
       rows.push(...this.#database.read(pageSql, params).map(this.#toPlacement));
-      from = bound(">", end);
-      await slices.next();
+      from = whereApp(">", end);
+      await timeSlices.next();
     }
     return rows;
   }
 
-  /** The rowids and app names of a region's next rows, in rowid order. */
+  /** Lists only rowids and app names, in rowid order. The caller reads the rows that it wants with `placementAt`. */
   namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
     return this.#database
       .read(NAMES, [region, after, BigInt(rowsMax)])
@@ -118,8 +117,8 @@ export class IndexRows implements RibRows {
     const keySuffix = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
     for (;;) {
-      // A negative position makes `substr` take the end of the key.
-      const rows = this.#database.read(WITHDRAWN, [after, BigInt(-keySuffix.length), keySuffix, BigInt(rowsMax)]);
+      // The parameters are the last key so far, where the suffix starts (from the end), its bytes, and a limit.
+      const rows = this.#database.read(TOMBSTONES, [after, BigInt(-keySuffix.length), keySuffix, BigInt(rowsMax)]);
       yield rows.flatMap(([key, epoch = null, hlc = null]) => {
         if (!(key instanceof Uint8Array)) return [];
         const [app, keyRegion] = decodeKey(key, key.length);
@@ -131,6 +130,7 @@ export class IndexRows implements RibRows {
     }
   }
 
+  /** Reads the heartbeat row of one region, or of all. */
   regions(region?: string): readonly StoredRegion[] {
     const rows =
       region === undefined
@@ -141,14 +141,15 @@ export class IndexRows implements RibRows {
 
   /** Finds where a page ends: the app of the last of the next `rowsMax` rows. Undefined if no rows remain. */
   #findPageEnd(from: Bound, rowsMax: number): PageEnd | undefined {
-    const apps = `FROM _patina_rows_placements WHERE ${from.sql}`;
-    const endOfFullPage = `SELECT app ${apps} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}`;
-    const endOfTable = `SELECT max(app) ${apps}`;
-    const last = `coalesce((${endOfFullPage}), (${endOfTable}))`;
-    // The name is read as raw bytes with its type, because a damaged name may be a blob or invalid UTF-8.
-    const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${last} AS app)`;
+    const fromRemainingRows = `FROM _patina_rows_placements WHERE ${from.sql}`;
+    const endOfFullPage = `SELECT app ${fromRemainingRows} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}`;
+    const endOfTable = `SELECT max(app) ${fromRemainingRows}`;
+    const lastApp = `coalesce((${endOfFullPage}), (${endOfTable}))`;
+    // A damaged name may be a blob or invalid UTF-8. Decoding would alter it, and paging would then never get past it.
+    // The name is therefore kept as raw bytes, together with its type.
+    const typeAndBytesSql = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${lastApp} AS app)`;
     const paramsOfBothSubqueries = [...from.params, ...from.params];
-    const [row] = this.#database.read(lastApp, paramsOfBothSubqueries);
+    const [row] = this.#database.read(typeAndBytesSql, paramsOfBothSubqueries);
     const isText = row?.[0];
     const name = row?.[1] ?? null;
     return name === null ? undefined : { name, isText: isText === 1n };
@@ -159,11 +160,8 @@ export class IndexRows implements RibRows {
   };
 }
 
-/**
- * The name is passed as raw bytes. Decoding would alter a name that is invalid UTF-8, and paging would then never get
- * past it.
- */
-function bound(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
+/** Compares `app` with a page's last name, whose raw bytes are cast back to their original type. */
+function whereApp(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
   return { sql: `app ${comparison} ${isText ? "CAST(? AS TEXT)" : "?"}`, params: [name] };
 }
 

@@ -1,9 +1,12 @@
 /**
- * Plans the transaction (a "step") in which a machine's old region records that the machine has moved away. After a
- * move from iad to fra, iad writes the note "gone to fra". That note includes a backup of the machine's new row, from
- * which fra can recover the machine if a restore loses it.
+ * Plans the transaction (a "step") in which a machine's old region records that the machine has moved away. Each region
+ * keeps a note about the move beside its row. The comments here assume a move from iad to fra:
  *
- * `source` is iad's row and note for the machine's id. `arrival` is fra's row, and its note "here, from iad".
+ * - `arrival` is what fra has: the new row, and the note "here, from iad".
+ * - `source` is what iad has. The planned step gives it the note "gone to fra".
+ *
+ * iad's note includes a backup of the new row. If fra loses its row and note in a restore, the machine is recreated
+ * from that backup.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -13,31 +16,33 @@ import { followingNote as noteAboutSameMachine, step, stepAt, type Stepping } fr
 const WRITE_NOTE = "stay";
 const WRITE_NOTE_AND_DELETE_ROW = "depart";
 
-/** For a source that still has the machine's old row. */
+/** Plans the step if iad still has the machine's old row. */
 export function planDeparture(arrival: NotedAt, source: MachineAt): Stepping {
-  if (wouldBackupOutliveArrival(arrival)) return planLaterExpiry(arrival);
+  if (wouldArrivalNoteExpireFirst(arrival)) return planReopeningArrivalNote(arrival);
   const { app } = source;
   return step({ ...stepAt(source, app), kind: WRITE_NOTE_AND_DELETE_ROW, note: goneNote(arrival, app) });
 }
 
-/** For a source that no longer has the row. */
+/** Plans the step if iad no longer has the row. The app's name then has to come from fra's note. */
 export function planGoneNote(arrival: NotedAt, source: MachineAt): Stepping {
-  if (wouldBackupOutliveArrival(arrival)) return planLaterExpiry(arrival);
+  if (wouldArrivalNoteExpireFirst(arrival)) return planReopeningArrivalNote(arrival);
   const app = appOfNote(arrival);
   return step({ ...stepAt(source, app), kind: WRITE_NOTE, note: goneNote(arrival, app) });
 }
 
 /**
- * A note expires a week after it is closed. If fra closed its note on Monday and iad writes the backup on Friday, the
- * backup lasts four days longer. A backup without a note of arrival would look as if fra had lost the machine.
+ * fra's note must not expire before iad's backup, or it would look as if fra had lost the machine in a restore.
+ *
+ * Normally, fra's note is still marked as unfinished (`open`) at this point, and so cannot expire. But a finished note
+ * expires after a week. If fra finished on Monday, a backup that iad writes on Friday would last four days longer.
  */
-function wouldBackupOutliveArrival(arrival: NotedAt): boolean {
-  const isClosed = arrival.note.open !== true;
-  return isClosed && rowToBackUp(arrival) !== undefined;
+function wouldArrivalNoteExpireFirst(arrival: NotedAt): boolean {
+  const isExpiryRunning = arrival.note.open !== true;
+  return isExpiryRunning && rowToBackUp(arrival) !== undefined;
 }
 
-/** Reopens fra's note, so that its week starts again. The caller plans iad's step again afterwards. */
-function planLaterExpiry(arrival: NotedAt): Stepping {
+/** Postpones the expiry of fra's note. The caller runs this step, and then asks for iad's step again. */
+function planReopeningArrivalNote(arrival: NotedAt): Stepping {
   return step({ ...stepAt(arrival, arrival.app), kind: WRITE_NOTE, note: { ...arrival.note, open: true } });
 }
 
@@ -46,6 +51,7 @@ function goneNote(arrival: NotedAt, app: string | undefined): MoveNote {
   const destination = arrival.region;
   const note = noteAboutSameMachine(arrival, moveNumber, "gone", destination);
   const row = rowToBackUp(arrival);
+  // The note is about a machine of `app`, so it never includes a row of another app.
   return row !== undefined && isSameApp(app, arrival.app) ? { ...note, row } : note;
 }
 

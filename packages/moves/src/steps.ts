@@ -1,13 +1,14 @@
 /**
- * Builds the steps of a machine's move between regions. Regions share no transaction, so a move takes four steps. Each
- * step also records the progress in a note beside that region's row. From iad to fra:
+ * Helps the planners to build the steps of a machine's move between regions. Regions share no transaction, so each one
+ * records the progress in a note beside its row for the machine. A move from iad to fra takes four steps:
  *
- *   leave    iad announces the move   { state: "leaving", region: "fra" }
- *   arrive   fra creates its row      { state: "here", region: "iad", open: true }
- *   depart   iad deletes its row      { state: "gone", region: "fra" }
- *   stay     fra finishes the move    { state: "here", region: "iad" }
+ *   kind     effect                       note
+ *   leave    iad only writes its note     { state: "leaving", region: "fra" }
+ *   arrive   fra creates its row          { state: "here", region: "iad", open: true }   the move is unfinished
+ *   depart   iad deletes its row          { state: "gone", region: "fra" }
+ *   stay     fra only writes its note     { state: "here", region: "iad" }               the move is finished
  *
- * `open` means that the move is unfinished. Moves are numbered, and lookups follow the note with the highest `number`.
+ * A note also has the `number` of its move, and lookups follow the note with the highest number.
  */
 import type { MachineRow, MoveNote, RegionNote } from "@patina/endpoints";
 import { expectedRow } from "./expected-row.js";
@@ -20,7 +21,7 @@ export type MoveStep = {
   readonly region: string;
   readonly note: MoveNote;
   readonly app: string | undefined;
-  /** The row on which the step was planned, or null if the region had none. */
+  /** What the planner read of the row, which must still be true. Null if the region had no row. */
   readonly read: RowRead;
 } & (
   | { readonly kind: "leave" | "stay" } // These only write the note.
@@ -38,7 +39,10 @@ export function step(next: MoveStep): Stepping {
   return { kind: "step", step: next };
 }
 
-/** Builds the fields that all steps share. `place` is one region's row and note, as they were read. */
+/**
+ * Builds the fields that all steps share. `place` is one region's row and note, as they were read. With
+ * `toleratesUpdates`, the step stays valid even if the machine's worker updates the row before the step runs.
+ */
 export function stepAt(
   place: MachineAt,
   app: string | undefined,
@@ -50,12 +54,12 @@ export function stepAt(
 /** Builds the note for a machine that has none yet. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
   const { nowMs: regionClockMs, writtenMs: rowWrittenMs } = place;
-  // Ids can be reused, so the time of a machine's first note (`life`) tells it apart from others with the same id.
-  // It must never be earlier than the row's last write.
-  const life = Math.max(regionClockMs ?? 0, rowWrittenMs ?? 0);
-  const note = { number, state, region: otherRegion, life };
-  // `origin` is the region that the machine first left. A machine that is not leaving has none: it gets a note only to
-  // supersede those of an earlier machine with its id.
+  // A new machine may reuse an old one's id. Notes therefore identify their machine by when it got its first note
+  // (`life`), and by the region that it first left (`origin`). That time must not precede the row's last write.
+  const firstNotedMs = Math.max(regionClockMs ?? 0, rowWrittenMs ?? 0);
+  const note = { number, state, region: otherRegion, life: firstNotedMs };
+  // A first note can also say "here", so that an old machine's note "gone" does not hide a new machine with its id.
+  // The new machine has left no region, so it has no `origin`.
   return state === "leaving" ? { ...note, origin: place.region } : note;
 }
 
@@ -72,8 +76,8 @@ export function followingNote(
 }
 
 /**
- * Makes lookups use the row in `home`, by recording a new move to there, which supersedes the machine's latest note.
- * For example, to cancel a move from iad to fra, iad notes "here, from fra", as if the machine had come back.
+ * Makes lookups use the row in `home`. For example, to cancel move 3 from iad to fra, iad notes "move 4: here, from
+ * fra", as if the machine had come back. `allRegions` has every region's note, and so knows the next unused number.
  */
 export function keepMachineAt(allRegions: Survey, latestNote: NotedAt, home: MachineAt, fromRegion: string): Stepping {
   const arrivalNote = followingNote(latestNote, allRegions.nextNumber, "here", fromRegion);

@@ -1,8 +1,6 @@
 /**
  * An `AppSnapshot` is the state of one app in an agent's in-memory cache (the view). HTTP, DNS and xDS format their
- * responses from a snapshot, and reuse them until a change to the app replaces the snapshot.
- *
- *   ViewSource.compose("shop") ──► Composed (the data) ──► AppSnapshot (the data, and whether it is still valid)
+ * responses from a snapshot, and reuse them for as long as that snapshot is valid.
  */
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
@@ -10,7 +8,7 @@ import { findTooOld } from "./too-old.js";
 import type { Columns } from "./wire/parts.js";
 import { patchOf } from "./wire/patch.js";
 
-/** The data that a source supplies for one snapshot. */
+/** The data in a snapshot, as `ViewSource.compose` returns it. */
 export interface Composed {
   /**
    * The app's machines by region, nearest first. Ages are as of the snapshot's creation, and are 0 for a region that is
@@ -22,8 +20,8 @@ export interface Composed {
   /** This agent's map of apps to regions is incomplete, so the app may run in further regions. */
   readonly hasPartialMap: boolean;
   /**
-   * The worker still has a router's last response about the app, or has no routers, so it need not wait for further
-   * regions.
+   * A lookup need not wait for further regions, because this agent still has a router's last response about the app,
+   * or the fleet has no routers.
    */
   readonly expectsNoOtherRegion?: boolean | undefined;
   /** Other apps that a case-insensitive lookup of this name could mean. Set only for a lower-case name. */
@@ -31,16 +29,15 @@ export interface Composed {
   /** When the snapshot has to be rebuilt even if nothing changes, for example because a wait times out. */
   readonly expiresAtMs: number;
   /**
-   * How far out of date the data may be now, in all regions or in the given ones. A worker is "late" if its changes
-   * have not all reached the agent that sends its region's data. One worker that is 30 s late makes its region 30 s
-   * old, unless the region is listed in `withoutLate`.
+   * How far out of date the data may be now, in all regions or in the given ones. If one worker's changes arrive 30 s
+   * late, its whole region counts as 30 s old, unless that region is in `ignoreLateWorkersIn`.
    */
-  readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
+  readonly ageMs: (nowMs: number, regions?: readonly string[], ignoreLateWorkersIn?: readonly string[]) => number;
 }
 
 export class AppSnapshot implements Composed {
   placement: Composed["placement"];
-  /** Callers should wait for `View.settled`. */
+  /** If this is true, callers should wait for a complete snapshot with `View.settled`. */
   readonly isPending: boolean;
   readonly hasPartialMap: boolean;
   readonly expectsNoOtherRegion: boolean | undefined;
@@ -50,7 +47,6 @@ export class AppSnapshot implements Composed {
   /** The app's entry in the view, which knows whether the app has changed. */
   readonly #cacheEntry: SnapshotOwner;
   readonly #rules: EndpointRules;
-  /** The source's function for the age of its data, which takes the same arguments as `ageMs`. */
   #sourceAgeMs: Composed["ageMs"];
   /** Set once the app has changed, to the time up to which this snapshot includes every change. */
   #completeUntilMs: number | undefined;
@@ -73,9 +69,9 @@ export class AppSnapshot implements Composed {
     return callerList(this, {}, { rules: this.#rules }).endpoints;
   }
 
-  /** Like `Composed.ageMs`, but it also counts the time since `beginAgeing`. */
-  ageMs(nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]): number {
-    const sourceAgeMs = this.#sourceAgeMs(nowMs, regions, withoutLate);
+  /** How far out of date the data may be. Once this snapshot has missed a change, its age keeps growing. */
+  ageMs(nowMs: number, regions?: readonly string[], ignoreLateWorkersIn?: readonly string[]): number {
+    const sourceAgeMs = this.#sourceAgeMs(nowMs, regions, ignoreLateWorkersIn);
     if (this.#completeUntilMs === undefined) return sourceAgeMs;
     const outdatedForMs = Math.ceil(nowMs - this.#completeUntilMs);
     return Math.max(sourceAgeMs, outdatedForMs);
@@ -86,20 +82,19 @@ export class AppSnapshot implements Composed {
     return findTooOld(this, nowMs, maxAgeMs, wanted);
   }
 
-  /** Whether the snapshot has not expired, and nothing about the app has changed. It has no side effects. */
+  /** The strict test of validity: the app is unchanged, and the snapshot has not expired. It has no side effects. */
   isLatest(nowMs: number): boolean {
     return this.#cacheEntry.snapshot === this && nowMs < this.expiresAtMs;
   }
 
-  /**
-   * Whether a client may get this snapshot. A large app's snapshot is still served for a moment after a change. The
-   * call counts as a request, so the app stays subscribed.
-   */
+  // The first exception to that test: a large app is slow to format, so its old snapshot is served for a moment longer.
+
+  /** Like `isLatest`, but also true during that moment. The call counts as a request, so the app stays subscribed. */
   isCurrent(nowMs: number): boolean {
     return this.#cacheEntry.mayServe(this, nowMs);
   }
 
-  /** Called when such a large app changes, so that the reported age of its outdated snapshot grows from then on. */
+  /** Records that the large app has changed, so that `ageMs` tells clients how outdated this snapshot is. */
   beginAgeing(nowMs: number): void {
     if (this.#completeUntilMs !== undefined) return;
     // An empty list of regions gives only the delay of the connections over which the data arrives.
@@ -107,10 +102,9 @@ export class AppSnapshot implements Composed {
     this.#completeUntilMs = nowMs - connectionDelayMs;
   }
 
-  /**
-   * Like `isLatest`, but tolerates a change to a column that no caller needs. To find out what has changed, the cache
-   * entry may have to compose the app again. It then passes the result to `renew`.
-   */
+  // The second exception: if only a column that no caller needs has changed, the snapshot can be renewed and kept.
+
+  /** Like `isLatest`, but first lets the cache entry read the changed app and pass it to `renew`. */
   recheck(nowMs: number): boolean {
     this.#cacheEntry.tryToRenew(this);
     return this.isLatest(nowMs);
@@ -152,7 +146,7 @@ function statusFingerprint(composed: Composed): string {
 export interface SnapshotOwner {
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean;
-  /** Rebuilds the app if this snapshot was invalidated by a change that may turn out not to affect it. */
+  /** If the app's last change may be irrelevant to callers, reads the app again and passes it to `snapshot.renew`. */
   tryToRenew(snapshot: AppSnapshot): void;
   /** The current snapshot, or undefined if the app has changed since it was built. */
   readonly snapshot: AppSnapshot | undefined;

@@ -1,10 +1,7 @@
 /**
- * Tells `MachineAvailability` what the registrars' leases mean for machines. A registrar writes a worker's machine rows
- * and runs their health checks. Its lease, whose name is called its `source`, covers the rows whose ids begin with a
- * certain prefix. When the lease expires ("lapses"), those machines count as unhealthy.
- *
- * An expiry is normally a replicated row. An agent that cannot write it, for example on a full disk, reports it to its
- * peers instead, and this class combines both kinds.
+ * Finds the machines that are unhealthy according to their registrar, the process that registers a worker's machines
+ * and runs their health checks. Each registrar holds a lease, which is a replicated row. A machine is unhealthy if that
+ * lease lists one of its checks as failing, or if the lease has expired ("lapsed").
  */
 import {
   HOST_STATES,
@@ -19,6 +16,7 @@ import {
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
 
+/** One worker's leases. Each covers the machines whose ids have its prefix, such as `<worker>/<lease name>/`. */
 interface LeaseSummary {
   readonly expiredPrefixes: readonly string[];
   readonly validPrefixes: readonly string[];
@@ -34,7 +32,10 @@ export class LeaseStates {
   readonly #workers: Workers;
   /** A cache by worker, for the workers that have appeared in a response. */
   readonly #leaseSummaries = new Map<string, LeaseSummary>();
-  /** For each worker, the leases that have expired although its agent could not write the expiry. */
+  /**
+   * An agent that cannot write an expiry to the database, for example on a full disk, tells its peers directly. These
+   * are the names of such leases, by worker.
+   */
   #unwrittenExpiries: ReadonlyMap<string, readonly string[]> = new Map();
 
   constructor(database: HostAgent["database"], workers: Workers) {
@@ -42,13 +43,15 @@ export class LeaseStates {
     this.#workers = workers;
   }
 
-  /** The id prefixes of expired leases (`registrars`) and the failing health checks that concern these machines. */
+  /** Returns which of these machines are unhealthy: by id prefix for expired `registrars`, and by id for `checks`. */
   reasonsToAvoid(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
     const summaries = workers.map((worker) => this.#leaseSummaryOf(worker));
     const withExpiredLeases = summaries.filter((it) => it.expiredPrefixes.length > 0);
     const failing = summaries.flatMap((it) => [...it.failing]);
     if (withExpiredLeases.length === 0 && failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
+    // Leases can overlap, as those of a Kubernetes cluster and of one of its namespaces do. `silentPrefixes` returns
+    // the prefixes of the machines that have an expired lease and no valid one.
     const registrars = withExpiredLeases.flatMap((it) =>
       silentPrefixes(it.expiredPrefixes, it.validPrefixes, [...ids]),
     );
@@ -62,11 +65,12 @@ export class LeaseStates {
   #leaseSummaryOf(worker: string): LeaseSummary {
     const cached = this.#leaseSummaries.get(worker);
     if (cached !== undefined) return cached;
-    const states = this.registrarsOf(worker);
+    const leases = this.registrarsOf(worker);
+    // A lease's `source` is its name, and its `report` is the registrar's status as JSON, which `reportIn` parses.
     const summary = {
-      expiredPrefixes: states.filter((it) => it.isLapsed).map((it) => rowPrefix(worker, it.source)),
-      validPrefixes: states.filter((it) => !it.isLapsed).map((it) => rowPrefix(worker, it.source)),
-      failing: new Map(states.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
+      expiredPrefixes: leases.filter((it) => it.isLapsed).map((it) => rowPrefix(worker, it.source)),
+      validPrefixes: leases.filter((it) => !it.isLapsed).map((it) => rowPrefix(worker, it.source)),
+      failing: new Map(leases.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
     };
     if (this.#leaseSummaries.size >= WORKERS_KEPT_MAX) this.#leaseSummaries.clear();
     this.#leaseSummaries.set(worker, summary);
@@ -75,10 +79,10 @@ export class LeaseStates {
 
   /** The worker's leases as recorded in the database, corrected by any expiries that its agent could not write. */
   registrarsOf(worker: string): RegistrarState[] {
-    const unwritten = this.#unwrittenExpiries.get(worker) ?? [];
+    const namesReportedExpired = this.#unwrittenExpiries.get(worker) ?? [];
     return this.#database.registrars
       .of(worker)
-      .map((it) => (isAmongLapses(it.source, unwritten) ? { ...it, isLapsed: true } : it));
+      .map((it) => (isAmongLapses(it.source, namesReportedExpired) ? { ...it, isLapsed: true } : it));
   }
 
   invalidate(worker: string): void {
@@ -86,12 +90,12 @@ export class LeaseStates {
   }
 
   /** Replaces the expiries that agents could not write. Returns the workers for which they have changed. */
-  setUnwrittenExpiries(sourcesByNode: ReadonlyMap<string, readonly string[]>): string[] {
+  setUnwrittenExpiries(leaseNamesByNode: ReadonlyMap<string, readonly string[]>): string[] {
     const before = this.#unwrittenExpiries;
     const after = new Map<string, readonly string[]>();
-    for (const [node, sources] of sourcesByNode) {
+    for (const [node, leaseNames] of leaseNamesByNode) {
       const worker = this.#database.workers.all().get(node);
-      if (worker !== undefined && this.#representsWorker(node, worker)) after.set(worker, sources);
+      if (worker !== undefined && this.#representsWorker(node, worker)) after.set(worker, leaseNames);
     }
     this.#unwrittenExpiries = after;
     const workers = new Set([...before.keys(), ...after.keys()]);
@@ -101,8 +105,8 @@ export class LeaseStates {
   }
 
   /**
-   * Several hosts can have the same worker name. Reports from a former host, or from one that is waiting for the name,
-   * are ignored, because they say nothing about the registrars of the host that holds the name.
+   * When a host is replaced, several hosts (nodes) can claim one worker name. A former host, or one that is waiting for
+   * the name, knows nothing about the registrars of the host that holds the name, so its reports are ignored.
    */
   #representsWorker(node: string, worker: string): boolean {
     const { holdsName, writes: mayWrite } = HOST_STATES[this.#workers.stateOf(node)];

@@ -1,9 +1,4 @@
-/**
- * Gathers the state of one cluster (a region, or the global routers) for `patina status`. The result has `figures`, the
- * cluster's row in the table, such as `iad  2 of 3  82  up to date`, and `facts`, from which the warnings below the
- * table are derived. Most of it comes from the reachable agents. The object store with the backups (checkpoints) is
- * read only if some agents are down.
- */
+/** Gathers the state of one cluster (a region, or the global routers) for `patina status`. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -18,14 +13,14 @@ import { membershipFacts } from "./status-members.js";
 
 const TIMEOUT_MS = 3000;
 
-/** One row of the status table. These fields also appear in `-o json`. */
+/** One row of the status table, such as `iad  2 of 3  82  up to date`. These fields also appear in `-o json`. */
 export interface ClusterFigures {
   readonly cluster: string;
   readonly agents: number;
   readonly ready: number;
   /** The number of apps in the region, or in the index for the global tier. Null if no agent responds. */
   readonly apps: number | null;
-  /** The age of the newest checkpoint. Null if none is known. */
+  /** The age of the newest checkpoint (backup). Null if none is known. */
   readonly checkpoint_age_ms: number | null;
   /** How long changes have been waiting for a checkpoint. Null if no agent reports it. */
   readonly checkpoint_waiting_ms: number | null;
@@ -33,6 +28,8 @@ export interface ClusterFigures {
   readonly checkpoint_unknown?: true;
   /** Set if the cluster denies this user access to its state. */
   readonly refused?: true;
+
+  // The callers of `gatherClusterStatus` add the remaining fields.
   /** The number of agents that cannot be reached from outside the fleet's network. They may still be running. */
   readonly unreached?: number;
   /** Set if no reachable agent knows whether the unreached agents are ready. */
@@ -43,14 +40,17 @@ export interface ClusterFigures {
 
 export interface ClusterStatus {
   readonly figures: ClusterFigures;
+  /** The observations from which the warnings below the table are derived. */
   readonly facts: ClusterFacts;
   /** The agents that responded, with the ready ones first. */
   readonly up: readonly FleetAgent[];
 }
 
 /**
- * Builds a cluster's status from the probes of its agents. A probe has no `readiness` if its agent did not respond. If
- * the command runs through a tunnel and cannot probe every agent, `reportedDown` is what another agent says about them.
+ * Builds a cluster's status from the probes of its agents. A probe has no `readiness` if its agent did not respond.
+ *
+ * Through a tunnel, only some agents can be probed. The caller then merges another agent's report into the result, and
+ * `reportedDown` says how many agents are down according to that report.
  */
 export async function gatherClusterStatus(
   fleet: Fleet,
@@ -66,31 +66,34 @@ export async function gatherClusterStatus(
   const noneResponded = up.length === 0 && agents.length > 0;
   const isAllDown = reportedDown === "all" || noneResponded;
   const isAnyDown = reportedDown !== "none" || up.length < agents.length;
-  const [apps, backupFacts, memberFacts, storeResult, pendingRestore] = await Promise.all([
+
+  // The responding agents supply the details. The object store with the backups is read only if an agent is down.
+  const [apps, backupAtAgents, memberFacts, storeResult, pendingRestore] = await Promise.all([
     countApps(cluster, up),
     fetchBackupState(up),
     membershipFacts(cluster, up, fleet.global),
-    isAnyDown ? askStore(fleet, cluster, isAllDown) : undefined,
+    isAnyDown ? readStoreFacts(fleet, cluster, isAllDown) : undefined,
     up[0] === undefined ? undefined : pendingRestoreAt(up[0].api),
   ]);
-  const { ageMs: storedAgeMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
+  // Two of the store's fields go into the table, and the rest are for the warnings.
+  const { ageMs: checkpointAgeInStoreMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
 
   const figures: ClusterFigures = {
     cluster,
     agents: agents.length,
     ready: ready.length,
     apps,
-    checkpoint_age_ms: storedAgeMs ?? backupFacts.backup?.ageMs ?? null,
-    checkpoint_waiting_ms: backupFacts.backup?.waitingMs ?? null,
+    checkpoint_age_ms: checkpointAgeInStoreMs ?? backupAtAgents.backup?.ageMs ?? null,
+    checkpoint_waiting_ms: backupAtAgents.backup?.waitingMs ?? null,
     ...(isCheckpointUnknown === true && { checkpoint_unknown: true }),
-    ...(backupFacts.refusal !== undefined && { refused: true }),
+    ...(backupAtAgents.refusal !== undefined && { refused: true }),
   };
   const agentWarnings = agents.flatMap(({ reported = [] }) => reported.map(({ text }) => text));
   const facts = {
     cluster,
     agents,
-    isAllAsked: true, // This command has probed every agent itself, so `agents` is complete.
-    ...backupFacts,
+    isAllAsked: true, // `agents` comes from direct probes, so it includes the healthy ones, which a report may omit.
+    ...backupAtAgents,
     ...memberFacts,
     ...storeFacts,
     pendingRestore,
@@ -105,7 +108,7 @@ async function describeExpectedAgents(
   probed: readonly AgentState[],
   up: readonly FleetAgent[],
 ): Promise<ClusterFacts["agents"]> {
-  // The list of a large region's workers is long, so an empty index stands in for it if nothing is wrong.
+  // The index lists a region's hosts, including removed ones. It can be long, so it is fetched only if a probe failed.
   const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
   const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
   return probed
@@ -124,14 +127,14 @@ interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" |
  * Reads from the store why agents may be down. An agent that is waiting for a usable checkpoint opens no port, so it
  * writes its reason to the store instead.
  */
-async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreFacts> {
+async function readStoreFacts(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreFacts> {
   // This package is loaded on demand, because a healthy fleet does not need it.
   const { readStoreStatus } = await import("@patina/restore");
   const storeStatus = await readStoreStatus(fleet, cluster, isAllDown).catch(asAppError);
   // An unreadable store matters only if no agent is left to report on the backup.
   if (storeStatus === undefined || storeStatus instanceof AppError)
     return isAllDown ? { isCheckpointUnknown: true, storeFailure: storeStatus?.message } : {};
-  // `waiting` is the reason that agents have written there. `unstarted` is a restore with no checkpoint since.
+  // `waiting` is why agents say that they cannot start. `unstarted` is a restore that no checkpoint has followed yet.
   const { ageMs, waiting, unstarted } = storeStatus;
   return {
     ageMs,

@@ -1,9 +1,10 @@
 /**
- * Publishes a region's list of apps (the "summary") to the routers' global index. For example, when `shop` starts its
- * first machine, the app is "touched". Shortly afterwards its rows are examined, and an index row is sent to a router.
+ * Publishes a region's list of apps (the "summary") to the global index, which is kept by servers called routers. Every
+ * regional agent runs a `Border`, but only the elected one publishes. The next few in line keep a summary too, so that
+ * they can take over at once.
  *
- * Every regional agent runs a `Border`, but only one publishes. The class does no I/O: its driver calls `handle`,
- * performs the returned effects, and reports their results as further inputs.
+ * The class does no I/O. Its driver passes each event to `handle`, performs the returned requests and timers (effects),
+ * and reports their results as further events.
  */
 import { type Now, unreachable } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -36,16 +37,18 @@ export class Border {
   readonly #outbox: Outbox;
   /** Notices when the publisher's heartbeats stop reaching the routers, so that another agent can stand in. */
   readonly #failover: PublisherFailover;
+  /** Tracks the progress of `#auditor`. */
   readonly #rounds: AuditRounds;
+  /** Collects what `handle` will return. `wakeAfter` sets a named timer, which comes back to `#onTimer`. */
   readonly #effects = new EffectQueue();
-  /** Decides whether this agent publishes, and whether it keeps a summary. */
+  /** Runs the election, and creates or discards the summary according to its result. */
   readonly #role: RoleReview;
-  /** Examines touched apps when the `look` timer fires. Its `state` is undefined if this agent keeps no summary. */
+  /** Updates the summary, and puts its changes in the outbox. Its `state` is undefined if there is no summary here. */
   readonly #keeper: SummaryKeeper;
   /** Regularly compares the index with the summary, and repairs the differences. */
   readonly #auditor: Auditor;
   #isPublishing = false;
-  /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
+  /** This agent is elected, but must complete its summary before it publishes. */
   #isCatchingUp = false;
 
   constructor({ view, generation, globals, config }: BorderOptions) {
@@ -79,14 +82,14 @@ export class Border {
     switch (input.kind) {
       case "start":
         return this.#start(now);
-      case "touched":
+      case "touched": // These apps' rows have changed in the region's database.
         return this.#scheduleExamination(input.apps, now);
-      case "look":
+      case "look": // Examine the touched apps without waiting for the timer.
         return this.#examineApps(now);
       case "region-changed":
         return this.#role.reviewSoon(now);
       case "wake":
-        return this.#onWake(input.timer, now);
+        return this.#onTimer(input.timer, now);
 
       // The results of requests to a router.
       case "sent":
@@ -101,7 +104,7 @@ export class Border {
         return this.#auditor.onAuditFailed(now);
       case "standing": // The region's last heartbeat, which shows whether another agent is publishing.
         this.#failover.onLastHeartbeat(input.standing);
-        return this.#reviewRole(now);
+        return this.#startOrStopPublishing(now);
       case "standing-failed":
       case "heartbeat-failed":
         return this.#outbox.onUnanswered(input.to);
@@ -119,22 +122,23 @@ export class Border {
     }
   }
 
-  #onWake(timer: BorderTimer, now: Now): void {
+  #onTimer(timer: BorderTimer, now: Now): void {
     // Ignore a timer that has been cancelled or replaced.
     if ("atMs" in timer && !this.#effects.acceptTimer(timer.kind, timer.atMs)) return;
     switch (timer.kind) {
       case "look":
+        // Users define in SQL which rows make up an app. If that SQL has changed, all apps count as touched.
         this.#keeper.queueAllAppsIfRedefined(now);
         return this.#examineApps(now);
       case "role":
-        return this.#reviewRole(now);
+        return this.#startOrStopPublishing(now);
       case "heartbeat":
         return this.#onHeartbeatDue(now);
       case "audit":
         return this.#auditor.audit(now);
       case "retry":
         return this.#effects.pushAll(this.#outbox.onRetry());
-      case "summary":
+      case "summary": // A timer that the summary has set for itself.
         return this.#keeper.stepSummary({ kind: "wake", timer: timer.timer }, now);
     }
   }
@@ -145,7 +149,7 @@ export class Border {
     this.#effects.wakeAfter("role", this.#config.roleMs, now);
   }
 
-  /** The delay lets a burst of changes be examined together. */
+  /** Queues the apps, and sets the `look` timer. Its delay lets a burst of changes be examined together. */
   #scheduleExamination(changedApps: readonly string[], now: Now): void {
     if (this.#keeper.state === undefined) return;
     this.#keeper.state.pending.touch(changedApps);
@@ -153,17 +157,18 @@ export class Border {
     this.#effects.wakeAfter("look", delayMs, now);
   }
 
-  /** Examines some of the touched apps. After the last one, a newly elected agent can start publishing. */
+  /** Reads one batch of the touched apps from the database into the summary, and schedules the next batch. */
   #examineApps(now: Now): void {
     if (!this.keepsSummary) return;
     this.#keeper.examineSomeApps(now);
     if (this.touchedCount > 0) return this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
-    if (this.#isCatchingUp) this.#reviewRole(now);
+    // The summary is now complete, so a newly elected agent can start publishing.
+    if (this.#isCatchingUp) this.#startOrStopPublishing(now);
   }
 
-  #reviewRole(now: Now): void {
+  #startOrStopPublishing(now: Now): void {
     const isElected = this.#role.review({ isPublishing: this.#isPublishing, hasRouters: this.#hasRouters }, now);
-    // A newly elected agent first examines its remaining apps, after which `#examineApps` repeats the review.
+    // With an incomplete summary, a new publisher would remove apps that exist. It therefore examines the rest first.
     this.#isCatchingUp = isElected && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
     else if (isElected !== this.#isPublishing) this.#setPublishing(isElected, now);
@@ -176,16 +181,17 @@ export class Border {
     this.#auditor.reset({ isEnabled: publishing && this.#hasRouters });
     this.#effects.cancelTimer("heartbeat");
     if (publishing && this.#hasRouters) this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
+    // These two do nothing unless this agent is publishing to routers.
     this.#sendHeartbeat();
     this.#auditor.audit(now);
   }
 
   /** A heartbeat tells a router that the region is alive, and where its agents are. */
   #onHeartbeatDue(now: Now): void {
-    // Check the role again, because an agent can stop counting as synced without any event.
-    this.#reviewRole(now);
+    // Only an agent that is in sync with its peers may publish, and no event announces that it no longer is.
+    this.#startOrStopPublishing(now);
     if (!this.#isPublishing) return;
-    // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
+    // If this agent stands in for a silent publisher, it uses every second turn to ask whether another one publishes.
     if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#role.requestLastHeartbeat();
     else this.#sendHeartbeat();
     this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);

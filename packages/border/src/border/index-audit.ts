@@ -1,7 +1,6 @@
 /**
- * Selects the rows that an audit passes on for repair. In an audit, a region's publishing agent reads its rows back
- * from the global index, and compares them with its own list of apps (`Summary`). `compareRows` judges each row, and
- * this class keeps what must be remembered from one read to the next.
+ * In an audit, a region's publishing agent reads its rows back from the global index. Its own list of apps (`Summary`)
+ * then repairs the rows that differ. This class stands between the two, and holds back repairs that would be premature.
  */
 import { amongParts as inBuckets, type IndexParts, type Now, partOf as bucketOf } from "@patina/base";
 import type { IndexRow } from "../summary-messages.js";
@@ -11,6 +10,7 @@ import { compareRows, type LocalRegion } from "./row-comparison.js";
 
 /** An audit reads the index in rounds, each of which covers some hash buckets of app names. */
 export interface Round {
+  /** The buckets to read. For example, `{ count: 4, wanted: [0, 1] }` covers half of all apps. */
   readonly parts: IndexParts;
   readonly isLast: boolean;
 }
@@ -18,13 +18,16 @@ export interface Round {
 const SINGLE_ROUND: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
-  /** This agent's own data, with which the index is compared. */
+  /** This agent's summary, database and configuration. It has nothing to do with a round's `parts`. */
   readonly #parts: LocalRegion;
-  /** Apps published since the index was requested: the index may show their old rows. */
+  /** The apps that were published during the read. The index may still show their old rows, which need no repair. */
   #justPublished = new Set<string>();
-  /** For each app whose index row is newer than the local data, since when this agent has waited for the change. */
+  /**
+   * The apps whose index row is newer than this agent's data. The row may be right, so its repair waits for replication
+   * to catch up. Each entry records when that wait began.
+   */
   #newer = new Map<string, NewerRow>();
-  /** The index rows of apps that the summary lacks ("ghosts"), from the earlier rounds. At most `appsMax`. */
+  /** A ghost is an index row whose app is not in the summary. Up to `appsMax` are collected until the last round. */
   #ghosts: IndexRow[] = [];
 
   constructor(local: LocalRegion) {
@@ -47,15 +50,15 @@ export class IndexAudit {
     this.#justPublished.add(app);
   }
 
-  /** Call it with the buckets whose checksums differ. All other rows are correct, so any wait for them ends. */
+  /** An audit first finds the buckets whose checksums differ. Rows in the others are correct, so their waits end. */
   onDiffering(buckets: IndexParts): void {
     const differs = inBuckets(buckets);
     this.#newer = new Map([...this.#newer].filter(([app]) => differs(bucketOf(app))));
   }
 
   /**
-   * Prepares one round's index rows for `Summary`, which makes the repairs. A row's `class` is `serving`, `standby`, or
-   * undefined for an absent app. The `unreadable` apps have never been read successfully, so they are left alone.
+   * Takes one round's index rows, and returns the rows to show to `Summary`. The `unreadable` apps are left alone,
+   * because this agent has never managed to read them from its own database.
    */
   compare(
     rows: readonly IndexedRow[],
@@ -64,21 +67,23 @@ export class IndexAudit {
     { parts: buckets, isLast } = SINGLE_ROUND,
   ): IndexRow[] {
     const { summary } = this.#parts;
-    const isWanted = inBuckets(buckets);
-    const isInRound = (app: string): boolean => isWanted(bucketOf(app));
+    const isBucketInRound = inBuckets(buckets);
+    const isInRound = (app: string): boolean => isBucketInRound(bucketOf(app));
     const skippedApps = new Set([...this.#justPublished, ...unreadable]);
 
     const rowsToCompare = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
+    // This marks which rows may be repaired now, and returns the waits that begin or continue in this round's buckets.
     const compared = compareRows(this.#parts, rowsToCompare, this.#newer, now);
     const waitsInOtherBuckets = [...this.#newer].filter(([app]) => !isInRound(app));
     this.#newer = new Map([...waitsInOtherBuckets, ...compared.waits]);
 
-    // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
+    // A row's `class` is `serving`, `standby`, or undefined for an absent app. Each skipped app gets the class that
+    // the summary expects (`advertised`), so that the summary finds nothing to repair.
     const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
     return [...this.#deferGhostsToLastRound(compared.rows, isLast), ...assumedCorrect];
   }
 
-  /** Holds all ghosts back until the last round, so that the limit on mass removals sees their full number. */
+  /** `Summary` blocks the removal of suspiciously many apps. For that, it must see the ghosts of all rounds at once. */
   #deferGhostsToLastRound(rows: readonly IndexRow[], isLastRound: boolean): IndexRow[] {
     const { summary, config } = this.#parts;
     const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;

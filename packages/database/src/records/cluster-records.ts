@@ -1,17 +1,15 @@
 /**
- * Declares the kinds of records that Patina keeps in its replicated system tables: members, events, worker names, and
- * administrative state such as drains (called orders). Each declaration gives the form of the record's key, the
- * encoding of its details, how long it is kept, and what a restore does with it (`restore`):
+ * Lists the kinds of records in Patina's replicated system tables, other than tokens (see `access-records.ts`). A node
+ * is the id of one host's agent. A worker is a name such as `iad-2`, which several hosts may use in succession.
  *
- *   as-checkpointed   the record goes back in time with the data
+ * Each entry gives a record's table and key, the encoding of its `details`, and its `lifetime`, which is only
+ * documentation. `restore` says what happens to the record when the cluster is restored from a backup (checkpoint):
+ *
+ *   as-checkpointed   it gets the value that it has in the backup
  *   in-same-store     the same, but it is deleted if the data is copied to another object store
  *   if-running        it is kept only if its node is running during the restore
  *   present           it keeps its current value
  *   deleted           it is deleted
- *
- * `lifetime` is only documentation. In it, a "generation" lasts until the next restore.
- *
- * The records in the token table are declared in `access-records.ts`.
  */
 import { KeyForm, type RecordKind } from "./kind.js";
 import {
@@ -38,7 +36,7 @@ export const RECORD_TABLES = {
   workers: "_patina_workers",
 } as const;
 
-/** Returns the SQL for one field of an event's details, which are stored as JSON in the column `db`. */
+/** Returns the SQL for one field of an event, which is stored as JSON in the column `db` of the members table. */
 export function eventField(name: string): string {
   return `iif(json_valid(db), db ->> '$.${name}', NULL)`;
 }
@@ -56,9 +54,8 @@ const inOrdersTable = (form: string) => ({
 const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
 
 /**
- * The records in the members table. Its column `db` has a member's database id, and other kinds reuse that column for
- * their details. Earlier releases treat a kind that they do not know as an evicted member. The checksum of the
- * cluster's data leaves this table out, so recording an event does not change it.
+ * The cluster's members and its event log. The checksum of the cluster's data leaves this table out, so recording an
+ * event does not change it. Earlier releases treat a kind that they do not know as an evicted member.
  */
 export const MEMBER_RECORDS = {
   event: {
@@ -67,6 +64,7 @@ export const MEMBER_RECORDS = {
     lifetime: "the latest 2,000",
     restore: "in-same-store",
   },
+  /** How the operation that an event records has ended. */
   eventEnd: {
     ...inMembersTable("event/<key>/<outcome>"),
     details: eventCodec,
@@ -85,9 +83,10 @@ export const MEMBER_RECORDS = {
     lifetime: "the latest 500",
     restore: "in-same-store",
   },
+  /** A node that has joined. The column `db`, which other kinds use for their details, has its database id. */
   member: { ...inMembersTable("<node>"), lifetime: "for ever", restore: "if-running" },
   departure: { ...inMembersTable("<node>/gone"), details: departureCodec, lifetime: "for ever", restore: "deleted" },
-  /** The node was running when the restored checkpoint was taken, but not during the restore. */
+  /** The node was running at the time of the backup, but not of the restore. A generation ends at the next restore. */
   absentAtRestore: { ...inMembersTable("<node>/dropped"), lifetime: "one generation", restore: "deleted" },
 } as const satisfies Record<string, RecordKind>;
 
@@ -98,14 +97,14 @@ export const NAME_RECORDS = {
 } as const satisfies Record<string, RecordKind>;
 
 /**
- * Administrative state, with its details in the column `detail`. For example, `patina workers drain iad-2` writes a row
- * with the worker `iad-2` and the kind `drain`, and `patina workers resume iad-2` (a "resume") cancels it.
+ * Orders are administrative state, with their details in the column `detail`. For example, `patina workers drain iad-2`
+ * writes a row with the worker `iad-2` and the kind `drain`, and `patina workers resume iad-2` (a "resume") cancels it.
  */
 export const ORDER_RECORDS = {
   drain: { ...inOrdersTable("drain"), details: emptyCodec, lifetime: "until a resume or a removal" },
   shutdown: { ...inOrdersTable("shutdown"), details: textCodec, lifetime: "until its host boots, or a successor runs" },
   removal: { ...inOrdersTable("removal"), details: nodesCodec, lifetime: "until a resume" },
-  /** The worker is about to join another region, so its machines stay listed after its agent has stopped. */
+  /** The worker is about to join another region, so its machines stay listed without an agent, for up to an hour. */
   transfer: { ...inOrdersTable("transfer"), details: nodesCodec, lifetime: "counts for an hour" },
   /** The region's setting for how long a worker may stay away before it is removed. */
   autoRemove: { ...inOrdersTable("auto-remove"), details: secondsCodec, lifetime: "until it is set to `never`" },
@@ -119,7 +118,7 @@ export const ORDER_RECORDS = {
     details: emptyCodec,
     lifetime: "until its host has obeyed, or a resume",
   },
-  /** Tells a node to take over the rows of former hosts with its worker name. */
+  /** Tells a node to take over the rows of former hosts with its worker name. It is ignored after an hour. */
   adoption: {
     ...inOrdersTable("adoption/<node>"),
     details: emptyCodec,

@@ -1,6 +1,9 @@
 /**
  * Decides whether a row that a user's SQL has touched has really changed. For example, `UPDATE t SET n = n` touches
- * every row, but leaves nothing to replicate. A changed row becomes a `PendingRow`, which `LocalWriter` replicates.
+ * every row, but leaves nothing to replicate. A changed row becomes a `PendingRow`, which the caller replicates.
+ *
+ * The SQL has already overwritten the old values. The comparison therefore uses the row's `clock`: internal columns
+ * with the timestamp of the previous write, and a hash of the values that it wrote.
  */
 import { must } from "@patina/base";
 import type { Origins } from "../log/origins.js";
@@ -23,62 +26,67 @@ export class TouchedRowReader {
     this.#needsStamp = needsStamp;
   }
 
-  /** Returns undefined if the row did not change. It also repairs the internal columns that a REPLACE has reset. */
+  /** Returns undefined if the row did not change. It may also write, to undo the side effects of a REPLACE. */
   readIfChanged(touched: TouchedRow): PendingRow | undefined {
     const { table, key, keyBytes } = touched;
-    const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
-    const row = rows.read(key, keyBytes);
-    if (row === undefined) return pendingDeletion(rows, touched);
-    return this.#pendingUpsert(rows, touched, restoreHiddenColumns(rows, touched, row));
+    const storage = must(this.#tables.get(table.name), `statements for ${table.name}`);
+    const rowNow = storage.read(key, keyBytes);
+    if (rowNow === undefined) return pendingDeletion(storage, touched);
+    // A column that was removed from the schema is only hidden, and must keep its value even after a REPLACE.
+    return this.#pendingUpsert(storage, touched, restoreHiddenColumns(storage, touched, rowNow));
   }
 
-  #pendingUpsert(rows: TableRows, touched: TouchedRow, row: StoredRow): PendingRow | undefined {
+  #pendingUpsert(storage: TableRows, touched: TouchedRow, rowNow: StoredRow): PendingRow | undefined {
     const { table, key, keyBytes } = touched;
-    const { values } = row;
-    const oldRow = rowBeforeSql(rows, touched, row);
-    // A peer's values that do not fit the local schema remain part of the row, unless the SQL has superseded them.
-    const unknownColumns = unknownColumnsLeft(rows.table, values, row.unknownColumns);
-    rows.assertText(key, values);
-    const encodedValues = encodeState(rows.table, values, unknownColumns);
+    const { values } = rowNow;
+    // Triggers have saved enough in `touched` to recover the old clock, app and owner. A new row has none.
+    const oldMetadata = rowBeforeSql(storage, touched, rowNow);
 
-    // The old values are overwritten, but their hash is known. It is in the old `clock`, beside the timestamp.
-    const oldClock = oldRow?.clock;
+    // A peer with a different schema may have sent values that do not fit this table (`unknownColumns`). They are
+    // still replicated with the row, unless the SQL has given the same column another value.
+    const unknownColumns = unknownColumnsLeft(storage.table, values, rowNow.unknownColumns);
+    storage.assertText(key, values);
+    const encodedValues = encodeState(storage.table, values, unknownColumns);
+
+    const oldClock = oldMetadata?.clock;
     const hasSameHash = oldClock !== undefined && isUnchanged(this.#origins, table, keyBytes, oldClock, encodedValues);
-    if (hasSameHash && !this.#needsStamp(rows, key, { values, clock: oldClock })) {
-      const hasLostClock = row.clock?.hash !== oldClock.hash; // Through a REPLACE, or a change of key.
-      if (hasLostClock) rows.stamp(key, oldClock);
+    if (hasSameHash && !this.#needsStamp(storage, key, { values, clock: oldClock })) {
+      // There is nothing to replicate. If a REPLACE or a change of key has overwritten the clock, write it back.
+      const hasLostClock = rowNow.clock?.hash !== oldClock.hash;
+      if (hasLostClock) storage.stamp(key, oldClock);
       return undefined;
     }
-    return pendingRow(rows, touched, oldRow, { state: encodedValues, values, unknownColumns });
+    return pendingRow(storage, touched, oldMetadata, { state: encodedValues, values, unknownColumns });
   }
 }
 
-function pendingDeletion(rows: TableRows, touched: TouchedRow): PendingRow | undefined {
-  const oldRow = rowBeforeSql(rows, touched, undefined);
-  if (oldRow === undefined) return undefined; // The transaction created the row, and deleted it again.
-  return pendingRow(rows, touched, oldRow, { state: undefined, values: undefined, unknownColumns: [] });
+function pendingDeletion(storage: TableRows, touched: TouchedRow): PendingRow | undefined {
+  const oldMetadata = rowBeforeSql(storage, touched, undefined);
+  if (oldMetadata === undefined) return undefined; // The transaction created the row, and deleted it again.
+  return pendingRow(storage, touched, oldMetadata, { state: undefined, values: undefined, unknownColumns: [] });
 }
 
 function pendingRow(
-  rows: TableRows,
+  storage: TableRows,
   { key, keyBytes }: TouchedRow,
-  oldRow: ReturnType<typeof rowBeforeSql>,
+  oldMetadata: ReturnType<typeof rowBeforeSql>,
   newRow: Pick<PendingRow, "state" | "values" | "unknownColumns">,
 ): PendingRow {
-  const tombstone = oldRow === undefined ? rows.tombstone(keyBytes) : undefined;
+  // A new row may reuse the key of a deleted one.
+  const tombstone = oldMetadata === undefined ? storage.tombstone(keyBytes) : undefined;
   return {
-    rows,
+    rows: storage,
     key,
     keyBytes,
-    before: oldRow?.clock,
+    before: oldMetadata?.clock,
     state: newRow.state,
     values: newRow.values,
     unknownColumns: newRow.unknownColumns,
     todo: "stamp", // The SQL has already written the values, so only the timestamp is left to set.
     hlc: undefined, // The row gets the timestamp of its transaction.
-    epoch: oldRow?.clock.epoch ?? tombstone?.epoch ?? 0, // The count of owner changes survives even a deletion.
+    epoch: oldMetadata?.clock.epoch ?? tombstone?.epoch ?? 0, // The count of owner changes survives even a deletion.
     hasTombstone: tombstone !== undefined,
-    appBefore: oldRow?.app,
-    ownerBefore: oldRow?.owner,
+    appBefore: oldMetadata?.app,
+    ownerBefore: oldMetadata?.owner,
   };
 }

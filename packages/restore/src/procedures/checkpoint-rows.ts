@@ -1,6 +1,9 @@
 /**
  * When an operator rebuilds the global index, the user's own tables have to be preserved. Their rows normally come from
- * the running routers. This file adds the rows of the latest checkpoint, if it has writes that the routers lack.
+ * the running index servers (routers). This file adds the rows of the latest backup (checkpoint) in the object store,
+ * if it has writes that the routers lack.
+ *
+ * The store and the routers each have a generation, which is a number that every restore increases.
  */
 import { tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
 import {
@@ -20,7 +23,7 @@ import type { RunningAgent } from "./running-agents.js";
 /** The running routers that may be copied from: those that are not revoked, and are in the newest generation. */
 export interface UsableRouters {
   readonly newestRouters: readonly RunningAgent[];
-  /** The numbered period between two restores that these routers are in, or 0 if there are no such routers. */
+  /** Their generation, or 0 if there are no such routers. */
   readonly routerGeneration: number;
   readonly revoked: readonly RevokedHost[];
 }
@@ -39,23 +42,28 @@ export async function addLatestCheckpoint(
   const checkpointTables = new Set<string>();
   const damage: string[] = [];
   const isStoreEmpty = storeGeneration === 0;
-  const hasStoreMissedRestore = storeGeneration < routerGeneration;
-  // Transactions can be compared only within one generation.
+  const isStoreOlder = storeGeneration < routerGeneration;
+  // The generations decide what is copied:
+  // - If the store's is older, its checkpoints are obsolete, and nothing is copied.
+  // - If they are equal, the checkpoint's transactions are compared with those of each router.
+  // - If the store's is newer, no comparison is possible, and the routers count as having no transactions.
   const comparableRouters = storeGeneration === routerGeneration ? newestRouters : undefined;
   try {
     const routerTransactions = comparableRouters === undefined ? [] : await transactionsHeldBy(comparableRouters);
-    if (isStoreEmpty || hasStoreMissedRestore) return { checkpointTables, damage };
+    if (isStoreEmpty || isStoreOlder) return { checkpointTables, damage };
 
-    // A network partition can leave several latest checkpoints ("tips"), one for each branch of the backups.
-    const aheadOfRouters = await tipsBeyond(objects, cluster, routerTransactions);
-    if (aheadOfRouters.length === 0) return { checkpointTables, damage };
-    for (const { schema } of aheadOfRouters) {
+    // Before downloading any data, find the latest checkpoints ("tips") that have new writes. There are several if
+    // both sides of a network partition took backups, each on its own branch.
+    const tipsWithNewWrites = await tipsBeyond(objects, cluster, routerTransactions);
+    if (tipsWithNewWrites.length === 0) return { checkpointTables, damage };
+    for (const { schema } of tipsWithNewWrites) {
       for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
     }
 
-    const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
-    await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
-      // Check again, because damage makes the restore fall back on an older checkpoint. If that one has no new writes,
+    // Restore them into a temporary database, and copy its rows.
+    const request = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
+    await withRestoredState({ ...request, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
+      // If a checkpoint was damaged, an older one has been restored instead. Unless that one has new writes too,
       // copying it would only bring back rows that the routers have since deleted.
       const isAhead = (tip: Manifest): boolean => hasNewWrites(tip, storeGeneration, routerTransactions);
       const isOnlySource = newestRouters.length === 0;
@@ -72,10 +80,10 @@ async function transactionsHeldBy(routers: readonly RunningAgent[]): Promise<Rep
   return (await mapLimited(routers, async ({ api }) => recordsAtAgent(api))).flat();
 }
 
-/** Whether a checkpoint is current, and no router has all of its writes. */
+/** Whether a checkpoint belongs to the store's generation, and no router has all of its writes. */
 function hasNewWrites(checkpoint: Manifest, storeGeneration: number, routers: readonly ReplicaRecords[]): boolean {
   // The checkpoint with which a restore starts a generation has a special value in place of the generation's number.
   const isWrittenByRestore = checkpoint.generation === INITIAL_CHECKPOINT_GENERATION;
-  const isCurrent = isWrittenByRestore || checkpoint.generation === storeGeneration;
-  return isCurrent && !routers.some((router) => includes(router, checkpoint));
+  const isInStoreGeneration = isWrittenByRestore || checkpoint.generation === storeGeneration;
+  return isInStoreGeneration && !routers.some((router) => includes(router, checkpoint));
 }

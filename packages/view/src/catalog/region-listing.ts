@@ -7,9 +7,13 @@ import type { RegionLink } from "../sources/region-answers.js";
 import { OversizeBackoff } from "./oversize-backoff.js";
 
 /**
- * A region starts as `loading`, and becomes `known` once all its apps have arrived. It is listed in both states.
- * It is left out if that first load fails (`unknown`), or after a long outage (`lost`). An `unknown` region that
- * responds again may be listed early, but keeps that status until all its apps have arrived.
+ *   status    meaning                           are its machines listed?
+ *   loading   its first load is in progress     yes, as they arrive
+ *   known     all its apps have arrived         yes
+ *   unknown   its first load has failed         no, until it responds again
+ *   lost      it has been missing for long      no
+ *
+ * A client that needs a complete list gets an error while a region is `unknown`, but does without a `lost` one.
  */
 export type RegionStatus = "loading" | "known" | "unknown" | "lost";
 
@@ -20,6 +24,7 @@ export class RegionListing {
   readonly #keepMs: number;
   /** Notifies the catalog, which calls `refuse` at once if the newly listed machines exceed its limit. */
   readonly #onListedChange: () => void;
+  /** Pauses the subscription after the region has turned out to have too many machines. */
   readonly #backoff: OversizeBackoff;
   #status: RegionStatus = "loading";
   #isListed = true;
@@ -40,6 +45,7 @@ export class RegionListing {
     return this.#isListed;
   }
 
+  /** Whether the region is left out because of its size. */
   get isRefused(): boolean {
     return this.#backoff.isPaused;
   }
@@ -48,7 +54,7 @@ export class RegionListing {
   update(nowMs: number): void {
     this.#backoff.resumeIfDue(nowMs);
     if (this.#backoff.isPaused) return;
-    this.#link.followAll(true);
+    this.#link.followAll(true); // Subscribes to all apps.
     this.#updateStatus(nowMs);
     if (this.#status === "known") this.#backoff.noteLoadFinished();
   }
@@ -77,16 +83,17 @@ export class RegionListing {
     // A response does not count if its agent is behind the rest of its region.
     const isResponding = this.#link.failure === undefined && !this.#link.isBehind;
     if (this.#status === "loading" && !isResponding) return this.#setStatus("unknown");
-    // If the region responds after all, its apps are listed as they arrive, while large ones still load.
-    // A region that has been too large is not listed early, or it would appear and disappear with every retry.
-    const mayListEarly = this.#status === "unknown" && !this.#backoff.wasEverTooLarge;
-    if (mayListEarly) this.#setListed(isResponding);
+
+    // If an `unknown` region responds again, its apps are listed as they arrive, without waiting for the large ones.
+    // The exception is a region that has been too large, which would appear and disappear with every retry.
+    const mayListPartialLoad = this.#status === "unknown" && !this.#backoff.wasEverTooLarge;
+    if (mayListPartialLoad) this.#setListed(isResponding);
   }
 
   /** Unlists a region that has too many machines, and unsubscribes from it. `update` retries after a long pause. */
   refuse(nowMs: number): void {
     this.#backoff.pause(nowMs);
-    // A region cannot be lost during its first `keepMs` in the catalog.
+    // The region gets the status that an unreachable one would have: `unknown` at first, and `lost` after `keepMs`.
     const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;
     this.#setStatus(isNewRegion ? "unknown" : "lost");
     this.#link.followAll(false);

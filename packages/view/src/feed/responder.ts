@@ -1,6 +1,6 @@
 /**
- * Responds to the `ask` requests of another agent that subscribes to this agent's apps. A response has the requested
- * apps, this agent's status, and its lag, from which the subscriber computes the age of its data:
+ * Responds to the requests of another agent that subscribes to this agent's apps. A response has the requested apps,
+ * this agent's status, and its lag, which is the age of the oldest change that it has not sent yet:
  *
  *     { "ask": 7, "apps": ["shop"] }   →   { "answered": 7, "lag_ms": 25, …, "apps": [ … ] }
  */
@@ -13,10 +13,13 @@ import type { SubscriberFormats } from "./subscriber-formats.js";
 
 type ResponderContext = Pick<OutboxContext, "options" | "topics"> & { readonly recent: RecentChanges };
 
-/** The outcome of waiting for a write, if the request named one. */
+/** A request may name a write that this agent must have before it responds. This says how that wait has ended. */
 export type WaitOutcome = Pick<Answer<never>, "waited" | "failure">;
 
-/** The most apps that report their own lag in one response. The lag of any further app is applied to all apps. */
+/**
+ * Unusually slow apps are listed with their own lag, as in `late: [["shop", 920]]`, so that the others do not look old.
+ * If there are more than this many, `lag_ms` is raised to cover the rest.
+ */
 const LATE_MAX = 32;
 
 export class Responder {
@@ -35,16 +38,20 @@ export class Responder {
 
   respond({ ask: requestId, apps = [], recent: wantsRecentlyChanged }: Question, waitOutcome: WaitOutcome): void {
     const { source, clock } = this.#context.options;
-    const { wholeRows: format, isLegacy } = this.#formats;
-    // `owed` lists the requested apps that are too large for this response, or are not ready.
-    const { replies: appsAsJson, owed } = gatherReplies(apps, format, source, this.#outbox);
-    const { lag_ms: lagMs, late: lagsOfSlowApps, excluded, ...status } = source.status(format);
+    const { wholeRows: allColumnsFormat, isLegacy } = this.#formats;
+
+    // Read the apps and the status from `source`, which is this agent's data. `owed` names the apps that are left out,
+    // because they are too large for this response or are not ready.
+    const { replies: appsAsJson, owed } = gatherReplies(apps, allColumnsFormat, source, this.#outbox);
+    const { lag_ms: lagMs, late: lagsOfSlowApps, excluded, ...status } = source.status(allColumnsFormat);
     const regions = source.regions?.();
 
-    // A legacy subscriber (0.2.0) understands only `lag_ms`, so that one number must cover every delay.
-    const sourceLag = { lag_ms: isLegacy ? lagMs + longestOtherDelayMs(status) : lagMs, late: lagsOfSlowApps };
+    // A change is delayed twice. First, it has to reach this agent.
+    // A legacy subscriber (0.2.0) reads only `lag_ms`, so that number must cover the delays in all other fields.
+    const incomingLag = { lag_ms: isLegacy ? lagMs + longestDelayInStatusMs(status) : lagMs, late: lagsOfSlowApps };
     const slowAppsMax = isLegacy ? 0 : LATE_MAX;
-    const totalLag = addQueueLag(sourceLag, this.#context.topics, this.#outbox, slowAppsMax, clock.monotonicMs());
+    // Second, it waits to be sent, in the queue for all subscribers (`topics`) and in this subscriber's outbox.
+    const totalLag = addQueueLag(incomingLag, this.#context.topics, this.#outbox, slowAppsMax, clock.monotonicMs());
 
     const responseJson = JSON.stringify({
       answered: requestId,
@@ -62,7 +69,8 @@ export class Responder {
   }
 }
 
-function longestOtherDelayMs(status: Pick<AgentStatus, "stale_ms" | "slow">): number {
+/** Besides its lag, an agent reports whether its own replica is stale, and which regions are slow to reach it. */
+function longestDelayInStatusMs(status: Pick<AgentStatus, "stale_ms" | "slow">): number {
   const staleReplicaMs = status.stale_ms ?? 0;
   const slowRegionsMs = (status.slow ?? []).map(([, delayMs]) => delayMs);
   return Math.max(0, staleReplicaMs, ...slowRegionsMs);

@@ -1,11 +1,9 @@
 /**
- * Lets a worker with a stale replica read ("borrow") its own region's apps through a router, which gets them from an
- * agent that is current. Otherwise, a worker with a full disk or blocked gossip would keep serving deleted machines.
- * Borrowing uses a separate link, so that starting and stopping it does not disturb the other regions. It covers only
- * the apps that clients request from this worker.
+ * A worker normally reads its own region's apps from its replica. With a full disk or blocked gossip, that replica
+ * becomes stale, and the worker would keep serving deleted machines. Until it has caught up, this class therefore
+ * fetches ("borrows") the apps that clients request from a healthy agent of the same region:
  *
- *   own replica ──stale for borrowAfterMs──► asks the routers ──one is current──► borrows ──caught up──► own replica
- *                                                   ▲──none has been current for borrowedKeepMs──┘
+ *   healthy agent ──► router ──link──► this worker
  */
 import { WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel } from "../clock.js";
@@ -32,7 +30,7 @@ export interface Borrowed {
    * from the stale replica.
    */
   readonly staleMs: number;
-  /** The age of the link through the router. */
+  /** Computes the ordinary delay of data that arrives through the router. */
   readonly ageMs: Composed["ageMs"];
 }
 
@@ -40,7 +38,7 @@ export interface Borrowed {
  * The status of a borrowed app:
  * - `awaited`: it has just been requested, and a router is about to send it.
  * - `live`: a router is sending its changes.
- * - `kept`: it is no longer current, but is more recent than the worker's own replica.
+ * - `kept`: its changes have stopped arriving, but the last copy is still more recent than the worker's own replica.
  */
 type BorrowStatus = "awaited" | "live" | "kept";
 
@@ -51,22 +49,25 @@ const WHOLE_ROWS = true;
 export class BorrowedRegion {
   readonly #options: BorrowedRegionOptions;
   /** For each app, the number of `hold` calls that have not been released. */
-  readonly #holders = new Map<string, number>();
+  readonly #holdCounts = new Map<string, number>();
   /** An app without a status is served from the worker's own replica. */
   readonly #statuses = new Map<string, BorrowStatus>();
   readonly #listeners = new Set<(app: string) => void>();
-  /** The link to the routers, whose `mirror` caches the borrowed apps. It exists only while the replica is stale. */
+  /**
+   * The connection to the routers, which exists only while the replica is stale. `follow` subscribes to an app, which
+   * gives it an entry in the link's cache (`mirror`). That entry's `part` is the app's state, once it has arrived.
+   */
   #link: RegionLink | undefined;
   #cancelCheck: Cancel | undefined;
   /** The region has drained or removed this worker, which then adds none of its own writes to the relayed state. */
-  #isExcluded = false;
+  #isWorkerOutOfService = false;
   #isClosed = false;
 
   constructor(options: BorrowedRegionOptions) {
     this.#options = options;
     options.own.onChanged((app) => {
       const concernsWholeReplica = app === undefined;
-      if (concernsWholeReplica) this.#reconcile();
+      if (concernsWholeReplica) this.#checkReplica();
     });
   }
 
@@ -74,7 +75,7 @@ export class BorrowedRegion {
     return this.#link?.mirror.machines ?? 0;
   }
 
-  /** A router reaches a current agent of the region. */
+  /** Whether borrowing is possible now, because a router reaches an agent of the region that is up to date. */
   get isCurrent(): boolean {
     return this.#link?.isCurrent === true;
   }
@@ -85,18 +86,19 @@ export class BorrowedRegion {
 
   /** Until `release`, the app is borrowed whenever the worker's replica is stale. */
   hold(app: string): void {
-    this.#holders.set(app, (this.#holders.get(app) ?? 0) + 1);
+    this.#holdCounts.set(app, (this.#holdCounts.get(app) ?? 0) + 1);
     const isCheckScheduled = this.#cancelCheck !== undefined;
-    if (!isCheckScheduled) this.#reconcile(); // This opens the link if the replica has been stale for long enough.
+    if (!isCheckScheduled) this.#checkReplica(); // This opens the link if the replica has been stale for long enough.
+    // Request the app, unless borrowing is impossible or the app is already subscribed.
     if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
     this.#link.follow(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
   }
 
   release(app: string): void {
-    const remainingHolders = (this.#holders.get(app) ?? 0) - 1;
-    if (remainingHolders > 0) return void this.#holders.set(app, remainingHolders);
-    this.#holders.delete(app);
+    const remainingHolders = (this.#holdCounts.get(app) ?? 0) - 1;
+    if (remainingHolders > 0) return void this.#holdCounts.set(app, remainingHolders);
+    this.#holdCounts.delete(app);
     this.#link?.mirror.drop(app);
     if (this.#statuses.delete(app)) this.#notify(app);
   }
@@ -108,8 +110,8 @@ export class BorrowedRegion {
     return this.#statuses.get(app) === "awaited";
   }
 
-  /** The state to serve instead of `ownPart`, or undefined if the worker has to use its own replica. */
-  replacementFor(app: string, ownPart: RegionPart | undefined): Borrowed | undefined {
+  /** Returns the borrowed state to serve instead of the replica's, or undefined if the app is not borrowed. */
+  replacementFor(app: string, stateInReplica: RegionPart | undefined): Borrowed | undefined {
     const link = this.#link;
     const status = this.#statuses.get(app);
     const entry = link?.mirror.get(app);
@@ -120,9 +122,9 @@ export class BorrowedRegion {
 
     // The region may not know that this worker is running, or what it has written lately, so `amended` adds both.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
-    const part = this.#isExcluded
+    const part = this.#isWorkerOutOfService
       ? fromRouter
-      : amended(fromRouter, { worker: own.worker, rules, own: ownPart, hasWritten });
+      : amended(fromRouter, { worker: own.worker, rules, own: stateInReplica, hasWritten });
     const includesReplicaData = part !== fromRouter;
 
     // The result is as stale as the worst source that went into it.
@@ -143,7 +145,7 @@ export class BorrowedRegion {
   }
 
   /** Opens or closes the link, and updates each app's status. It reschedules itself while the replica is stale. */
-  #reconcile(): void {
+  #checkReplica(): void {
     this.#updateLinkAndTimer();
     this.#updateAllApps();
   }
@@ -157,7 +159,7 @@ export class BorrowedRegion {
       this.#link?.close();
       this.#link = undefined;
     } else {
-      this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#reconcile());
+      this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#checkReplica());
       if (this.#link === undefined && staleMs >= viewConfig.borrowAfterMs) this.#link = this.#openLink();
     }
   }
@@ -165,32 +167,33 @@ export class BorrowedRegion {
   #updateAllApps(): void {
     // Subscribe only once a router reaches an agent that is current. If a partition has left both halves of the region
     // stale, subscriptions would only add load to the routers.
-    if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, WHOLE_ROWS);
-    const wasExcluded = this.#isExcluded;
-    this.#isExcluded = this.#isExcludedNow();
+    if (this.#link?.isCurrent === true) for (const app of this.#holdCounts.keys()) this.#link.follow(app, WHOLE_ROWS);
+    const wasOutOfService = this.#isWorkerOutOfService;
+    this.#isWorkerOutOfService = this.#isListedAsOutOfService();
     // Once the link has closed, the apps that were borrowed return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
     for (const app of apps) {
       const hasNewStatus = this.#updateStatus(app);
-      if (hasNewStatus || this.#isExcluded !== wasExcluded) this.#notify(app);
+      if (hasNewStatus || this.#isWorkerOutOfService !== wasOutOfService) this.#notify(app);
     }
   }
 
-  /** Closing the link clears the exclusion. While an open link has no list of excluded workers, nothing changes. */
-  #isExcludedNow(): boolean {
+  /** The router lists the drained and removed workers. Until it has sent that list, the previous answer stands. */
+  #isListedAsOutOfService(): boolean {
     if (this.#link === undefined) return false;
     const { excluded } = this.#link;
-    if (excluded === undefined) return this.#isExcluded;
+    if (excluded === undefined) return this.#isWorkerOutOfService;
     return excluded.some((name) => name === this.#options.own.worker || name === WHOLE_REGION);
   }
 
+  /** Borrowing has a link of its own, so that starting and stopping it does not disturb the other regions' data. */
   #openLink(): RegionLink {
     const link = createRelayLink(this.#options.own.name, this.#options);
     link.mirror.onChanged((app) => {
       this.#updateStatus(app);
       this.#notify(app);
     });
-    link.wake();
+    link.wake(); // Connects.
     return link;
   }
 
@@ -210,13 +213,15 @@ export class BorrowedRegion {
     const entry = link?.mirror.get(app);
     if (link === undefined || entry === undefined) return undefined;
     if (entry.part === undefined) {
-      // The router has sent no state yet. Only `hold` starts a wait, so this can only continue or end one.
+      // The router has sent nothing yet. If `hold` made callers wait, they do so until the request fails or times out.
       const wasAwaited = this.isAwaited(app);
       const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
       return wasAwaited && mayStillArrive ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
-    // An app that has fallen back to the replica stays there until it is live, so that it does not flip back and forth.
+
+    // The borrowed copy is now stale too, so choose between it and the replica. An app that has fallen back to the
+    // replica stays there until it is live again, so that it does not flip back and forth.
     const isStillBorrowed = this.#statuses.has(app);
     return this.#isStaleCopyBetterThanReplica(app, nowMs) && isStillBorrowed ? "kept" : undefined;
   }
@@ -229,7 +234,7 @@ export class BorrowedRegion {
     return this.#borrowedStaleMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
   }
 
-  /** The greater of two delays: this worker's behind the region's agent, and that agent's behind its region. */
+  /** A copy is stale if updates are not reaching this worker, or if the agent that sends them is itself behind. */
   #borrowedStaleMs(app: string, nowMs: number): number {
     const link = this.#link;
     const entry = link?.mirror.get(app);

@@ -1,6 +1,6 @@
 /**
- * Creates the two components that request bases (full checkpoints) and drills (test restores) when the need arises:
- * `Upkeep`, which repairs a damaged backup, and `Checkpoints`, which serves the API. `BackupJobs` does the work.
+ * Wires up the two components that ask for backup work outside the schedule. Both can request a full checkpoint (a
+ * "base") or a test restore (a "drill"). `BackupJobs` does the work, and announces the result to the other members.
  */
 import { Checkpoints } from "./checkpoints.js";
 import { Upkeep } from "./schedule/upkeep.js";
@@ -8,29 +8,32 @@ import { revokedNodesIn } from "./shut-out-watch.js";
 import { type BackupContext, reportFailure } from "./service-context.js";
 import type { BackupJobs } from "./service-jobs.js";
 
+/** Creates the component that checks the backup in the background, and repairs it if it is damaged. */
 export function createUpkeep(context: BackupContext, jobs: BackupJobs, mayUseStore: () => boolean): Upkeep {
   const { openAfresh, damageAtStart, database, log } = context.options;
   return new Upkeep({
-    ...context.membership,
-    openAfresh, // Opens the store as a new host would.
+    ...context.membership, // The object store, the cluster's live members, and their newest checkpoints.
+    openAfresh, // Opens the store without the cached key, to test that a new host could.
     damageAtStart, // Set if a damaged backup made this agent copy its data from a member.
     revoked: () => revokedNodesIn(database),
-    isEntitled: mayUseStore,
+    isEntitled: mayUseStore, // False if this host was revoked, its CA was replaced, or the store is another fleet's.
     takeBase: async () => jobs.takeAndAnnounceBase(),
     drill: async (id) => jobs.runAndAnnounceDrill(id),
     onFailed: (work, err) => reportFailure(context, work, err),
-    onRecords: (kept) =>
-      log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
+    // Called if the store's metadata records needed repair.
+    onRecords: (repairs) =>
+      log.warn(repairs, "records in the checkpoint store were missing or are damaged; copies replace them"),
   });
 }
 
+/** Creates the component that serves operators' requests, such as `patina checkpoint create`. */
 export function createApi(context: BackupContext, jobs: BackupJobs, upkeep: Upkeep): Checkpoints {
   const { options, membership, status } = context;
   return new Checkpoints({
     ...membership,
     cluster: membership.cluster.name,
     takeBase: async () => jobs.takeAndAnnounceBase(),
-    deltas: jobs.deltaThread,
+    deltas: jobs.deltaThread, // The background thread for incremental checkpoints.
     drill: async (id) => upkeep.drill(id), // Every drill goes through `Upkeep`, so that it knows of every failure.
     status,
     onFailed: (work, err) => {

@@ -1,7 +1,7 @@
 /**
  * Carries old deletions over when one database file (the source) is merged into another (the target). A deletion is
  * normally copied as a tombstone. Once the source has purged the tombstone, the deletion can only be inferred from the
- * row's absence.
+ * row's absence. A merge does that with the four steps below.
  *
  * Each writer (origin) numbers its transactions (versions). A database's `holdings` list the versions that it has.
  */
@@ -12,15 +12,16 @@ import type { ReplicatedDatabase } from "./replicated-database.js";
 /** How much a merge reads from the source at a time. */
 export const BATCH_BYTES = 1 << 20;
 
+/** Step 1: reads what the source remembers about its purges. The examples are for one origin, A. */
 export function purgeRecordOf({ deletions }: ReplicatedDatabase): PurgeRecord {
   return {
-    heads: deletions.forgotten(), // Each origin's latest version with a purged tombstone.
+    heads: deletions.forgotten(), // `A: 8` means that A's last purged deletion was in version 8.
     horizon: deletions.horizon, // The latest timestamp of any purged tombstone.
-    settled: deletions.settled(), // The versions that the database held in full when it purged.
+    settled: deletions.settled(), // `A: 10` means that the source had all of A's versions 1-10 when it purged.
   };
 }
 
-/** If the source has purged an origin's tombstones up to version 8, a target with only 1-6 has missed a deletion. */
+/** Step 2: checks whether the other steps are needed. A target with only A's 1-6 has missed the deletion in 8. */
 export function originsWithMissedDeletions(target: ReplicatedDatabase, purgedUpTo: PurgeRecord["heads"]): string[] {
   const holdings = target.holdings();
   return [...purgedUpTo]
@@ -29,8 +30,8 @@ export function originsWithMissedDeletions(target: ReplicatedDatabase, purgedUpT
 }
 
 /**
- * Removes the rows that the source has deleted but no longer has tombstones for. A row must have been deleted if the
- * source holds the version that wrote it, but lacks the row.
+ * Step 3: removes the deleted rows from the target. If the target has a row from version 5, and the source has applied
+ * version 5 but lacks the row, then the row must have been deleted.
  */
 export function applyPurgedDeletions(
   target: ReplicatedDatabase,
@@ -45,19 +46,20 @@ export function applyPurgedDeletions(
     after = next;
   } while (after !== undefined);
   // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged.
-  const versions = new Map(
+  const appliedAtPurge = new Map(
     [...source.holdings()].map(([origin, holding]) => {
       const failedToApply = source.quarantinedIn(origin);
       const heldAtPurge = Ranges.of(1, settled.get(origin) ?? 0);
       return [origin, heldVersions(holding).subtract(failedToApply).intersect(heldAtPurge)];
     }),
   );
+  // A row that is newer than `horizon` stays, because it was written after every purged deletion.
   let isDone = false;
-  while (!isDone) isDone = target.merges.sweep(versions, horizon, ROWS_AT_ONCE).isDone;
+  while (!isDone) isDone = target.merges.sweep(appliedAtPurge, horizon, ROWS_AT_ONCE).isDone;
 }
 
-/** Records that the target lacks the same tombstones as the source. */
+/** Step 4, after the caller has copied the missing versions: records that the target lacks these tombstones too. */
 export function adoptPurgeRecord(target: ReplicatedDatabase, purgeRecord: PurgeRecord): void {
-  const noFurtherVersions = new Map<string, Ranges>();
+  const noFurtherVersions = new Map<string, Ranges>(); // `finish` can also mark versions as held, but copying did that.
   target.merges.finish(noFurtherVersions, purgeRecord);
 }

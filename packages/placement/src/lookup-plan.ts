@@ -65,10 +65,15 @@ export interface Ask {
   readonly class: PlacementClass | undefined;
   /** Increases whenever the region is restored from a backup. A response with a lower number is obsolete. */
   readonly generation: number;
+  /** Why the region is asked: the index lists the app there, or the app may have started there unnoticed. */
   readonly reason: "index" | "probe";
+  /** This field and the next are the results of `RouterView.contactOf` and `RouterView.isMinority`. */
   readonly contact?: Contact | undefined;
   readonly isMinority?: boolean;
-  /** For a region that is lost or on standby, the regions that rank before it although they are farther away. */
+  /**
+   * The farther regions that are preferred because this one is lost or on standby. If fra is lost, a client in fra is
+   * sent to iad first, and fra has `nearerThan: ["iad"]`.
+   */
   readonly nearerThan?: readonly string[];
 }
 
@@ -82,22 +87,32 @@ export interface Plan {
   readonly app: string;
   /** The only regions that the caller asks for. */
   readonly regions: readonly string[] | undefined;
-  /** In order of preference. */
+
+  // The regions to ask, in two rounds.
+
+  /** The first round, in order of preference. */
   readonly asks: readonly Ask[];
-  /** These regions are asked only if none of `asks` has a healthy machine. */
+  /** The second round, which takes place only if the first finds no healthy machine. */
   readonly fallback: readonly Ask[];
+
+  // The regions that are not asked, by how the result reports them.
+
   /**
-   * Regions that would be in `fallback`, but have no known address or exceed the limit on probes. They count as missing
-   * only if the fallback is needed.
+   * Reported as missing only if the second round takes place. They belong in that round, but have no known address or
+   * exceed the limit on probes.
    */
   readonly unverified: readonly Missing[];
-  /** Regions that have a route but cannot be asked, with the reason. The result describes them from the index. */
+  /** Reported as having the app, because the index says so. `note` explains why they cannot be asked. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
-  /** Regions that the result reports as missing whatever the responses are, such as a misspelt name in `regions`. */
+  /** Always reported as missing, such as a misspelt name in `regions`. */
   readonly missing: readonly Missing[];
   /** True if all other regions are known not to have the app. */
   readonly complete: boolean;
+
+  // The caller's `ResolveOptions` with their defaults, and the router's settings.
+
   readonly requireLive: boolean;
+  /** How old any data may be, even in a new response. By default there is no limit. */
   readonly maxAgeMs: number;
   /** How old a cached response may be. 0 bypasses the cache, and is the default unless the caller sets `maxAgeMs`. */
   readonly keptMaxMs: number;

@@ -1,12 +1,6 @@
 /**
- * Makes the rows of the `machines` table match one source of services, such as Docker. `Registrar` calls `pass` after
- * every change. A pass has four steps:
- *
- * 1. List the source's services, and start or stop health checks to match.
- * 2. Give each service a verdict. For example, a running container whose HTTP check fails is `stopped`.
- * 3. Write the rows that differ.
- * 4. Update the lease, a heartbeat that tells the agent that the rows are current. The lease carries a report of the
- *    failing services and other problems.
+ * Makes the rows of the `machines` table match one source of services, such as Docker. For example, a running container
+ * whose HTTP check fails gets a row with the state `stopped`. `Registrar` calls `pass` after every change.
  */
 import { FAILING_TAG, formatAddress } from "@patina/endpoints";
 import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
@@ -26,6 +20,7 @@ export interface RowSyncOptions {
   /** The source's rows as they were when the registrar started. */
   readonly earlier: StoredRows;
   readonly health: HealthChecks;
+  /** The heartbeat that tells the agent that the rows are current. It also reports failing services and problems. */
   readonly lease: Lease;
   readonly worker: WorkerLocation;
   /** If true, a check with the status `warning` stops its service. */
@@ -41,12 +36,12 @@ export class RowSync {
   readonly #options: RowSyncOptions;
   readonly #unlistedRows: UnlistedRows;
   /** Why each failing row was stopped in the last pass, by row id. */
-  #reasons = new Map<string, Reason>();
+  #failureReasons = new Map<string, Reason>();
   /**
    * The problems of the last write. They are reported until the next write has finished, so that the lease's report
    * does not flap.
    */
-  #writeProblems: readonly string[] = [];
+  #lastWriteProblems: readonly string[] = [];
   #hasAwaitedFirstResults = false;
 
   constructor(options: RowSyncOptions) {
@@ -57,13 +52,15 @@ export class RowSync {
   /** Brings the rows up to date, and returns the problems to log. Throws if the source or the agent is down. */
   async pass(stop: AbortSignal): Promise<string[]> {
     const { name, source, rows, health, lease, say } = this.#options;
-    // A file or container that cannot be read is missing from the source's list, but must not lose its rows.
+    // 1. List the services, and start or stop health checks to match. A file or container that cannot be read is
+    // missing from the source's list, so its services are added back to keep their rows.
     const listing = this.#unlistedRows.addTo(await source.list());
     health.follow(name, listing);
     if (!this.#hasAwaitedFirstResults) await health.untilFirstResults(name, stop);
     this.#hasAwaitedFirstResults = true;
     if (stop.aborted) return [];
 
+    // 2. Decide each service's state, and build its row.
     const checks = health.checks();
     const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
     const wantedRows = new Map(judged.map((it) => [it.service.id, this.#buildRow(it.service, it)]));
@@ -76,13 +73,15 @@ export class RowSync {
       ...listing.problems,
       ...warnings,
       ...health.sharedIds(name), // These are warnings about checks with duplicate ids.
-      ...this.#writeProblems,
+      ...this.#lastWriteProblems,
     ];
-    // The lease is updated twice. `write` calls `takeLease` after correcting the existing rows, but before adding new
-    // ones, because a row that never had a lease would stay healthy forever if the registrar died. The second update
-    // adds the problems that this write has found.
+
+    // 3. Write the rows that differ. `write` corrects the existing rows, takes the lease, and only then adds new rows.
+    // A row that never had a lease would stay healthy forever if the registrar died.
     const takeLease = async (): Promise<void> => lease.take(leaseReportOf(failing, currentProblems()));
-    this.#writeProblems = await rows.write(wantedRows, say, takeLease);
+    this.#lastWriteProblems = await rows.write(wantedRows, say, takeLease);
+
+    // 4. Report again, now with the problems of this write instead of the previous one.
     lease.renewWith(leaseReportOf(failing, currentProblems()));
     return currentProblems();
   }
@@ -117,15 +116,15 @@ export class RowSync {
   /** Returns the reason why each failing row is stopped, by row id, and logs each new cause. */
   #recordFailures(judged: readonly JudgedService[]): Map<string, string> {
     const { rows, say } = this.#options;
-    const before = this.#reasons;
-    this.#reasons = new Map();
+    const before = this.#failureReasons;
+    this.#failureReasons = new Map();
     for (const { service, reason } of judged) {
       const id = rows.idOf(service.id);
       if (reason === undefined) continue;
       // While the cause is the same, the first output stays, so that the report does not change with each probe.
-      this.#reasons.set(id, steadyReason(before.get(id), reason));
+      this.#failureReasons.set(id, steadyReason(before.get(id), reason));
       if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
     }
-    return new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)]));
+    return new Map([...this.#failureReasons].map(([id, reason]) => [id, reasonText(reason)]));
   }
 }

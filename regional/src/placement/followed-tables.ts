@@ -1,20 +1,19 @@
 /**
- * The format of `followed.db`, in which a worker saves the apps that it subscribes to. `FollowedFile` decides when to
- * read and write. An app's state, with its machines in other regions, is called a `part`.
- *
- * Each app is one row of `apps`. A change replaces a small app's row, but a large app's changes are appended to
- * `patches` instead. The single row of `link` has the time of the last contact with a router, and the known regions.
+ * Reads and writes `followed.db`, the SQLite file in which a worker keeps the apps that it subscribes to across a
+ * restart. The apps' states, with their machines in other regions, come from routers.
  */
 import type { Database } from "@patina/sqlite";
 import { applyPatch, type FleetPart, type KnownPlace, type PartPatch } from "@patina/view";
 import { PatchSeries } from "./patch-series.js";
 
 /**
- * All times are Unix milliseconds. If an app has patches, the times of its last patch apply.
+ * `apps` has each app's state as JSON (`part`), when it `arrived`, and when routers stopped updating it (`stale_since`,
+ * which is null while they still do). All times are Unix milliseconds.
  *
- *   arrived       when this state of the app was received
- *   stale_since   when routers stopped keeping it up to date, or null if they still do
- *   base          the row in `apps` that a patch applies to, identified by that row's `arrived`
+ * `patches` has the later changes of large apps, to avoid rewriting their rows. The last patch's times override the
+ * row's. `base` is a copy of the row's `arrived`, which reveals a patch whose row has since been replaced.
+ *
+ * `link` has one row, with the time of the last contact with a router (`current_at`) and the known regions.
  */
 export const CREATE_TABLES = `
   CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
@@ -50,10 +49,10 @@ export function prepareStatements(db: Database): Statements {
 }
 
 export class FollowedTables {
-  /** The apps in the file, and how each one's next change will be saved. */
+  /** How each saved app's next change is written: in full, or as a patch that its `PatchSeries` computes. */
   readonly apps = new Map<string, PatchSeries | "in-full">();
 
-  /** Reads all apps, with their patches applied. `expireApps` must have run, which marks every app as stale. */
+  /** Reads all apps at startup, with their patches applied. Call `expireApps` first, so that no time is null. */
   *read(db: Database): Generator<SavedApp & { readonly staleSinceMs: number }> {
     type Row = [app: string, text: string, arrivedMs: number, staleSinceMs: number];
     const rows = db.prepare<[], Row>("SELECT app, part, arrived, stale_since FROM apps").raw();
@@ -93,10 +92,11 @@ export class FollowedTables {
       this.apps.set(app, "in-full");
       return;
     }
-    // Release 0.2.0 ignores patches, so after a downgrade it would take this row for the app's latest state. The row
-    // therefore always says that it is stale, and the true `staleSinceMs` goes into a patch that changes nothing.
+    // A large app's row falls behind as patches are added. Release 0.2.0 reads only the row, so in case of a downgrade,
+    // the row is marked as stale from the start.
     statements.putApp.run(app, text, arrivedMs, currentAtMs);
     const series = new PatchSeries(part, arrivedMs, text.length);
+    // For releases that do read patches, an empty patch overrides that mark with the true value.
     statements.appendPatch.run(app, series.baseArrivedMs, "{}", arrivedMs, staleSinceMs);
     this.apps.set(app, series);
   }
@@ -107,16 +107,16 @@ export class FollowedTables {
   }
 }
 
-/** Prepares a file of the previous process for reading, and deletes the apps last current before `oldestMs`. */
+/** Marks every app as stale at startup, and deletes those that have been stale since before `oldestMs`. */
 export function expireApps(db: Database, oldestMs: number): void {
   // The apps that were current in the previous process have been stale since its last contact with a router.
   for (const table of ["apps", "patches"])
     db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
   // Delete the patches whose row in `apps` has been replaced or deleted. An agent of 0.2.0 leaves them behind.
   db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
-  // An app was last current at the time that its patches give, or that its own row gives if it has none.
-  const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
-  db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);
+  // Take each app's `stale_since` from its patches, or from its row if it has none.
+  const staleSinceSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
+  db.prepare(`DELETE FROM apps WHERE ${staleSinceSql} < ?`).run(oldestMs);
 }
 
 export function readRegions(db: Database): KnownPlace[] {

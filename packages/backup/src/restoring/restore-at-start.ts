@@ -1,10 +1,9 @@
 /**
- * Decides at startup whether an agent keeps its data or restores it from the backup. It restores if it has no data, or
- * if an operator's restore has opened a newer generation (the numbered period between two such restores). A lost node,
- * a lost region and a rolled-back region therefore all recover by simply starting their agents.
+ * Decides at startup whether an agent keeps its data, or restores it from the backup in the object store.
  *
- * Each attempt asks the object store for the current generation, and restores it if necessary (`startWithStore`). If
- * the store fails, `startWithoutStore` decides whether the node starts anyway, or waits for the next attempt.
+ * A cluster begins in generation 1, and each restore by an operator raises that number. An agent restores if it has no
+ * data, or data of an older generation. A lost node, a lost region and a rolled-back region therefore all recover by
+ * simply starting their agents.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -34,17 +33,20 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
   if (objects === undefined) {
     // No backup is configured. An existing database knows its own generation, so the result does not matter for it.
     if (existsSync(join(nodeDir, DATABASE_FILE))) return FIRST_GENERATION;
+    // A new node asks its seeds (the peers to join) for their generation, and otherwise assumes a new cluster.
     return (await start.generationAtSeeds?.()) ?? FIRST_GENERATION;
   }
   DataDir.assertUnused(nodeDir);
   const node = new StartingNode(start);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
+      // A node that needs data gives up on a hanging store early in its first attempt, so that it can try its seeds.
       const isFirstAttempt = pauseMs === RETRY_MIN_MS;
       return await startWithStore(start, objects, node, node.storeTimeoutMs(isFirstAttempt));
     } catch (thrown) {
       if (isFatal(start, node, thrown)) throw thrown;
       const error = asAppError(thrown);
+      // The store has failed, but the node may be able to start with its own data or with that of its peers.
       const generation = await startWithoutStore(start, node, error);
       if (generation !== "must-wait") return generation;
       const wait = { code: error.code, reason: error.message, hint: hintWhileWaiting(error) };
@@ -62,11 +64,12 @@ async function startWithStore(
   node: StartingNode,
   timeoutMs: number | undefined,
 ): Promise<number> {
-  const { localGeneration } = node;
+  const { localGeneration } = node; // Undefined if the node has no data.
   const toRestore = await answerWithin(generationToBegin(start, objects, localGeneration), timeoutMs, objects);
-  if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION;
+  if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION; // The node keeps its data.
   if (toRestore.generation === FIRST_GENERATION) {
-    // An emptied store looks like a new region's, but the seeds (the peers to join) may be in a later generation.
+    // The store knows of no restore, but perhaps only because it was emptied. If it is empty and the seeds are in a
+    // later generation, the node joins them without restoring anything.
     const seedGeneration = await seedGenerationIfStoreEmpty(start, objects);
     if (seedGeneration !== undefined) return seedGeneration;
   }
@@ -76,8 +79,9 @@ async function startWithStore(
   return toRestore.generation;
 }
 
+/** An error is fatal if the node cannot do without the store, and waiting would not help, as with a wrong key. */
 function isFatal(start: StartOptions, node: StartingNode, thrown: unknown): boolean {
-  // A caller that sets this timeout promises to keep checking the store after the start.
+  // `lookWithinMs` limits the wait for the store at startup. A caller that sets it keeps checking the store afterwards.
   const checksStoreLater = start.lookWithinMs !== undefined;
   if (node.hasUsableData && checksStoreLater) return false;
   return !isWorthWaitingFor(thrown);

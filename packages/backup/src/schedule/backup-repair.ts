@@ -52,22 +52,23 @@ export class BackupRepair {
     return this.#damage?.reason;
   }
 
+  /** Step 1. Checks keep reporting the same damage until it is repaired, so repeated reports are ignored. */
   onDamageFound(reason: string, newestBase: string | undefined, nowMs: number): void {
     const known = this.#damage;
     if (known !== undefined) {
       const isAlreadyRecorded = known.base === newestBase;
       if (isAlreadyRecorded) return;
-      // The damaged base has been replaced. Blame its replacement only once the deltas have had time to switch to it.
+      // B has replaced A, but deltas may build on A for another minute. Until then, this report may still be about A.
       known.replacementSeenAtMs ??= nowMs;
       if (nowMs - known.replacementSeenAtMs < FOLLOWED_WITHIN_MS) return;
     }
     this.#damage = { reason, base: newestBase };
   }
 
-  /** Returns whether this member has taken a new base. */
+  /** Step 2. Returns whether this member has taken a new base. */
   async replaceDamagedBase(announced: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
     const { takeBase, onFailed } = this.#options;
-    const damage = this.#damageIn(announced.base);
+    const damage = this.#damageRecordedFor(announced.base);
     if (damage === undefined || !this.#backoff.isOver(nowMs)) return false;
     if (damage.hasClaim !== true) damage.hasClaim = await claimRepair(this.#options, announced);
     if (!damage.hasClaim) return false;
@@ -81,12 +82,13 @@ export class BackupRepair {
     }
   }
 
+  /** Step 3. It also repeats a test that has failed, or whose record of success (its "proof") the store has lost. */
   async testRestoreIfNeeded(announced: AnnouncedCheckpoints, nowMs: number): Promise<void> {
     const { base } = announced;
-    if (this.#damageIn(base) !== undefined) return; // There is no replacement to test yet.
-    this.#noticeReplacement(nowMs);
+    if (this.#damageRecordedFor(base) !== undefined) return; // There is no replacement to test yet.
+    this.#resetBackoffIfJustReplaced(nowMs);
 
-    // Another member may already have tested this base. A successful test leaves a record (a proof) in the store.
+    // If a member has announced a successful test of this base, and the store has the proof, the repair is complete.
     const { objects, cluster } = this.#options;
     const isAnnouncedAsVerified = base !== undefined && announced.verified?.manifest === base;
     const hasProofInStore = isAnnouncedAsVerified && (await readProofs(objects, cluster.name, base)).size > 0;
@@ -104,7 +106,7 @@ export class BackupRepair {
   }
 
   /** Lets a new base be tested at once. An operator may have taken it while our own attempts were backing off. */
-  #noticeReplacement(nowMs: number): void {
+  #resetBackoffIfJustReplaced(nowMs: number): void {
     const damage = this.#damage;
     if (damage === undefined || damage.replacementSeenAtMs !== undefined) return;
     damage.replacementSeenAtMs = nowMs;
@@ -121,11 +123,12 @@ export class BackupRepair {
       // A full disk is detected before anything is downloaded, so retrying is cheap and needs no backoff.
       if (asAppError(thrown).code === "disk-full") return;
       // Do not back off if the current base has just proved to be damaged, so that it is replaced immediately.
-      if (this.#damageIn(base) === undefined) this.#backoff.holdOff(nowMs);
+      if (this.#damageRecordedFor(base) === undefined) this.#backoff.holdOff(nowMs);
     }
   }
 
-  #damageIn(base: string | undefined): Damage | undefined {
+  /** Returns the recorded damage if it concerns this base. In the example, that holds for A, but not for B. */
+  #damageRecordedFor(base: string | undefined): Damage | undefined {
     return this.#damage?.base === base ? this.#damage : undefined;
   }
 }

@@ -1,6 +1,8 @@
 /**
- * Decides how long a region's publishing agent waits before it overwrites a row of the global index that is newer than
- * its own data. The row may be right, because the change behind it may not have replicated to this agent yet.
+ * One agent of each region publishes the region's apps to the global index, and corrects the rows that are wrong there.
+ * Suppose that a row says that `shop` is on standby as of 12:05, while this agent's data of 12:00 says that it is
+ * serving. The row may be right, because the change may not have replicated to this agent yet. This file decides how
+ * long the agent waits for such a change.
  */
 import { type Hlc, hlcToMs, isUpFor, type Now } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -15,8 +17,8 @@ export interface NewerRow {
 }
 
 /**
- * Whether no change that could explain the row is going to arrive. `understatesApp` means that the row shows less
- * than is running here, for example `standby` for an app that is serving.
+ * Whether the agent may now overwrite the row. `view` is its data about its region. `understatesApp` means that the row
+ * shows less than is running here, as in the example above.
  */
 export function isWaitOver(
   { view, config }: { readonly view: RegionView; readonly config: BorderConfig },
@@ -24,11 +26,13 @@ export function isWaitOver(
   understatesApp: boolean,
   now: Now,
 ): boolean {
+  // `settledMs`, 30 seconds by default, is the time that a change may need to reach every agent.
   const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
-  // The smaller side of a network partition may add apps, but must not remove those that only the larger side has.
+  // An agent with incomplete data, as on the smaller side of a network partition, may add apps but never remove them.
   // A superfluous row only costs routers one request, whereas a missing row hides an app.
   if (!hasCompleteData(view)) return understatesApp && hasWaited;
-  // There is no need to wait if this agent already has changes that are more than `settledMs` later than the row.
+  // The wait can be skipped for an old row. If this agent's newest change (`regionHighWater`) is from 12:06, a change
+  // from 12:05 would have arrived by now.
   return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
 }
 
@@ -39,7 +43,7 @@ function hasCompleteData(view: RegionView): boolean {
   return seesMost(view.voters(), new Set([view.nodeId, ...accountedFor.map(({ nodeId }) => nodeId)]));
 }
 
-/** Ranks how much of an app is running: absent < standby < serving. */
+/** Ranks absent < standby < serving. The caller compares these ranks to compute `understatesApp`. */
 export function presenceLevel(appClass: PlacementClass | undefined): number {
   if (appClass === undefined) return 0;
   return appClass === "standby" ? 1 : 2;

@@ -9,7 +9,7 @@
 import { readManifest } from "./catalog.js";
 import { listCheckpoints } from "./list-checkpoints.js";
 import type { GenerationRecord } from "./generation-record.js";
-import { latestGeneration, recordedGeneration, recordedOrSpareGeneration } from "./generation.js";
+import { latestGeneration as readLatestRecord, recordedGeneration, recordedOrSpareGeneration } from "./generation.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
@@ -23,8 +23,8 @@ export interface CurrentGeneration {
 }
 
 /**
- * Returns the highest generation of any record or checkpoint, or 0 for an empty store. It relies on their keys rather
- * than their content, so that a damaged object cannot prevent a restore from starting the next generation.
+ * For a restore that needs the next free number: returns the highest generation in use, or 0 for an empty store. It
+ * relies on the objects' keys rather than their content, so that a damaged object cannot prevent the restore.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   const highestRecorded = await recordedOrSpareGeneration(objects, cluster); // A spare copy of a record counts too.
@@ -47,38 +47,40 @@ async function highestCheckpointGeneration(
 }
 
 /**
- * Returns the current generation if it is newer than `knownGeneration`. Otherwise it returns undefined without reading
- * any record, so damage does not matter. Throws `checkpoint-damaged` if neither the newer generation's record nor its
- * checkpoint can be read.
+ * For an agent that checks whether its cluster was restored: returns the current generation if it is newer than
+ * `knownGeneration`. Throws `checkpoint-damaged` if neither that generation's record nor its checkpoint can be read.
  */
 export async function generationAfter(
   objects: ObjectStore,
   cluster: string,
   knownGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
+  // Find the number by listing keys. No record is read yet, so damage cannot affect an agent that is up to date.
   const highestRecorded = await recordedGeneration(objects, cluster);
   const generation = await highestCheckpointGeneration(objects, cluster, Math.max(knownGeneration, highestRecorded));
   if (generation <= knownGeneration) return undefined;
 
-  // So far only keys have been listed, and a stray or forged object could have such a key. Reading an object verifies
-  // it, so confirm the generation by reading its record, or else the manifest of one of its checkpoints.
+  // A key could belong to a stray or forged object, so verify the generation by reading its record, if it has one.
   if (generation === highestRecorded) {
     const record = await latestRecordUnlessDamaged(objects, cluster);
     if (record !== undefined) return { generation, opened: record };
   }
+
+  // The record is lost or damaged. A readable checkpoint of this generation, or a later one, is proof too.
   const newestCheckpoint = (await listCheckpoints(objects, cluster, { generation })).at(-1);
   if (newestCheckpoint !== undefined) {
     const manifest = await readManifest(objects, cluster, newestCheckpoint.id);
     return { generation: manifest.generation, opened: undefined };
   }
-  // No checkpoint can stand in for the record, so this last attempt throws if the record is damaged.
-  const latestRecord = await latestGeneration(objects, cluster);
+
+  // There is no checkpoint either. Read the latest record once more, and this time let its error reach the caller.
+  const latestRecord = await readLatestRecord(objects, cluster);
   return { generation: highestRecorded, opened: latestRecord };
 }
 
 async function latestRecordUnlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
   try {
-    return await latestGeneration(objects, cluster);
+    return await readLatestRecord(objects, cluster);
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
     return undefined;

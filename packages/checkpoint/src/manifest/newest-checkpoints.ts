@@ -1,7 +1,7 @@
 /**
- * Reads the newest manifests of a generation with only a few requests, however many older checkpoints there are. Agents
- * do this at startup and in their regular checks, to find out whether the store has writes that their own database
- * lacks.
+ * Reads the manifests of a cluster's newest checkpoints (backups) with only a few requests, however many older ones
+ * there are. Agents do this at startup and in their regular checks, to find out whether the object store has writes
+ * that their own database lacks. Only one generation, the period between two restores, is searched.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
@@ -51,36 +51,40 @@ export async function readNewestManifests(objects: ObjectStore, query: NewestMan
 }
 
 /**
- * Finds the last page of checkpoints, although a store lists keys only in ascending order. It first lists the last
- * hour, which usually has a checkpoint. If the region was down for longer, it does a binary search, in which the newest
- * checkpoint always lies between `earliestMs` and `latestMs`.
+ * Finds the last page of checkpoints. A store lists only forwards from a given time, so this searches for a starting
+ * time whose page is neither empty (too late) nor full (too early). It tries:
+ *
+ * 1. an hour ago, which is enough unless the region has been down;
+ * 2. `sinceMs`, which shows whether there is any checkpoint at all;
+ * 3. the middle of the remaining range, repeatedly, as in a binary search.
  */
 async function listNewest(
   objects: ObjectStore,
   { cluster, sinceMs, nowMs }: NewestManifestsQuery,
 ): Promise<CatalogEntry[]> {
   const { name, generation } = cluster;
-  let earliestMs = sinceMs;
-  let latestMs = nowMs;
-  let fromMs = Math.max(sinceMs, nowMs - PAGE_MS);
+  // The newest checkpoint always lies between these two bounds.
+  let lowerBoundMs = sinceMs;
+  let upperBoundMs = nowMs;
+  let listFromMs = Math.max(sinceMs, nowMs - PAGE_MS);
   let newestPage: CatalogEntry[] = [];
   for (let lists = 0; lists < LISTS_MAX; lists++) {
-    const listed = await listCheckpoints(objects, name, { generation, takenAtMs: fromMs }, PAGE);
+    const listed = await listCheckpoints(objects, name, { generation, takenAtMs: listFromMs }, PAGE);
     const page = listed.filter((it) => it.generation === generation && !isFutureDated(it.takenAtMs, nowMs));
     const last = page.at(-1);
     if (last === undefined) {
-      // There is no checkpoint from `fromMs` on, so continue in the earlier part of the range, if there is one.
-      if (fromMs === earliestMs) break;
-      latestMs = fromMs;
+      // The listing started too late.
+      if (listFromMs === lowerBoundMs) break; // There is no earlier time to try.
+      upperBoundMs = listFromMs;
     } else {
       newestPage = page;
-      earliestMs = last.takenAtMs;
-      // A page that is not full ends with the newest checkpoint.
+      lowerBoundMs = last.takenAtMs;
+      // A page that is not full ends with the newest checkpoint. After a full page, more may follow.
       if (page.length < PAGE) break;
     }
-    // Halving the range is pointless if the range may have no checkpoint at all, or if it fits in one page.
-    const listsFromEarliest = newestPage.length === 0 || latestMs - earliestMs <= PAGE_MS;
-    fromMs = listsFromEarliest ? earliestMs : (earliestMs + latestMs) / 2;
+    // Halve the range, unless nothing has been found yet (step 2), or the whole range fits in one page.
+    const listsWholeRange = newestPage.length === 0 || upperBoundMs - lowerBoundMs <= PAGE_MS;
+    listFromMs = listsWholeRange ? lowerBoundMs : (lowerBoundMs + upperBoundMs) / 2;
   }
   return newestPage.toReversed();
 }

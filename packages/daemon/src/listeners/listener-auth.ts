@@ -1,7 +1,9 @@
 /**
- * Decides who may use one of an agent's listeners, such as the HTTP API or the Corrosion-compatible API. A listener
- * admits the callers that the API's guard admits. It can also have its own permission for anonymous callers, and a
- * fixed token from the configuration. The code calls a permission a `right` or a `Level`.
+ * Decides who may use one of an agent's listeners, such as the HTTP API or the Corrosion-compatible API. All listeners
+ * share the API's `Guard`, which identifies callers, but rejects them only if the setting `api.access` is enforced.
+ *
+ * A listener can add two settings of its own: a permission for anonymous callers, and a fixed token. A permission, such
+ * as `read` or `write`, is called a `right` or a `Level`.
  */
 import { timingSafeEqual } from "node:crypto";
 import {
@@ -23,14 +25,13 @@ export interface ListenerAccess {
   /** The permission of callers without a credential. If it is undefined, `anonymousRight` chooses the default. */
   readonly anonymous?: Level | "none" | undefined;
   /**
-   * Whether the listener inherits `api.anonymous` even if it listens at another IP address than the API. Beyond
-   * loopback, the inherited permission is then `read`. This preserves the released behaviour of the `[corrosion]`
-   * section.
+   * Whether the listener inherits `api.anonymous` even if it listens at another IP address than the API. This preserves
+   * the released behaviour of the `[corrosion]` section.
    */
   readonly inheritsAnywhere?: boolean;
   /**
-   * A fixed token with the `write` permission, and its configuration key. If `text` is set, every caller needs a
-   * credential.
+   * Present if the listener supports a fixed token, which grants `write`. `key` is the setting's name, and `text` its
+   * value. Once a value is set, every caller needs a credential.
    */
   readonly token?: { readonly key: string; readonly text: string | undefined };
 }
@@ -54,6 +55,7 @@ export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess):
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
   if (listener.inheritsAnywhere !== true || api.anonymous === "none") return "none";
+  // The listener inherits despite its different address. If other hosts can reach it, the permission is `read`.
   return isLocal(listener.address) ? api.anonymous : "read";
 }
 
@@ -78,8 +80,8 @@ export class ListenerAuth {
   }
 
   /**
-   * The text of the finding `open-listener`, if other hosts can use the listener without a credential although it
-   * supports a token.
+   * The text of the health warning `open-listener`, if the listener's token is not set and nothing else keeps other
+   * hosts out.
    */
   get fault(): string | undefined {
     const { address, token } = this.#access;
@@ -90,8 +92,8 @@ export class ListenerAuth {
   }
 
   /**
-   * The fast check for lookups; see `Guard.isReader`. If it returns false, as it always does for a listener with its
-   * own token, the caller must use `admit`.
+   * A synchronous shortcut for lookups. True means that the request may read. False means that `admit` must decide, as
+   * it always must for a listener with a fixed token.
    */
   isReader(request: ApiRequest): boolean {
     return this.#fixedTokenHash === undefined && this.#parts.guard.isReader(request);
@@ -103,10 +105,12 @@ export class ListenerAuth {
     const presented = this.#presentsFixedToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
+    // A listener with a fixed token is "strict": it requires a credential even if `api.access` is not enforced.
     const isStrict = this.#fixedTokenHash !== undefined;
     const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
     if (!isStrict) return lease;
-    // The guard admits everybody unless `api.access` is enforced, so a listener with a token rejects the caller itself.
+
+    // The guard may only have identified the caller, so a strict listener checks the permission itself.
     const { caller } = lease;
     const hasAnyPermission = caller.level !== undefined;
     if (hasAnyPermission && mayCall(caller, requestedAccess)) return lease;

@@ -13,6 +13,7 @@ export interface OwnedWrite {
   readonly cut: HandoverStamp | undefined;
 }
 
+/** `ourNode` is this agent's unique id, which stamps its writes. `ourWorker` is the name under which it owns rows. */
 export function wasFenced(winner: OwnedWrite, loser: OwnedWrite, ourNode: NodeId, ourWorker: string): boolean {
   if (wasMissedByNextOwner(winner, loser)) return true;
   // Other cases are less certain, because a row records only its latest takeover. They count only for our own writes,
@@ -26,25 +27,28 @@ function wasMissedByNextOwner(winner: OwnedWrite, loser: OwnedWrite): boolean {
   const isNextOwner = winner.stamp.epoch === loser.stamp.epoch + 1;
   const lastSeen = winner.cut;
   if (!isNextOwner || lastSeen === undefined) return false;
+  // Is the losing write later than the last one seen? Both are from before the takeover, so they get the same epoch.
   return compareStamps(loser.stamp, { ...lastSeen, epoch: loser.stamp.epoch }) > 0;
 }
 
+/** Whether we may have lost the row unknowingly. There are three cases: no takeover since our write, one, or more. */
 function mayHaveLostRow(winner: OwnedWrite, ourWrite: OwnedWrite, ourNode: NodeId, ourWorker: string): boolean {
   const takeoversSince = winner.stamp.epoch - ourWrite.stamp.epoch;
   const wroteAsOwner = ourWrite.owner === ourWorker;
 
   if (takeoversSince === 0) {
-    // We and B claimed the row at the same time, and B won.
+    // Two owners in one epoch mean that we and B claimed the row at the same time, and B won.
     if (winner.owner !== ourWrite.owner) return true;
-    // Or another node wrote under our worker's name, because it shares the name or has just handed the row to us.
+    // Both writes name the same owner. If that is us, the winning write should be ours too. Otherwise we were overruled
+    // by a node that shares our worker's name, or that has just handed the row to us.
     return wroteAsOwner && originNode(winner.stamp.origin) !== ourNode;
   }
 
   const lastSeen = winner.cut;
-  // There was no real takeover: a client has raised the epoch by giving an explicit timestamp.
+  // A real takeover records what it saw. Without that, a client has merely raised the epoch by an explicit timestamp.
   if (lastSeen === undefined) return false;
 
-  // C took the row over, but the last write that it saw was B's. So we had already lost the row to B.
+  // If C took the row from us, the last write that it saw is ours. If that write is B's, we had already lost it to B.
   if (takeoversSince === 1) return wroteAsOwner && originNode(lastSeen.origin) !== ourNode;
 
   // After several takeovers, we cannot tell whether our successor saw our write. Assume that it did not, unless this

@@ -20,7 +20,10 @@ export class RowFilter {
   readonly #options: RibOptions;
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
-  /** Regions verify their routes by checksums of the map, so these must know where the map differs from the rows. */
+  /**
+   * Each region verifies its stored routes by checksums, which are computed from the map. A wrong row that is kept out
+   * of the map would escape that check, so it must be in the quarantine or be reported with `noteIgnoredRow`.
+   */
   readonly #checksums: RouteChecksums;
 
   constructor(options: RibOptions, fib: Fib) {
@@ -35,11 +38,12 @@ export class RowFilter {
    * valid content, or nothing. `inMap` reads what the map holds now.
    */
   stateToServe<T extends RowContent>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
-    const { validation } = checkedRow;
+    const { validation } = checkedRow; // Either `{ good: content }` or `{ bad: reason }`.
     const isSwitchedOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
     const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
     if (isSwitchedOff) {
       const previous = this.#previousState(checkedRow, inMap);
+      // Ignoring the row affects the checksums only if its content differs from what the map keeps.
       if (!hasSameChecksum(validation, previous)) this.#checksums.noteIgnoredRow(checkedRow);
       return previous;
     }
@@ -51,6 +55,7 @@ export class RowFilter {
     return this.#quarantineRow(checkedRow, validation.bad, inMap);
   }
 
+  /** What the map has for this row, or else the last valid content that the quarantine has saved. */
   #previousState<T extends RowContent>(row: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
     return inMap() ?? (this.#quarantine.lastGood(row) as T | undefined);
   }
@@ -77,6 +82,7 @@ export class RowFilter {
       if (route !== undefined) routes.push(route);
     }
     const switches = this.#options.switches();
+    // An operator can switch off whole tables, or the rows from certain sources (`origins`), such as a region.
     const isAnythingOff = switches.tables.length + switches.origins.length > 0;
     return isAnythingOff ? [...routes, ...this.#retainDeletedRoutes(app, rows, switches)] : routes;
   }
@@ -92,7 +98,7 @@ export class RowFilter {
     return retained;
   }
 
-  /** The checksums of the region's routes. Those that cover an ignored or quarantined row are null. */
+  /** Returns `count` checksums of the region's routes. Those that cover an ignored or quarantined row are null. */
   reliableSums(region: string, count: number): (number | null)[] {
     return this.#checksums.reliableSums(region, count);
   }

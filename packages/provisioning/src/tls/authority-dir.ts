@@ -76,14 +76,17 @@ export async function createAuthorityDir(
     });
   }
 
+  // Build the list of trusted certificates. In a new directory, that is only the new CA.
   const newCa = await createAuthority(cluster, validFor(days, systemNow().wallMs), newSerialNumber());
   const oldCertificate = certificateToReplace(dir, cluster);
-  // The existing signers' CAs stay trusted with the old CA, because enrolled hosts have certificates from them.
+  // A replacement also keeps the old CA and its signers' CAs, because hosts still have certificates from them.
   const stillTrusted = oldCertificate === undefined ? "" : oldCertificate + readSignersCertificates(crt);
+  // A rotation adds a new signers' CA as well, if the cluster has one.
   const replacesSignersCa = isRotation && existsSync(signers);
   const newSignersCa = replacesSignersCa ? await newSignersAuthority(cluster, newCa.certificate) : undefined;
   const trusted = newCa.certificate + stillTrusted + (newSignersCa?.certificate ?? "");
 
+  // Collect the files to write. The existing gossip keys stay, except in a rotation.
   const files: NamedFile[] = [];
   if (isRotation || !existsSync(keyring))
     files.push({ name: "keyring.json", text: rotatedKeyring ?? formatKeyring(newKeyring(newKey())), secret: true });
@@ -106,7 +109,7 @@ function readSignersCertificates(path: string): string {
 
 /** Returns the directory's current CA certificate, if any. Throws `bad-request` if it is another cluster's. */
 function certificateToReplace(dir: string, cluster: string): string | undefined {
-  const certificate = certificateIn(pathsIn(dir).crt);
+  const certificate = firstCertificateIn(pathsIn(dir).crt);
   if (certificate === undefined) return undefined;
   const oldCluster = authorityClusterOf(new X509Certificate(certificate));
   if (oldCluster === cluster) return certificate;
@@ -166,7 +169,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
     });
   }
   const trusted = decodePem(readFileSync(crt), crt);
-  const certificate = certificateIn(crt) ?? "";
+  const certificate = firstCertificateIn(crt) ?? "";
   return {
     authority: openAuthority({ certificate, key: await readSecret(key, "the CA's key") }, dir),
     trusted,
@@ -175,7 +178,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
 }
 
 /** Returns the file's first certificate, or undefined without a file. Throws `config-invalid` if it is damaged. */
-function certificateIn(path: string): string | undefined {
+function firstCertificateIn(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
   const [pem = ""] = CERTIFICATE.exec(decodePem(readFileSync(path), path)) ?? [];
   // The certificate is parsed only to validate it.

@@ -1,9 +1,7 @@
 /**
- * Receives the reports in which peers list their transactions (versions) for each writer. Such a list is called
- * `Holdings`. This class lets the caller fetch what is missing here, and sends a report back if the peer lacks versions
- * too. It never replies to a reply.
- *
- * A full report lists all writers. A short one lists the recently active writers, with a hash of the rest.
+ * Handles the reports in which a peer lists the transactions (versions) that it holds from each writer. If the peer is
+ * ahead, this member fetches what it lacks. If the peer is behind, it gets this member's report as a reply, unless its
+ * own report was already a reply. The methods send nothing themselves, but return the messages as effects.
  */
 import { type Holdings, NO_HOLDING, type NodeId, type Now } from "@patina/base";
 import { type AntiEntropy, hasVersionsBeyond, type Frame } from "@patina/gossip";
@@ -13,19 +11,26 @@ import type { DatabasePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import { FullReportLimiter } from "./full-report-limiter.js";
 
+/** Lists all writers. */
 type FullReport = Extract<Frame, { kind: "holdings" }>;
+/** The usual report. It lists only the recently active writers, with one hash for the rest. */
 type ShortReport = Extract<Frame, { kind: "recent" }>;
 
-/** Gets the writers that the report lists, and a function that builds the peer's complete holdings. */
+/** Requests the `listed` versions that are missing here. `buildAll` gives the peer's versions for all writers. */
 type FetchMissing = (listed: Holdings, buildAll: () => Holdings) => ReplicaEffect[];
 
 export class ReportReceiver {
   readonly #database: DatabasePort;
   /** Purges the records of deleted rows. It needs to know which versions each peer has on disk (`isDurable`). */
   readonly #tombstoneGc: TombstoneGc;
+  /** Builds this member's own reports. */
   readonly #reports: Reports;
+  /** Starts the periodic comparisons with peers, and waits for their responses. */
   readonly #antiEntropy: AntiEntropy;
-  /** Full reports are costly to process, so only one peer at a time is asked for one. The others are postponed. */
+  /**
+   * Full reports are costly to process, so peers take turns. A peer's turn lasts from the request for its full report
+   * until its versions have been fetched. Other peers are postponed meanwhile.
+   */
   readonly #fullReports: FullReportLimiter;
 
   constructor({ database, config, tombstoneGc }: ReportsParts, reports: Reports, antiEntropy: AntiEntropy) {
@@ -39,7 +44,7 @@ export class ReportReceiver {
   onFull(from: NodeId, frame: FullReport, fetchMissing: FetchMissing): ReplicaEffect[] {
     const { holdings: theirs, isReply, isDurable } = frame;
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
-    // If there is nothing to fetch, the next peer may be asked for its full report.
+    // If there is nothing to fetch, this peer's turn ends at once.
     const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
     if (!isPeerAhead) this.#fullReports.onDone(from);
     const effects = fetchMissing(theirs, () => theirs);
@@ -65,14 +70,14 @@ export class ReportReceiver {
   }
 
   #askForFullReport(peer: NodeId, { isReply, isDurable }: ShortReport, now: Now): ReplicaEffect[] {
-    this.#antiEntropy.onAnswer(peer, now); // The current round need not wait for this peer any longer.
-    if (!this.#fullReports.mayAsk(peer, now)) return [];
+    this.#antiEntropy.onAnswer(peer, now); // The peer has responded, even if its report was not enough.
+    if (!this.#fullReports.mayAsk(peer, now)) return []; // It is another peer's turn, so this one is postponed.
     return [{ kind: "frame", to: peer, frame: { kind: "holdings-want", isReply, isDurable } }];
   }
 
   /**
-   * Once a comparison needs no full report, this member has largely caught up. Each postponed peer is then sent a
-   * `sum`, which starts a new comparison.
+   * Called when a peer's hash matches ours. This member has then largely caught up, and may no longer need full reports
+   * from the postponed peers. It starts a new comparison with each, by sending a checksum of its data (`sum`).
    */
   resumePostponedPeers(matchedPeer: NodeId): ReplicaEffect[] {
     const postponedPeers = this.#fullReports.onMatched(matchedPeer);

@@ -1,12 +1,7 @@
 /**
- * Merges the records that a restore must not revert: tokens and revocations, administrative state such as drains and
- * removals ("orders"), and the event log. Otherwise, restoring yesterday's checkpoint would make a token that was
- * revoked today valid again. The records come from several replicas (running agents and the latest checkpoint), which
- * may disagree.
- *
- * Suppose that an agent's transaction (version) 7 created a token, and a replica lacks the token's row. If the
- * replica's `holdings` from that agent are `1-5`, the token has not arrived yet. If they are `1-9`, the token has been
- * revoked.
+ * Collects the records that a restore must not revert: tokens, administrative state, and the event log. Otherwise,
+ * restoring yesterday's checkpoint would make a token that was revoked today valid again. The records are merged from
+ * several replicas (running agents and the latest checkpoint), which may disagree.
  */
 import { type RowWrite, Ranges } from "@patina/base";
 import { recordKindOf, TOKENS, eventRow, queryImage, ACCESS_RECORDS } from "@patina/database";
@@ -39,11 +34,18 @@ function newestRowsById(replicas: readonly ReplicaRecords[]): Map<string, TokenR
   return newest;
 }
 
-/** Whether the replica has the transaction that wrote the row. `origin` is its writer, and `version` its number. */
+/**
+ * Whether the replica has the transaction that wrote the row. Each writer (`origin`) numbers its transactions
+ * (`version`), and `holdings` lists the numbers that have arrived, such as `1-5`.
+ */
 function hasReceived({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean {
   return Ranges.parse(holdings[origin] ?? "").has(version);
 }
 
+/**
+ * Suppose that transaction 7 created a token, and the replica lacks its row. If the replica has transactions 1-5, the
+ * token has not arrived yet. If it has 1-9, the token has been deleted.
+ */
 function hasDeleted(replica: ReplicaRecords, id: string, row: TokenRow): boolean {
   return !replica.tokens.has(id) && hasReceived(replica, row);
 }
@@ -54,8 +56,8 @@ function isRevocationRecord(id: string): boolean {
 }
 
 /**
- * Merges the replicas' administrative state, and returns the active entries. The latest write of each entry wins, and
- * times after `nowMs` are lowered to it.
+ * Returns the active "orders": administrative states, such as a worker's drain or removal. The latest write for each
+ * worker and kind of order wins. An order that is dated in the future gets the time `nowMs`.
  */
 export function mergeOrders(replicas: readonly ReplicaRecords[], nowMs: number): RowWrite["values"][] {
   const writes = replicas.flatMap(({ orders = [] }) => orders.map(parseOrder));
@@ -66,7 +68,7 @@ export function mergeOrders(replicas: readonly ReplicaRecords[], nowMs: number):
     .map(({ worker, kind, detail, atMs }) => ({ worker, kind, active: 1n, detail, at: BigInt(Math.min(atMs, nowMs)) }));
 }
 
-/** `timestamp` is the replication clock, which orders the writes. `atMs` is the entry's own time, in Unix ms. */
+/** `timestamp` is the replication clock, which decides the latest write. `atMs` is the order's date. */
 function parseOrder(row: readonly unknown[]) {
   const [worker = "", kind = "", active, detail = "", timestamp = "0", at = "0"] = row.map(String);
   return { worker, kind, isActive: active !== "0", detail, timestamp, atMs: Number(at) };

@@ -1,10 +1,6 @@
 /**
- * Decides when the subscribers ("readers") of an agent's feed are told that an app has changed. Those that want the
- * same app in the same format share a topic, which reads the app's state from the feed's source once for all of them.
- *
- * 1. `changed` puts the app into a backlog.
- * 2. When the backlog reaches the app, its topics read it again, and their subscribers queue an update.
- * 3. If that was costly, `Cooldowns` holds back the app's next change for a while.
+ * Decides when an agent tells its subscribers ("readers") that an app has changed. Subscribers that want the same app
+ * in the same format share a topic, which loads the app's state from the agent's data source once for all of them.
  */
 import { Backlog } from "../backlog.js";
 import { Cooldowns } from "./cooldowns.js";
@@ -26,13 +22,15 @@ export class Topics {
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
+  /** The ordinary queue of changed apps. */
   readonly #backlog: Backlog;
+  /** A rate limit for each app. After a costly update, the app's next change waits here instead of in the backlog. */
   readonly #cooldowns: Cooldowns;
   /**
-   * The apps that have changed, but whose new state the source cannot give yet, for example because a router still
-   * waits for a region. This map schedules nothing: it only keeps the time of the first change for `waiting`.
+   * Since when each app has been out of date because its topic `isWithheld`: the source could not give the new state,
+   * as when a router still waits for a region. This is not a queue, and serves only to report the delay.
    */
-  readonly #waitingForSource = new Map<string, number>();
+  readonly #withheldSinceMs = new Map<string, number>();
 
   constructor(options: FeedOptions) {
     this.#options = options;
@@ -49,10 +47,10 @@ export class Topics {
     return this.#backlog.lagMs;
   }
 
-  /** The apps whose changes wait outside the backlog, and which `lagMs` therefore does not cover. */
+  /** The delays that `lagMs` does not cover. `sinceMs` is undefined for an app in a cooldown with no change waiting. */
   *waiting(): Iterable<readonly [app: string, sinceMs: number | undefined]> {
     yield* this.#cooldowns.heldSinceByApp;
-    yield* this.#waitingForSource;
+    yield* this.#withheldSinceMs;
   }
 
   join(app: string, format: AppFormat, reader: TopicReader): Topic<TopicReader> {
@@ -69,13 +67,13 @@ export class Topics {
     const wasLastSubscriber = topic.readers.delete(reader) && topic.readers.size === 0;
     if (!wasLastSubscriber) return;
     const others = this.#byApp.get(topic.app)?.filter((it) => it !== topic) ?? [];
-    const stillWaitsForSource = others.some(({ isWithheld }) => isWithheld);
-    if (!stillWaitsForSource) this.#waitingForSource.delete(topic.app);
+    const isStillWithheld = others.some(({ isWithheld }) => isWithheld);
+    if (!isStillWithheld) this.#withheldSinceMs.delete(topic.app);
     if (others.length === 0) this.#byApp.delete(topic.app);
     else this.#byApp.set(topic.app, others);
   }
 
-  /** Step 1: queues a change. It does not read the app, because the change may be only half applied. */
+  /** Queues a change. It does not read the app, because the change may be only half applied. */
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
     // On a router, an app's initial state arrives as a change, and must not wait for a pause.
@@ -104,7 +102,7 @@ export class Topics {
     this.#cooldowns.clear();
   }
 
-  /** Step 2: reads a changed app again, and notifies its subscribers. */
+  /** Reads a changed app again when its wait is over, and notifies its subscribers. */
   #passOnChange(app: string, sinceMs: number, timing: "on-time" | "late"): void {
     const isLate = timing === "late";
     const topics = this.#byApp.get(app) ?? [];
@@ -112,19 +110,20 @@ export class Topics {
     for (const topic of topics) {
       if (hasInitialState(topic)) topic.read();
       for (const reader of topic.readers) reader.changed(app, sinceMs, isLate);
+      // `workedMs` is the time that the topic has spent reading and serialising since the previous update.
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
-    this.#noteIfWaitingForSource(app, topics, sinceMs);
+    this.#trackWithheld(app, topics, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
-    this.#cooldowns.noteUpdate(app, workMs, topics); // Step 3.
+    this.#cooldowns.noteUpdate(app, workMs, topics); // Starts a cooldown if the update was costly.
   }
 
-  /** A topic `isWithheld` if the source could not give its new state. */
-  #noteIfWaitingForSource(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
-    const keepsEarlierState = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
-    if (!keepsEarlierState) this.#waitingForSource.delete(app);
-    else if (!this.#waitingForSource.has(app)) this.#waitingForSource.set(app, sinceMs);
+  /** Keeps the time of the first change that could not be read, until a read succeeds. */
+  #trackWithheld(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
+    const isOutOfDate = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
+    if (!isOutOfDate) this.#withheldSinceMs.delete(app);
+    else if (!this.#withheldSinceMs.has(app)) this.#withheldSinceMs.set(app, sinceMs);
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * Handles what arrives on a link to another cluster's agents (peers). One peer, the primary, pushes the subscribed
- * apps. Any peer may respond to a request, and its response can make it the new primary.
+ * Handles the messages from another cluster's agents (peers), such as those that a router gets from a region. One peer,
+ * the primary, pushes the state of the subscribed apps into a local cache. Any peer may respond to a request, and its
+ * response can make it the new primary.
  */
 import type { Answer, LinkReply } from "../wire/messages.js";
 import type { Failover } from "./failover.js";
@@ -20,7 +21,9 @@ interface LinkComponents<Part> {
   readonly peers: Peers<Part>;
   /** The requests in progress. A "round" is one request, tried at one peer after another. */
   readonly rounds: Rounds<Part>;
+  /** Switches from one primary to another. */
   readonly failover: Failover<Part>;
+  /** Tracks whether the whole cluster is unreachable. */
   readonly outages: Outages<Part>;
   /** How far the primary says that its replica lags behind its own cluster. */
   readonly staleness: Staleness;
@@ -48,7 +51,7 @@ export class ReplyHandler<Part> {
       this.#options.onUpdate?.();
       mirror.take(reply, nowMs);
     } else if ("whole" in reply) {
-      mirror.takeWhole();
+      mirror.takeWhole(); // The primary has sent all its apps, so any others in the cache no longer exist.
       onStatusChange();
     }
   }
@@ -56,23 +59,29 @@ export class ReplyHandler<Part> {
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
     const { failover, peers, rounds } = this.#link;
     const requestId = answer.answered;
-    const request = peer.takeAnswered(requestId);
+    const request = peer.takeAnswered(requestId); // Removes it from the peer's pending requests.
     if (request === undefined) return;
+
     // Reject an agent that still has the data from before its region was restored. A restore raises the generation.
     const wanted = this.#options.generation?.() ?? 0;
     if (answer.generation < wanted) {
       const reason = `it answered from generation ${answer.generation}, which ${wanted} has replaced`;
       return failover.failPeer(peer, reason);
     }
-    const round = rounds.find(requestId);
-    // Sample the round-trip time, unless it includes the connection's handshakes (not `isTypical`) or a wait for a
-    // write. If the round has already finished, there is no telling whether it waited.
+
+    const round = rounds.find(requestId); // Undefined if it has finished, for example because another peer was faster.
+    // Measure the network's latency. A request is no fair sample if it had to open the connection (not `isTypical`),
+    // or if it may have asked the peer to wait for a write.
     const mayHaveWaited = round === undefined || round.question.wait !== undefined;
     if (request.isTypical && !mayHaveWaited) peers.latency.note(nowMs - request.sentMs);
+
+    // A response also reports the known regions and the peer's own health, which may make it the better primary.
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
     peer.noteStatus(answer, nowMs);
     if (peer === peers.primary || peers.shouldReplacePrimary(peer, nowMs))
       this.#acceptAsPrimary(peer, answer, request.sentMs);
+
+    // A good response goes to the caller. After any other, the round tries the next peer.
     if (round !== undefined) rounds.takeAnswer(round, peer, answer, request.sentMs);
   }
 
@@ -82,7 +91,7 @@ export class ReplyHandler<Part> {
     if (peer !== peers.primary) failover.switchTo(peer);
     // After a switch, the apps that have changed in the last seconds are requested first.
     mirror.prioritize(answer.recent ?? []);
-    mirror.confirm(sentMs, answer);
+    mirror.confirm(sentMs, answer); // The cache is current up to `sentMs`, minus the lag that the peer reports.
     const hasStalenessChanged = staleness.take(sentMs, answer);
     const hasReachabilityChanged = outages.noteResponse();
     if (hasStalenessChanged || hasReachabilityChanged) onStatusChange();
@@ -93,12 +102,13 @@ export class ReplyHandler<Part> {
     const { outages, peers, rounds, onStatusChange } = this.#link;
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
-    const kind = outages.failureKindOf(round);
+    const kind = outages.failureKindOf(round); // `timed-out` or `refused`.
     for (const peer of [...round.awaited]) {
       peer.failedMs = nowMs;
       round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);
     }
-    // The second best response comes from an agent that has not caught up, which is better than none.
+    // If a peer responded while still catching up with its cluster, the round kept that response as `secondBest`. It
+    // is better than none, and that peer is also better than a primary that has stopped responding.
     if (round.secondBest !== undefined) {
       const { peer, answer, sentMs } = round.secondBest;
       if (peer.isOpen && !peers.isPrimaryResponsive(nowMs, config.leaveAfterMs))

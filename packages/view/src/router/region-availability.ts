@@ -1,6 +1,6 @@
 /**
- * Decides whether a router's lookup can use what one region has sent about an app, has to wait for it, or must treat
- * the region as unreachable.
+ * A router answers lookups from a cache of what each region has sent about an app. This file decides whether a lookup
+ * can use one region's cached state, has to wait for it, or must treat the region as unreachable.
  */
 import type { Ask } from "@patina/placement";
 import type { Need } from "../app-snapshot.js";
@@ -9,7 +9,7 @@ import { type RegionLink, rowsAwaitedUntilMs, whyReplaced } from "../sources/reg
 import type { RegionPart } from "../wire/messages.js";
 
 interface CachedApp {
-  /** Names the region, and its generation: a number that increases when it is restored from a backup. */
+  /** What the router's index says about the region. It shows whether the region has been restored from a backup. */
   readonly ask: Ask;
   /** The connection to the region. */
   readonly link: RegionLink;
@@ -22,7 +22,10 @@ type Availability =
   | { readonly kind: "live"; readonly appState: RegionPart }
   | { readonly kind: "unreachable"; readonly reason: string };
 
-/** A region has `timeoutMs` to reply to a request. */
+/**
+ * `need` is `rows` if the lookup wants every column of the app's machines, rather than only their endpoints. A region
+ * has `timeoutMs` to reply to a request.
+ */
 export function availabilityOf(cached: CachedApp, need: Need, timeoutMs: number, nowMs: number): Availability {
   const { ask, link, entry } = cached;
   const appState = entry.part;
@@ -30,15 +33,17 @@ export function availabilityOf(cached: CachedApp, need: Need, timeoutMs: number,
   const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, appState);
 
   if (link.isAwaited(entry)) {
-    // Nothing has arrived yet, and `atMs` is when the app was requested.
+    // Wait for the app's first state, which was requested at `atMs`.
     const untilMs = entry.atMs + timeoutMs;
     if (nowMs < untilMs) return { kind: "awaited", untilMs };
   } else if (need === "rows" && staleReason === undefined) {
-    // If the region has sent only some columns so far, a caller that needs whole rows waits for the rest.
+    // The state is current, but may have only the endpoints' columns, so wait for the others. If none are outstanding,
+    // this deadline lies in the past.
     const untilMs = rowsAwaitedUntilMs(entry, timeoutMs);
     if (nowMs < untilMs) return { kind: "awaited", untilMs };
   }
 
+  // There is nothing to wait for, or the wait has timed out, so decide by what the cache has.
   if (staleReason !== undefined) return { kind: "unreachable", reason: staleReason };
   if (appState === undefined) return { kind: "unreachable", reason: "no answer" };
   return { kind: "live", appState };

@@ -1,6 +1,7 @@
 /**
- * A worker that is cut off from its region reads the region's apps through a router. That `relayed` state lacks the
- * worker's recent writes and deletions, so this file adds them from the worker's `own` replica.
+ * Lets a worker (a host) see its own writes while it is cut off from the rest of its region. It then reads each app's
+ * state (`RegionPart`) through a router. If the worker has just stopped a machine, that `relayed` state still shows
+ * the machine as started, so this file replaces the row with the one from the worker's `own` replica.
  */
 import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
 import type { RegionPart } from "../wire/messages.js";
@@ -17,9 +18,10 @@ export interface LocalKnowledge {
 export function withOwnWrites(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
   const { worker, own, rules } = knowledge;
   if (own === undefined) return relayed;
+  // Compare the two sides only for the machines that this worker has written.
   const relayedRows = writtenMachinesById(relayed, knowledge);
   const ownRows = writtenMachinesById(own, knowledge);
-  // `hosts` is keyed by the columns in which a row names its worker.
+  // The schema decides which columns name a machine's worker. The list of down workers (`hosts`) has them as its keys.
   const workerColumns = relayed.hosts ? Object.keys(relayed.hosts) : [WORKER_COLUMN];
   const idsToCorrect = new Set<string>();
   for (const id of [...relayedRows.keys(), ...ownRows.keys()])
@@ -30,6 +32,7 @@ export function withOwnWrites(relayed: RegionPart, knowledge: LocalKnowledge): R
     ...relayed.machines.filter((row) => !idsToCorrect.has(machineIdOf(row, rules))),
     ...[...ownRows].filter(([id]) => idsToCorrect.has(id)).map(([, row]) => row),
   ];
+  // An app's `class` is `serving`, `standby`, or null if the app is absent.
   const regionLacksApp = relayed.class === null;
   if (regionLacksApp) return { ...own, machines };
   // The app is serving if either side says so.
@@ -48,6 +51,8 @@ function needsCorrection(
   thisWorker: string | undefined,
 ): boolean {
   if (relayedRow === undefined) return true; // The region has not heard of this machine.
+  // If the region shows the machine on a different worker than we do, the region's row stays. A row that we have
+  // deleted names no worker, and counts as this worker's.
   for (const column of workerColumns) {
     const expectedOwner = ownRow?.[column] ?? thisWorker;
     const isClaimedByAnotherWorker = Boolean(relayedRow[column]) && relayedRow[column] !== expectedOwner;

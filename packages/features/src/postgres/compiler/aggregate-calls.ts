@@ -14,6 +14,10 @@ import { coerce, condition, type Typed } from "./typed.js";
 import { isVolatile as callsRandom, requireStable as rejectIfRandom } from "./volatile.js";
 import { accurateOverClause } from "./window-frames.js";
 
+/**
+ * For `sum(x)`, `call` is the syntax tree, and `args` has the compiled `x` with its type. `compiled` has the template
+ * `sum(#)`, the result's type, and the SQL of the arguments to insert (`aggregated`).
+ */
 export function compileAggregate(call: Call, args: readonly Typed[], compiled: CompiledCall, scope: Scope): Typed {
   const { aggregated: argumentSqls = [], ...template } = compiled;
   if (call.name === "string_agg" && call.isDistinct === true)
@@ -21,24 +25,26 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
   // SQLite re-evaluates the arguments of JSON aggregates for each frame, so they must not be random.
   if (call.over !== undefined && template.sql.includes("json_group_"))
     rejectIfRandom(argumentSqls.join(), `in ${call.name} with OVER`);
-  // SQLite cannot always remove a row from a sliding window's result accurately. This clause then makes it recompute.
+  // As a window slides, SQLite subtracts the departing row from the result. Where that would be inaccurate, the OVER
+  // clause is rewritten so that SQLite recomputes each frame.
   const over = accurateOverClause(call, args, scope);
-  const sqlWithArguments = (sqls: readonly string[]): string =>
+  const fillTemplate = (sqls: readonly string[]): string =>
     template.sql.replace("(#)", () => argumentsAndClauses({ ...call, over }, sqls, scope));
-  const result: Typed = { ...template, sql: sqlWithArguments(argumentSqls) };
+  const result: Typed = { ...template, sql: fillTemplate(argumentSqls) };
   const [argument] = args;
-  return argument === undefined ? result : inheritLooseTyping(call, argument, result, sqlWithArguments);
+  return argument === undefined ? result : inheritLooseTyping(call, argument, result, fillTemplate);
 }
 
 /**
- * Unlike PostgreSQL, Patina lets a query use some text as a number, as in `meta ->> 'n' > 5`. Such values are marked as
- * `loose`. This passes the mark on to the aggregate's result, so that `max(meta ->> 'n') > 5` works too.
+ * Unlike PostgreSQL, Patina lets a query use some text as a number, as in `meta ->> 'n' > 5`. The field `loose` marks
+ * such a JSON `member`, and any `number` computed from text. This function passes the mark from an aggregate's argument
+ * to its result, so that `max(meta ->> 'n') > 5` works too.
  */
 function inheritLooseTyping(
   { name }: Call,
   argument: Typed,
   result: Typed,
-  sqlWithArguments: (sqls: readonly string[]) => string,
+  fillTemplate: (sqls: readonly string[]) => string,
 ): Typed {
   const isMinOrMax = name === "min" || name === "max";
   const isNumberFromText = argument.loose === "number";
@@ -46,9 +52,10 @@ function inheritLooseTyping(
 
   const isJsonMember = argument.loose === "member";
   if (isJsonMember && isMinOrMax) {
-    // As text, the maximum of 9 and 10 is '9'. A numeric use therefore needs a second version of the SQL.
+    // As text, the maximum of 9 and 10 is '9'. The result therefore carries a second SQL text (`native`) for use as a
+    // number. It aggregates the member as the type `any`, in which JSON numbers stay numbers.
     const memberWithJsonType = coerce(argument, "any").sql;
-    const sqlForNumericUse = sqlWithArguments([memberWithJsonType]);
+    const sqlForNumericUse = fillTemplate([memberWithJsonType]);
     return { ...result, loose: "member", native: sqlForNumericUse };
   }
   return result;

@@ -1,32 +1,34 @@
 /**
- * Builds the bit mask with which an agent tells its peers about leases that have expired ("lapsed"), before the expiry
- * is in its database. The peers can then treat those leases' machines as unhealthy, even if the agent's disk is full.
- * The registrars `docker`, `file` and `consul` have one bit each. Users' schedulers hold leases too, and share one bit.
+ * A process that registers machines holds a lease at its host's agent. If the lease expires ("lapses"), the agent
+ * writes that to the database, and the machines become unhealthy. The write fails if the disk is full, so the agent
+ * also sends its peers a bit mask of the expiries that it has not written yet. This file builds that mask:
+ *
+ *   1, 2, 4   the leases of the built-in registrars `docker`, `file` and `consul`
+ *   8         one shared bit for the leases of all of the users' own processes ("schedulers")
  */
 import { LEASE_TICKS, type RegistrarState } from "./registrar-state.js";
 import { isSchedulerLease } from "./scheduler-leases.js";
 import { encodeLapses, SCHEDULERS } from "./unwritten-lapses.js";
 
-/** A disk failure counts as recent for twice the length of a lease. */
+/** A disk failure counts as recent for twice the length of a lease. A tick is one second. */
 const RECENT_FAILURE_TICKS = 2 * LEASE_TICKS;
 
-/** `expired` names the leases whose expiry is not among the `stored` states yet. A tick is one second. */
+/** `stored` has the leases as the database has them, and `expired` names those that have expired since. */
 export function expiryMask(
   expired: readonly string[],
   stored: readonly RegistrarState[],
   ticksSinceDiskFailure: number,
 ): number {
-  // With a working disk, a scheduler's expiry is only written, and not reported. A scheduler can die on most hosts at
-  // once, and agents ignore every mask while most hosts send one, so as not to hide the whole region's machines.
-  // Reporting it would thus drown out the reports about other registrars.
+  // The shared bit is a last resort for a failing disk. Otherwise, one scheduler's crash could make most hosts send
+  // a mask at once. Peers then ignore all masks, as a safeguard against hiding the whole region's machines.
   const hasDiskFailedRecently = ticksSinceDiskFailure <= RECENT_FAILURE_TICKS;
   const setsSchedulersBit = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
-  // `encodeLapses` skips the names of individual schedulers. Only the name `SCHEDULERS` sets their shared bit.
+  // The three built-in names set their bits, the placeholder `SCHEDULERS` sets the shared bit, and others set none.
   return encodeLapses(setsSchedulersBit ? [...expired, SCHEDULERS] : expired);
 }
 
-/** The shared bit requires this, so that a dead scheduler never takes traffic from a running one. */
+/** The shared bit makes all schedulers' machines unhealthy, so it must not be set while any scheduler is running. */
 function haveAllSchedulersExpired(expired: readonly string[], stored: readonly RegistrarState[]): boolean {
-  const storedAsRunning = stored.filter(({ source, isLapsed }) => !isLapsed && isSchedulerLease(source));
-  return storedAsRunning.length > 0 && storedAsRunning.every(({ source }) => expired.includes(source));
+  const storedAsRunning = stored.filter(({ source: name, isLapsed }) => !isLapsed && isSchedulerLease(name));
+  return storedAsRunning.length > 0 && storedAsRunning.every(({ source: name }) => expired.includes(name));
 }

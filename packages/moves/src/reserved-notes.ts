@@ -1,34 +1,40 @@
 /**
- * Keeps one app's move from overwriting another app's move note. Two apps can both have a machine `m1`, but a region
- * has only one note per machine id. A `MachineAt` is one region's row and note for the id, and a `NotedAt` is one that
- * does have a note.
+ * When a machine moves between regions, both regions store a note, such as "m1 has gone to fra", from which lookups
+ * tell where it runs. A region has only one note per machine id, but the apps `shop` and `blog` can each have an `m1`.
+ * This file keeps a move of blog's `m1` from overwriting a note that shop still needs.
  */
 import type { MachineAt } from "./in-region.js";
 import { appOfNote, hasExpired, isNoted, isSameApp, type NotedAt } from "./lives.js";
 import { isNeededByLookups } from "./needed-notes.js";
 
+/** The notes about one machine id. Each entry has a `note`, and the `region` that stores it. */
 interface NotesOfId {
   readonly allNotes: readonly NotedAt[];
-  /** The notes such as "gone to fra" whose destination has lost the machine's arrival, for example in a restore. */
+  /**
+   * If iad says "gone to fra", but fra has no note of the arrival, for example after a restore, the move must be
+   * repeated. This list then has iad's note.
+   */
   readonly movesToRepeat: readonly NotedAt[];
 }
 
-/** Whether `app` must not write a note in the `target` region. */
+/** `target` is the region in which `app` wants to write a note, with the note that is already there, if any. */
 export function isReservedForOtherApp(
   target: MachineAt,
   app: string | undefined,
   { allNotes, movesToRepeat }: NotesOfId,
 ): boolean {
-  // A new note at either end of such a move would hide that it must be repeated.
+  // Only the mismatch between iad and fra shows that a move must be repeated, so neither may get a new note.
   for (const source of movesToRepeat) {
-    const startsOrEndsHere = source === target || source.note.region === target.region;
-    if (startsOrEndsHere && isValidNoteOfOtherApp(source, app)) return true;
+    // `source` is iad, and the region named inside its note is the destination, fra.
+    const startsOrEndsAtTarget = source === target || source.note.region === target.region;
+    if (startsOrEndsAtTarget && isUnexpiredNoteOfOtherApp(source, app)) return true;
   }
-  if (!isNoted(target)) return false;
-  return isValidNoteOfOtherApp(target, app) && isNeededByLookups(target, allNotes);
+  if (!isNoted(target)) return false; // There is no note to overwrite.
+  // Lookups need a note until ten minutes after its move, and while notes name its region as the machine's first one.
+  return isUnexpiredNoteOfOtherApp(target, app) && isNeededByLookups(target, allNotes);
 }
 
 /** A note expires a week after its move has finished, and then reserves nothing. */
-function isValidNoteOfOtherApp(noted: NotedAt, app: string | undefined): boolean {
+function isUnexpiredNoteOfOtherApp(noted: NotedAt, app: string | undefined): boolean {
   return !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
 }

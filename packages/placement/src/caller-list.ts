@@ -1,7 +1,6 @@
 /**
- * Builds an app's endpoint list for one client (the "caller"). `/endpoints`, `/placement`, watches, DNS and xDS each
- * describe their selection in a `Question`, and only encode the result, so all of them give a client the same machines.
- * The input is the app's placement: its regions, with the rows of their machines.
+ * Turns an app's placement (its regions, with their machines) into the endpoint list for one client, the "caller".
+ * `/endpoints`, `/placement`, watches, DNS and xDS all use `callerList`, so they give a client the same machines.
  */
 import type { Now } from "@patina/base";
 import { type Endpoint, WEIGHTS } from "@patina/endpoints";
@@ -20,7 +19,8 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
   /** The selected regions that have the app, in the order of `endpoints`. */
   readonly regions: readonly ListedRegion[];
   /**
-   * One region gets all traffic, and the machines within each region have equal weights, so endpoints need no `share`.
+   * True if one region gets all traffic, and the machines within each region have equal weights. Otherwise, each
+   * endpoint needs a `share`, which is its fraction of the traffic.
    */
   readonly isPlain: boolean;
   /** Every selected region that is known to have the app has reported its machines, now or earlier. */
@@ -30,20 +30,26 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
 /** Shares are rounded to millionths, as in xDS. */
 const SHARE_DIGITS = 6;
 
-/** `known` is what the agent knows about the app, and `viewpoint` has the agent's own region and health rules. */
+/**
+ * @param known The app's placement, as far as this agent knows it.
+ * @param question What the client selects, such as `{ near: "fra", tags: ["primary"] }`.
+ * @param viewpoint This agent's own region and health rules.
+ */
 export function callerList(known: KnownApp, question: Question, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
-  const { nearest } = question;
-  const candidates = evaluateHealth(known, question, viewpoint);
+  const { nearest } = question; // Set if the client wants only the nearest few machines.
+  const machines = evaluateHealth(known, question, viewpoint);
   // Rank the regions for the caller, and divide its traffic among them.
-  const regions = listRegions(known.placement, candidates, question, viewpoint);
+  const regions = listRegions(known.placement, machines, question, viewpoint);
   const regionsWithTraffic = regions.filter(({ seats: trafficSlots }) => trafficSlots > 0);
   const isPlain = regionsWithTraffic.length <= 1 && regions.every(hasEqualWeights);
   const endpoints = nearest === undefined ? allEndpoints(regions, isPlain, question) : pickNearest(regions, nearest);
 
   // If the list is empty only because `fra` has not responded, for example, the result is `unknown`, and the caller
-  // keeps its previous list. `omissions` names further regions whose machines the list lacks.
-  const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, candidates, endpoints, question, viewpoint);
+  // keeps its previous list.
+  const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, machines, endpoints, question, viewpoint);
+  // `missing` has the regions that the placement already lacked. `omissions` has those that this client's list lacks,
+  // for example because their data is older than its `max_age`. The result names each region once.
   const newlyMissing = omissions.filter((it) => !missing.some(({ region }) => region === it.region));
   return {
     app,
@@ -57,11 +63,12 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   };
 }
 
+/** A region's `used` machines are those that receive any traffic that goes to the region. */
 function hasEqualWeights({ used }: ListedRegion): boolean {
   return used.every(({ weight }) => weight === used[0]?.weight);
 }
 
-/** Lists the usable machines (`used`) region by region, and then the backups. */
+/** Lists the used machines region by region. Those of unreachable ("lost") regions follow as backups. */
 function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
   const backups = omitsLost === true ? [] : backupsIn(regions);
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...backups];
@@ -69,9 +76,8 @@ function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omit
   return [...used, ...backups.map((it) => ({ ...it, share: 0 }))];
 }
 
-/** The machines of unreachable (`lost`) regions serve as backups. */
 function backupsIn(regions: readonly ListedRegion[]): Endpoint[] {
-  // They are never listed alone, or a caller that looks for a database's primary could find only a replaced one.
+  // Backups are never listed alone, or a caller that looks for a database's primary could find only a replaced one.
   const hasUsableMachine = regions.some(({ used }) => used.length > 0);
   return hasUsableMachine ? regions.flatMap(({ lost }) => lost) : [];
 }
@@ -81,8 +87,6 @@ export function machineShares({ used, share }: ListedRegion): (Endpoint & { read
   const weights = used.reduce((sum, { weight = WEIGHTS.usual }) => sum + weight, 0);
   return used.map((it) => ({ ...it, share: (share * (it.weight ?? WEIGHTS.usual)) / weights }));
 }
-
-// Shortcuts for callers that want the list as part of a placement.
 
 /** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
 export function withEndpoints(
@@ -95,15 +99,17 @@ export function withEndpoints(
 }
 
 /**
- * Merges the regions' responses, which may be in any order, and lists their endpoints in the plan's order of regions.
+ * Finishes a router's lookup. `plan` says which regions it has asked, and `answers` has their responses in any order.
+ * They are merged into a placement, with endpoints in the plan's order of regions.
+ *
  * `earlier` is a previous result for the same request. If nothing has changed, that same object is returned, so that
- * the caller can reuse whatever it has derived from it.
+ * whatever was derived from it can be reused.
  */
 export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now, earlier?: Placement): Placement {
   const placement = mergeRegions(plan, answers, now);
   if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;
   return withEndpoints(
-    { placement, hasPartialMap: !plan.complete },
+    { placement, hasPartialMap: !plan.complete }, // If true, the app may also run in regions that were not asked.
     { regions: plan.regions },
     { rules: plan.endpointRules },
   );

@@ -1,10 +1,7 @@
 /**
- * Merges the regions' responses about one app into a placement: the regions in which the app runs, with their machines.
- * The global index only suggests where to look, and each region is the authority on its own apps.
- *
- * Suppose that the index lists `shop` in `iad` and `fra`, so that the lookup's `Plan` has both in `asks`. If `iad` says
- * that it lacks the app, it is left out. If `fra` is unreachable, it is reported as missing, and is shown as last known
- * or as the index has it, with its age. The result is `absent` only if every region that could have the app responded.
+ * To look up an app, a router makes a `Plan`, whose `asks` are the regions to query, mainly those in which the global
+ * index lists the app. This file merges their responses into a placement: the regions in which the app really runs,
+ * with their machines. It also compares the outcome with the previous lookup, and with the index.
  */
 import type { Now } from "@patina/base";
 import { collectRegions } from "./collect-regions.js";
@@ -14,14 +11,19 @@ import { hasHealthyMachine, reportedMachines } from "./reported-machines.js";
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
+  // The app may also have started in a region that the index is out of date about, such as one with an overdue
+  // heartbeat. These "fallback" regions matter only if no healthy machine has been found elsewhere.
   const isFallbackNeeded = hasFallbackRegions(plan) && needsFallback(plan, answers);
+  // A region that says it lacks the app is left out. An unreachable one goes into `missing`, and also stays in
+  // `regions`, as last known or as the index has it, with its age.
   const { regions, missing } = collectRegions(plan, firstByRegion(answers), isFallbackNeeded, now);
 
   // For read-your-writes, a client can name a write in `wait`. One of the regions must then confirm that it has it.
   const awaitsWrite = plan.wait !== undefined;
   const lacksAwaitedWrite = awaitsWrite && !answers.some(includesAwaitedWrite);
-  const coversAllRegions = plan.complete && missing.length === 0;
-  const complete = coversAllRegions && !lacksAwaitedWrite && regions.every(isWhole);
+  // `plan.complete` means that no region outside the plan can have the app.
+  const hasEveryPossibleRegionResponded = plan.complete && missing.length === 0;
+  const complete = hasEveryPossibleRegionResponded && !lacksAwaitedWrite && regions.every(isWhole);
   const resultIfEmpty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : resultIfEmpty;
   const placement: Placement = { app: plan.app, result, complete, regions, missing };
@@ -29,14 +31,14 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
 }
 
 /**
- * The plan's fallback regions are those where the app may have started unnoticed by the index, for example because
- * their heartbeat is overdue. They are needed only until a healthy machine is found elsewhere. Always requiring them
- * would let one broken region make every result incomplete, and never doing so would hide an app that has moved there.
+ * Whether the fallback regions must respond too. Always requiring them would let one broken region make every result
+ * incomplete, and never doing so would hide an app that has moved there.
  */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
   return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
 
+/** A fallback region cannot be asked if it has no known address, or if there are too many such regions. */
 function hasFallbackRegions({ fallback: canBeAsked, unverified: cannotBeAsked }: Plan): boolean {
   return canBeAsked.length + cannotBeAsked.length > 0;
 }
@@ -69,14 +71,14 @@ export function isUnchanged(before: Placement, after: Placement): boolean {
   });
 }
 
-/** The index entries that their regions have contradicted, in the plan's order. */
+/** Finds wrong index entries, in the plan's order: the index lists the app in a region, which answers `not-here`. */
 export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Correction[] {
   const answersByRegion = firstByRegion(answers);
   return plan.asks.flatMap((ask) => {
     const answer = answersByRegion.get(ask.region);
     const isListedInIndex = ask.reason === "index";
     if (!isListedInIndex || answer?.outcome !== "not-here") return [];
-    // A region's `generation` increases whenever it is restored from a backup.
+    // Each restore of a region raises its `generation`. An answer from an earlier one cannot disprove the entry.
     const predatesRestore = answer.generation < ask.generation;
     return predatesRestore ? [] : [{ app: plan.app, region: ask.region, generation: answer.generation }];
   });

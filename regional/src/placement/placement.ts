@@ -1,10 +1,7 @@
 /**
  * Serves `/placement` on a worker, so that clients on the same host can resolve any app at one address. A placement is
- * the regions in which an app runs, with their machines. For `shop`, a worker in `iad` uses the first that applies:
- * 1. If `shop` has a healthy machine in `iad`, the response comes from that region alone.
- * 2. If the client accepts cached data, it comes from the "view", the cache of the apps that the worker subscribes to.
- * 3. The worker asks a router.
- * 4. If no router responds, it returns `iad` and the last known machines of other regions.
+ * the regions in which an app runs, with their machines. `find` tries four sources in turn: the worker's own region,
+ * its cache of other regions (the `view`), a router, and finally whatever it last knew.
  */
 import type { PlacedRegion, Placement, ResolveOptions } from "@patina/placement";
 import { monotonicMs } from "@patina/system";
@@ -50,26 +47,27 @@ export class PlacementFinder {
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
     const { source, staleMs, view } = this.#options;
     const { link } = source;
-    if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, parseOptions(query));
-    // If this worker's replica is stale, it subscribes to its own region ("own") at a router. Wait for that data.
+    if (this.#options.isWholeFleet()) return this.#findInSingleRegionFleet(app, parseOptions(query));
+    // A worker with a stale replica reads even its "own" region through a router, so step 1 must wait for that data.
     if (staleMs() > 0) {
       const subscription = this.#knownRegions.subscribe(app, "own");
       if (subscription?.isPending === true) await untilLoaded(view, app, "own");
     }
 
-    // 1. This region alone.
+    // 1. This region alone, unless it is cut off or has only just reconnected.
     const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
     // The local response is incomplete, because the other regions have not been asked.
     const localPlacement =
       localRegion && buildPlacement(this.#options, app, [localRegion], { complete: false, missing: [] });
     const ownStatus = this.#ownRegionStatus;
-    const isInOrAfterOutage = ownStatus.contact !== undefined;
+    const isInOrAfterOutage = ownStatus.contact !== undefined; // It is then `lost` or `returning`.
     if (localPlacement !== undefined && !isInOrAfterOutage) {
+      // One healthy endpoint is enough. So is a running machine, if the app has no endpoints anywhere.
       const isEnough = await isEnoughLocally(localPlacement, this.#knownRegions, this.#options);
       if (isEnough) return localPlacement;
     }
 
-    // 2. The cache.
+    // 2. The cache, if it is recent enough for the client's `max_age`.
     const options = parseOptions(query);
     const cached = this.#subscribeAndReadCache(app, options);
     if (cached !== undefined) return cached;
@@ -78,6 +76,7 @@ export class PlacementFinder {
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
     const hasRouterResponded = "result" in answer;
     if (hasRouterResponded) {
+      // The worker fills in what it knows better: its own region, and cached regions that the router cannot reach.
       const local = { knownRegions: this.#knownRegions, hasUsableRows: localRegion !== undefined, ownStatus };
       return correctRouterResponse(app, answer, options, local, this.#options);
     }
@@ -87,7 +86,7 @@ export class PlacementFinder {
   }
 
   /** Builds the response in a fleet without routers, where this region is the only one. */
-  #inOnlyRegion(app: string, options: ResolveOptions): Placement {
+  #findInSingleRegionFleet(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
     const { regions, missing } = selectOnlyRegion(region, source.own(app, "rows"), options);
     // `wait` names a write that the client wants to see. The route removes it once that write has arrived.
@@ -124,14 +123,15 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // The endpoint list need not wait for further regions if a router has named them earlier, or there are no routers.
-    const isMapComplete = cachedApp?.hasPartialMap === false;
-    const expectsNoOtherRegion = isMapComplete || cachedApp?.expectsNoOtherRegion;
+    // Could the app run in a region that this worker has not heard of? None is expected if the cache knows all of the
+    // app's regions. The cache also expects none if a router has named the regions earlier, or there are no routers.
+    const knowsAllRegionsOfApp = cachedApp?.hasPartialMap === false;
+    const expectsNoOtherRegion = knowsAllRegionsOfApp || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
     return buildPlacement(this.#options, app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }
 
-  // The rest serves the fast path, which caches responses as JSON text.
+  // To save calls of `find`, the responses of step 1 are kept as JSON text. The members below say when that is safe.
 
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
   get isCurrent(): boolean {

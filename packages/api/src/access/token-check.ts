@@ -1,13 +1,6 @@
 /**
- * Decides whether a stored API token is still valid. A token is invalid in three cases:
- *
- * - It has expired. An _extension_ moves the expiry to a later time.
- * - It has been revoked, or one of its _issuers_ (the chain of credentials that created it) has.
- * - It lacks a required _grant_, which is a signature by an operator's certificate. With `api.signed_operators`, tokens
- *   with the `operate` permission need one, because any member can write a token's row, but cannot forge a grant.
- *
- * For example, revoking Alice's certificate also invalidates the token that she created for a deploy job. To keep that
- * token, Bob can sign a _takeover_, which makes him its signer in her place.
+ * Decides whether a stored API token is still valid. It is invalid if it has expired, if it or its creator has been
+ * revoked, or if it lacks an operator's signature that it needs. Such a signature is called a `Grant`.
  */
 import { createHash } from "node:crypto";
 import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, takeoverOf, tokenId } from "@patina/security";
@@ -15,15 +8,17 @@ import { parseScope } from "../rights.js";
 
 /** Records who created a token. Tokens of earlier releases have no such record. */
 export interface TokenOrigin {
-  /** The caller's name. */
+  /** The creator's name, such as Alice. */
   readonly by: string;
-  /** The ids of the caller's credential and of its issuers. */
+  /** The ids of Alice's credential, of the credential that created hers, and so on. */
   readonly issuers: readonly string[];
   /** When the token was created, in Unix milliseconds. */
   readonly at: number;
+  /** Alice's signature of the token. */
   readonly grant?: Grant | undefined;
   /**
-   * The signature of an operator who took the token over from a revoked issuer, and the token's expiry at that time.
+   * Bob can revoke Alice, but keep her token valid by taking it over. He then replaces her in `issuers`, and this field
+   * has his signature, with the token's expiry at that time.
    */
   readonly keeper?: (Grant & { readonly expiresMs: number }) | undefined;
 }
@@ -58,7 +53,10 @@ export interface TokenRules {
   readonly authoritiesOf: AuthoritiesOf;
   readonly isRevoked: (id: string) => boolean;
   readonly wallMs: () => number;
-  /** Whether tokens with the `operate` permission need an operator's signature. */
+  /**
+   * Whether tokens with the `operate` permission need an operator's signature (`api.signed_operators`). Any member can
+   * write a token's row, but cannot forge that signature.
+   */
   readonly needsGrants?: boolean;
 }
 
@@ -84,14 +82,15 @@ export interface Term {
 /** Verifies the token's signatures against the CAs that are valid now, so the result must be cached only briefly. */
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
   const { isRevoked, wallMs } = rules;
-  const isGrantNeeded = needsGrant(stored, rules);
-  const creationSigner = verifyGrant(stored, rules);
+  const isSignatureNeeded = needsGrant(stored, rules);
+  const creationSigner = verifyCreationSignature(stored, rules);
 
-  // Up to three records say when the token expires and who signed for that. A takeover replaces the record from the
-  // creation, so that the first signer no longer counts. An extension moves the expiry, and adds its own signer.
+  // Follow the token's history to find its expiry and its signers. At first, they are those of its creation.
   const atCreation: Term = { endMs: stored.expiresMs, signers: "refused" in creationSigner ? [] : [creationSigner.id] };
-  const beforeExtension = takeoverTermOf(stored, rules) ?? atCreation;
-  const afterExtension = termOf(stored.id, beforeExtension.endMs, stored.extension, isGrantNeeded, rules);
+  // If Bob has taken the token over, he replaces Alice as its signer, so that her revocation does not affect it.
+  const beforeExtension = termAfterTakeover(stored, rules) ?? atCreation;
+  // An extension postpones the expiry, and may add a second signer.
+  const afterExtension = termOf(stored.id, beforeExtension.endMs, stored.extension, isSignatureNeeded, rules);
   const { endMs } = afterExtension;
 
   // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
@@ -103,7 +102,8 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
     const revokedId = ids.find(isRevoked);
     if (revokedId === ownId) return "the token was revoked";
     if (revokedId !== undefined) return `the token's issuer ${revokedId} was revoked`;
-    if (isGrantNeeded && "refused" in creationSigner)
+    // Even after a takeover, the original signature must be genuine. This check ignores revocations.
+    if (isSignatureNeeded && "refused" in creationSigner)
       return `the token needs an operator's signature, and ${creationSigner.refused}`;
     return undefined;
   };
@@ -117,7 +117,7 @@ export function needsGrant({ right }: StoredToken, { needsGrants }: TokenRules):
 }
 
 /** Returns the operator who signed the token at its creation, or why the token has no valid signature. */
-function verifyGrant(stored: StoredToken, rules: TokenRules): ReturnType<typeof grantedBy> {
+function verifyCreationSignature(stored: StoredToken, rules: TokenRules): ReturnType<typeof grantedBy> {
   const grant = stored.origin?.grant;
   if (grant === undefined) return { refused: "it has none" };
   return grantedBy(grant, stored, rules.cluster, rules.authoritiesOf, rules.wallMs());
@@ -150,7 +150,7 @@ export function termOf(
 }
 
 /** Returns the expiry time and the signer if an operator has taken the token over with a valid signature. */
-function takeoverTermOf(stored: StoredToken, { cluster, authoritiesOf, wallMs }: TokenRules): Term | undefined {
+function termAfterTakeover(stored: StoredToken, { cluster, authoritiesOf, wallMs }: TokenRules): Term | undefined {
   const takeover = stored.origin?.keeper;
   if (takeover === undefined) return undefined;
   const signedData = takeoverOf(stored.id, fingerprintOf(stored), takeover.expiresMs);

@@ -1,10 +1,7 @@
 /**
- * The inputs and effects of `Border`, the state machine that publishes a region's apps to the global index. It does no
- * I/O itself. Its driver in the regional agent performs each effect, such as sending rows to a router, and reports the
- * result as an input.
- *
- * One agent of the region is elected to publish. It sends an index row for each app, and a regular heartbeat. It also
- * audits the index: it divides the rows into parts, and reads those parts whose checksum differs at the router.
+ * The messages of `Border`, the state machine with which one elected agent tells the routers which apps its region has.
+ * It does no I/O. It returns effects, such as "send these rows to the routers' index". Its driver performs them, and
+ * reports the results as inputs.
  */
 import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -12,6 +9,7 @@ import type { SummaryCounts, SummaryEffect, SummaryTimer } from "../summary-mess
 import type { OutboxEffect } from "./outbox.js";
 import type { PublishedHeartbeat } from "./publisher-failover.js";
 
+/** One app's row in the index. */
 export interface IndexedRow {
   readonly app: string;
   /** Whether the app is `serving` or on `standby` in the region. Undefined for a removed row. */
@@ -32,7 +30,10 @@ export interface Heartbeat {
   readonly apps: number;
 }
 
-/** The number and the checksums of this region's rows in a router's copy of the index. */
+/**
+ * The number and the checksums of this region's rows at a router. In a regular audit, the publisher divides the rows
+ * into parts, fetches these checksums, and then reads only the parts that differ from its own.
+ */
 export interface IndexSums {
   readonly rows: number;
   /** One checksum for each part of the rows, or null for a part that must be read in any case. */
@@ -50,35 +51,42 @@ export type BorderTimer =
   | { readonly kind: "summary"; readonly timer: SummaryTimer };
 
 export type BorderInput =
+  // Events in the region:
   | { readonly kind: "start" }
-  /** Rows of these apps have changed in the region. */
+  /** Rows of these apps have changed. The apps are queued until the `look` timer fires. */
   | { readonly kind: "touched"; readonly apps: readonly string[] }
-  /** Examines some of the touched apps now. A driver with spare time may repeat this input. */
+  /** The driver has spare time, so some queued apps can be examined without waiting for that timer. */
   | { readonly kind: "look" }
   /** The region's members, their states, or its schema may have changed. */
   | { readonly kind: "region-changed" }
+  // Results of effects:
+  /** A timer has fired. */
   | { readonly kind: "wake"; readonly timer: BorderTimer }
+  /** A router has acknowledged the rows that were sent to it. */
   | { readonly kind: "sent" }
   | { readonly kind: "send-failed" }
-  /** A router's response to `read-sums`. */
+  /** An audit's first result: a router's checksums. */
   | { readonly kind: "sums"; readonly sums: IndexSums }
-  /** The region's rows in the index, as requested. Rows of other parts are ignored. */
+  /** An audit's second result: the rows of the requested parts. Any other rows are ignored. */
   | { readonly kind: "index"; readonly rows: readonly IndexedRow[] }
+  /** Either request of an audit has failed. */
   | { readonly kind: "index-failed" }
+  /** In all messages, `to` identifies a router by its position in the region's order of preference. */
   | { readonly kind: "heartbeat-failed"; readonly to: number }
-  /** The region's last heartbeat at a router, as requested; undefined without one. */
+  /** The region's last heartbeat at a router, if any. If it stays too old, another agent takes over publishing. */
   | { readonly kind: "standing"; readonly standing: PublishedHeartbeat | undefined }
   | { readonly kind: "standing-failed"; readonly to: number }
-  /** The list of routers has changed. It never becomes empty. */
+  // News from outside the region:
+  /** The list of routers (global agents) has changed. It never becomes empty. */
   | { readonly kind: "globals"; readonly count: number }
   /** A router reports wrong or invalid rows of this region. Null stands for the region's heartbeat row. */
   | { readonly kind: "doubts"; readonly apps: readonly (string | null)[] }
-  /** An operator confirms that the apps are really gone, after a `held` effect. */
+  /** Many apps have vanished at once, and an operator confirms that they may be removed from the index. */
   | { readonly kind: "confirm-withdrawals" };
 
-/** `to` is a router's position in the region's order of preference. */
 export type BorderEffect =
-  /** Expects `sent` or `send-failed`. */
+  // Work for the driver, with the inputs that report its result:
+  /** Sends index rows to a router. Expects `sent` or `send-failed`. */
   | Extract<OutboxEffect, { kind: "send" }>
   /** Expects `heartbeat-failed` after a failure, and nothing otherwise. */
   | { readonly kind: "heartbeat"; readonly to: number; readonly beat: Heartbeat }
@@ -89,6 +97,8 @@ export type BorderEffect =
   /** Requests the region's last heartbeat. Expects `standing` or `standing-failed`. */
   | { readonly kind: "read-standing"; readonly to: number }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: BorderTimer }
+  // Notifications, which have no result:
+  /** This agent has started or stopped publishing. */
   | { readonly kind: "role"; readonly publishing: boolean }
   /** The app's published row stays unchanged until its data, or the schema's definition of an app, is corrected. */
   | { readonly kind: "unreadable"; readonly app: string }

@@ -1,9 +1,7 @@
 /**
- * Takes in peers' responses to an agent's measurement of replication lag, which runs in rounds of about a second. A
- * response can carry two things:
- *
- * - Marks, such as "member `b` had written up to version 42", from which the lag is computed.
- * - Lapses: expired leases that a member could not write to its database. They merely travel with the marks.
+ * To measure its replication lag, an agent polls its peers in rounds of about a second. This class takes in their
+ * responses. A response consists of marks, such as "member `b` has written up to version 42". If that version takes too
+ * long to arrive here, `b` counts as late.
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -23,8 +21,12 @@ export class PeerResponses {
   readonly lagReports = new LagReports();
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
-  /** Decides which members are late, which means that their writes are overdue here. */
+  /** Decides which members are late. */
   readonly #evaluator: LagEvaluator;
+  /**
+   * Other members' expired leases ("lapses"). They are unrelated to lag, but a member that cannot write an expiry to
+   * its database, as on a full disk, reports it in its responses instead.
+   */
   readonly #lapses: Lapses;
 
   constructor(agent: MeasuringAgent, members: MeasuredMembers, evaluator: LagEvaluator, lapses: Lapses) {
@@ -38,6 +40,7 @@ export class PeerResponses {
     // The stamp echoes the time of this agent's request, so one from the future is not a valid response.
     if (frame.stamp > nowMs) return [];
     if (frame.kind === "mark") return this.#onMarkFrame(from, frame, lastRoundMs, nowMs);
+    // In a large cluster, an agent polls only some members. This frame passes on the expired leases of the others.
     const lapsesOfOthers = frame.lapses.filter(({ node }) => node !== this.#agent.node);
     this.#lapses.onForwarded(lapsesOfOthers, frame.stamp);
     return [];
@@ -47,18 +50,25 @@ export class PeerResponses {
   #onMarkFrame(from: NodeId, frame: MarkFrame, lastRoundMs: number, nowMs: number): Effect[] {
     const { database } = this.#agent;
     const { stamp, marks } = frame;
-    const sender = this.#members.watermarks.get(from);
+    const sender = this.#members.watermarks.get(from); // The state of this agent's measurement of the sender.
     if (sender === undefined) return [];
     sender.isStale = frame.isStale; // The sender's own replica is out of date.
     sender.isStuck = frame.isStuck; // The sender is unable to catch up.
+
+    // Update the list of the sender's own expired leases. The sender's latest version and the versions that are `held`
+    // here show whether this replica has all that the sender has written meanwhile.
     const [senderMark] = marks;
     if (senderMark !== undefined)
       this.#lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);
+
     // The stamp was rounded down to whole milliseconds, so restore the exact time of the round.
     const askedMs = stamp === Math.floor(lastRoundMs) ? lastRoundMs : stamp;
     const state = { agent: this.#agent, members: this.#members, evaluator: this.#evaluator };
+    // Start waiting for each mark's version to arrive, and store the lags that the sender has measured.
     recordResponse({ ...state, lagReports: this.lagReports }, { from, frame, askedMs, nowMs });
-    // Members become late only in a round, but a response can clear that immediately.
+
+    // The response may show that a late member has caught up, so judge the late members again now. The others are
+    // judged only in the next round.
     const { late } = this.#evaluator.freshness;
     const concernsLateMember = marks.some(({ origin }) => late.has(originNode(origin)));
     return concernsLateMember ? this.#evaluator.evaluate("already-late", nowMs) : [];
@@ -67,13 +77,17 @@ export class PeerResponses {
   /** Forgets what peers have reported about third members, once it can no longer be trusted. */
   expireReports(nowMs: number): void {
     const { database, peers } = this.#agent;
-    const { askable } = this.#members; // The running members to which this agent keeps a stream.
+    const { askable: directPeers } = this.#members; // The running members that this agent can poll itself.
     const { late } = this.#evaluator.freshness;
-    const isResponsive = (reporter: NodeId): boolean => askable.has(reporter) && !late.has(reporter);
+    // A reported lag is kept only while its reporter is responsive.
+    const isResponsive = (reporter: NodeId): boolean => directPeers.has(reporter) && !late.has(reporter);
     this.lagReports.keep(isResponsive);
+
+    // A second-hand report of an expired lease is dropped if nobody has repeated it recently. It is kept while the
+    // lease's member is down, because that agent may only be restarting.
     const isDownButStillMember = (node: NodeId): boolean =>
       !peers.up().has(node) && database.members.roster().includes(node);
     const oldestValidReportMs = nowMs - REPORT_LIFETIME_ROUNDS * this.#evaluator.roundLengthMs;
-    this.#lapses.onRound(askable, isDownButStillMember, nowMs, oldestValidReportMs);
+    this.#lapses.onRound(directPeers, isDownButStillMember, nowMs, oldestValidReportMs);
   }
 }

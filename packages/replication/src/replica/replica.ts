@@ -1,14 +1,13 @@
 /**
- * Keeps one member's replica of the cluster's data in sync with the others. This class creates the components that send
- * local writes and apply remote changes, and routes each frame and timer to the right one. It addresses peers by node
- * id; its owner, `Agent`, knows which of them are reachable and how frames get there.
+ * Keeps one member's replica of the cluster's data in sync with the others. Each database numbers its transactions as
+ * versions, and they reach a peer in one of three ways, each of which is the fallback for the one before:
  *
- *   write ──► database ──► spread (push to the other members immediately)
- *   frames ─► remote changes (put in order) ──► database
- *   rounds ─► reconciliation (fetch missing transactions) ──► merge (read all rows, if that is not enough)
+ * 1. `Spread` pushes each new version immediately.
+ * 2. `Reconciliation` regularly compares versions with a peer, and fetches the missing ones.
+ * 3. `Merge` reads all of a peer's rows.
  *
- * Each database writes under an id, its origin, and numbers its transactions as versions. A writer's latest version is
- * its head, and a member's holdings are its version vector: all the versions that it has.
+ * This class only creates the components, and passes each write, timer and network message (frame) to the right one.
+ * Its methods return effects, such as "send this frame to that node", to its owner, `Agent`.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { Inbox } from "@patina/gossip";
@@ -57,9 +56,11 @@ export class Replica {
   readonly #spread: Spread;
   /** Anti-entropy: compares versions with a peer in each round, and requests the missing ones. */
   readonly #reconciliation: Reconciliation;
+  /** Serves peers' requests for data. */
   readonly #responder: RequestResponder;
   /** Purges the records of deleted rows (tombstones). */
   readonly #tombstoneGc: TombstoneGc;
+  /** Decides which members have been down for so long that they are removed. */
   readonly #eviction: Eviction;
   /** What peers have purged. A member that was away for too long learns from this that it has missed deletions. */
   readonly #announcements: PurgeAnnouncements;
@@ -72,7 +73,9 @@ export class Replica {
    */
   readonly #diskCheck: StaleDiskCheck;
   readonly #writes: LocalWrites;
+  /** Updates the replicated table of the cluster's members. */
   readonly #memberWrites: MemberWrites;
+  /** Applies the changes that peers send. */
   readonly #remoteChanges: RemoteChanges;
   readonly #frameHandlers: FrameHandlers;
   /** When the database was last synced to disk. */
@@ -96,7 +99,7 @@ export class Replica {
     this.#responder = new RequestResponder(database, config, this.#tombstoneGc);
     this.#eviction = new Eviction(database, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(database, this.#writes, this.#diskCheck, this.#eviction);
-    const early = new EarlyChanges(config);
+    const early = new EarlyChanges(config); // For received changes whose timestamps are still in the future.
     this.#merge = new Merge(database, config, early);
     this.#planner = new MergePlanner(database, config, this.#merge);
     const parts = { database, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
@@ -121,15 +124,17 @@ export class Replica {
 
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
-    const enlist = (): ReplicaEffect[] => {
-      // Two copies of a disk must not write under the same origin, so a database that may be a copy takes a new id.
+    const joinMemberTable = (): ReplicaEffect[] => {
+      // Two copies of a disk must not write under the same database id. Peers cannot confirm an id that has no writes
+      // yet, so one that is left over from an earlier run is always replaced.
       this.#diskCheck.replaceUnusedId();
       return [
+        // Any other id is replaced only if there is a reason to suspect a copy.
         ...this.#diskCheck.renewIfPossiblyCopied(now),
         ...this.#writes.writeOwn(this.#database.members.enlistment(), now),
       ];
     };
-    return [this.#reconciliation.wakeForRound(), ...catchDatabaseErrors(enlist)];
+    return [this.#reconciliation.wakeForRound(), ...catchDatabaseErrors(joinMemberTable)];
   }
 
   // Local writes.
@@ -153,34 +158,32 @@ export class Replica {
   /** Handles a timer. `peers` are the candidates for an anti-entropy round. */
   onWake(timer: ReplicaTimer, peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     switch (timer.kind) {
-      // Sending: push the collected local changes, announce new versions, or request those that peers announced.
-      case "flush":
+      case "flush": // Push the collected local changes.
         return this.#spread.onFlush();
-      case "heads":
+      case "heads": // Announce the numbers of the latest versions.
         return this.#spread.onHeadsDue();
-      case "pull":
+      case "pull": // Request the versions that peers have announced.
         return this.#onPullDue(now);
-      // Long work runs in steps: applying received changes, and answering a peer's request.
-      case "apply":
+      case "apply": // Continue applying received changes.
         return this.#remoteChanges.onSliceDue(now);
-      case "answer":
+      case "answer": // Continue a long response to a peer.
         return this.#responder.onStepDue();
-      // Received changes have been waiting, either to form a batch or because their timestamps were in the future.
-      case "gathered":
+      case "gathered": // Apply the changes that have waited to form a batch.
         return this.#remoteChanges.onGatherDue(now);
-      case "due":
+      case "due": // Apply the changes whose timestamps are no longer in the future.
         return this.#remoteChanges.onEarlyDue(now);
-      case "sync":
+      case "sync": // Start an anti-entropy round.
         return this.#onRoundDue(peers, now);
     }
   }
 
   #onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     const effects = [...this.#syncToDisk(now), ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now))];
-    const isLargeCluster = this.#spread.announcesHeads; // Set through `isRelayed`.
-    // Purging needs a report from every member, which takes a large cluster many rounds, so none may be skipped.
-    const isHurried = isLargeCluster && this.hasManyTombstones;
-    return [...effects, ...this.#reconciliation.onRoundDue(peers, now, isHurried)];
+    const isLargeCluster = this.#spread.announcesHeads; // Only large clusters announce their latest versions.
+    // An idle member normally skips some rounds. That would delay the purging of tombstones, which needs a report from
+    // every member, and so takes a large cluster many rounds.
+    const mustNotSkipRound = isLargeCluster && this.hasManyTombstones;
+    return [...effects, ...this.#reconciliation.onRoundDue(peers, now, mustNotSkipRound)];
   }
 
   /** Requests the versions that peers have announced, but that have not arrived. */
@@ -215,7 +218,7 @@ export class Replica {
 
   /**
    * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
-   * too.
+   * too. Peers there connect for only one comparison, so they are told at once which versions are on disk here.
    */
   set isRelayed(isOn: boolean) {
     this.#spread.announcesHeads = isOn;
@@ -229,8 +232,8 @@ export class Replica {
   greet(peer: NodeId, now: Now): ReplicaEffect[] {
     const hashFrames = sendHistoryHashes(this.#database, peer);
     // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
-    const keepNone = (): Ranges => Ranges.empty;
-    this.#inbox.drop((origin) => originNode(origin) === peer, keepNone);
+    const noExceptions = (): Ranges => Ranges.empty;
+    this.#inbox.drop((writerId) => originNode(writerId) === peer, noExceptions);
     return [...hashFrames, ...this.compareWith(peer, now)];
   }
 

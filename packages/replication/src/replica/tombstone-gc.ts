@@ -1,10 +1,9 @@
 /**
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * tombstone can go once every member in the member table has the deletion on disk.
+ * tombstone can go once every member has the deletion on disk.
  *
- * Each member's database has an id, its origin, and numbers its transactions as versions. Members report the versions
- * that they hold, such as "1 to 40 of origin A". A round ends when all members have reported. From these rounds,
- * `Stability` finds the stable versions, whose tombstones are safe to purge.
+ * Members therefore keep reporting their holdings, a version vector such as "versions 1 to 40 written by database A".
+ * A round ends when all members have reported, and `run` then allows the next purge.
  */
 import {
   headsOf,
@@ -37,16 +36,18 @@ export interface DurableHoldings {
 export class TombstoneGc {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
+  /** Collects the reports, and finds the "stable" versions, whose tombstones are safe to purge. */
   readonly #stability: Stability;
   /** This member's own report. */
   #durable: DurableHoldings | undefined;
-  /** Updating that report and ending a round both visit every origin, so each is throttled. */
+  /** Updating that report and ending a round both scan the whole version vector, so each is throttled. */
   readonly #ownReportThrottle: ScanThrottle;
   readonly #roundThrottle: ScanThrottle;
-  /** The cache of `#originOfMember`. The member table calls its list of the members' origins `copies`. */
+  /** Caches the list of all members' database ids (`copies`) as a map. An `OriginId` is the id of a database. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
+  /** The peers that are currently downloading all of this member's rows. */
   readonly #snapshotReaders: SnapshotReaders;
-  /** The highest stable version of each origin (`heads`), and the origins of all members then (`copies`). */
+  /** The last round's result: each writer's highest stable version (`heads`), and the databases that took part. */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
   #isPurgePending = false;
@@ -73,38 +74,39 @@ export class TombstoneGc {
     if (this.#durable === undefined) return;
     const self = originNode(this.#database.origin);
     this.noteHeld(self, this.#durable.holdings);
-    const memberOrigins = this.#database.members.copies();
-    this.#endRoundIfOver(memberOrigins, now);
+    const memberDatabaseIds = this.#database.members.copies();
+    this.#endRoundIfOver(memberDatabaseIds, now);
     this.#snapshotReaders.forgetExpired(now);
     if (!this.#isPurgePending) return;
-    if (!isSameList(memberOrigins, this.#stable.copies)) {
+    if (!isSameList(memberDatabaseIds, this.#stable.copies)) {
       // A member that joined after the round may have an older write of a deleted row, so the purge is cancelled.
       this.#isPurgePending = false;
       return;
     }
 
-    // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. A merge in either
-    // direction only postpones the purge, so no new round is needed afterwards.
+    // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. While this member
+    // or a peer is doing so, the purge stays pending, and a later call carries it out.
     const isPeerMerging = this.#snapshotReaders.isAnyReading;
     if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
     this.#allowPurge(this.#durable.holdings, now);
   }
 
-  #endRoundIfOver(memberOrigins: readonly OriginId[], now: Now): void {
-    if (this.#roundThrottle.isTooSoon(now) || !this.#stability.isRoundOver(memberOrigins)) return;
+  #endRoundIfOver(memberDatabaseIds: readonly OriginId[], now: Now): void {
+    if (this.#roundThrottle.isTooSoon(now) || !this.#stability.isRoundOver(memberDatabaseIds)) return;
     this.#roundThrottle.noteScan(now);
-    const stableHeads = this.#stability.advance(memberOrigins, now);
+    const stableHeads = this.#stability.advance(memberDatabaseIds, now);
     if (stableHeads === undefined) return;
     this.#database.deletions.noteCaughtUp(); // A successful round shows that this replica has caught up with everyone.
     this.rounds++;
-    this.#stable = { heads: stableHeads, copies: memberOrigins };
+    this.#stable = { heads: stableHeads, copies: memberDatabaseIds };
     this.#isPurgePending = true;
   }
 
   #allowPurge(durableHoldings: Holdings, now: Now): void {
     const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
+    // Even a stable tombstone is kept for a while. That time is shorter if the database has very many of them.
     const purgeBefore = timestampAgo(tombstoneTtlMs);
     const purgeBeforeIfVeryMany = timestampAgo(tombstoneTtlMinMs);
     const heldAtPurge = headsOf(durableHoldings); // Only recorded with the purge, for later merges.
@@ -115,22 +117,22 @@ export class TombstoneGc {
 
   /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const origin = this.#originOfMember(member);
+    const origin = this.#databaseIdOf(member);
     if (origin !== undefined) this.#stability.noteHeld(origin, holdings);
   }
 
-  /** Like `noteHeld`, for a member that holds the same versions as this one, except for the `listed` origins. */
-  noteHeldExcept(member: NodeId, listed: Holdings = new Map()): void {
+  /** A member sends an abbreviated report: "I hold the same versions as you, except for these writers". */
+  noteHeldExcept(member: NodeId, exceptions: Holdings = new Map()): void {
     const { held } = this.#database;
-    // With few origins, it is cheap enough to record a full copy of the holdings.
-    const hasFewOrigins = held.size <= this.#config.gossip.wholeOriginsMax;
-    if (listed.size === 0 && hasFewOrigins) return this.noteHeld(member, held.all());
-    const origin = this.#originOfMember(member);
-    if (origin !== undefined) this.#stability.noteHeldExcept(origin, listed, held);
+    // Without exceptions, the full report equals this member's holdings, which are cheap to copy if writers are few.
+    const hasFewWriters = held.size <= this.#config.gossip.wholeOriginsMax;
+    if (exceptions.size === 0 && hasFewWriters) return this.noteHeld(member, held.all());
+    const origin = this.#databaseIdOf(member);
+    if (origin !== undefined) this.#stability.noteHeldExcept(origin, exceptions, held);
   }
 
-  /** The id of a member's database. The index is rebuilt whenever the member table returns a new array of ids. */
-  #originOfMember(member: NodeId): OriginId | undefined {
+  /** The id of a member's database. The cache is rebuilt whenever the member table returns a new array of ids. */
+  #databaseIdOf(member: NodeId): OriginId | undefined {
     const copies = this.#database.members.copies();
     if (this.#copyOf?.copies !== copies)
       this.#copyOf = { copies, byNode: new Map(copies.map((copy) => [originNode(copy), copy])) };

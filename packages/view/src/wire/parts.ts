@@ -1,7 +1,9 @@
 /**
- * Helper functions for a "part", which is one app's state as it is sent over a link, either by a region or by a router.
- * They measure a part, and reduce its rows to "short records" with only the columns that endpoint lists need. A change
- * to any other column then costs the subscriber nothing.
+ * Helpers for inspecting and trimming a "part", which is one app's state as it is sent to a subscriber. A part has one
+ * of two shapes, which `"regions" in part` tells apart:
+ *
+ *   from a region   { machines: [row, …], age_ms, left_out }
+ *   from a router   { regions: [{ instances: [row, …], ageMs, leftOut }, …] }
  */
 import {
   ENDPOINT_COLUMNS,
@@ -12,7 +14,7 @@ import {
 } from "@patina/endpoints";
 import type { AnyPart } from "./messages.js";
 
-/** The columns of short records, in lower case. */
+/** Column names in lower case. */
 export type Columns = ReadonlySet<string>;
 
 /** Every column that is needed to build an endpoint list with these rules. */
@@ -25,7 +27,6 @@ export function hasColumns(columns: Columns, wanted: Columns): boolean {
 }
 
 export function machineCount(part: AnyPart): number {
-  // A router's part has `regions`, whereas a region's part has its `machines` directly.
   return "regions" in part ? part.regions.reduce((sum, it) => sum + it.instances.length, 0) : part.machines.length;
 }
 
@@ -34,19 +35,18 @@ export function hasAge(part: AnyPart): boolean {
   return "regions" in part ? part.regions.some(({ ageMs }) => ageMs > 0) : part.age_ms !== undefined;
 }
 
-/**
- * Reduces a row to `columns`. `hosts` lists the workers that are down under the column that names them, as in
- * `{ worker: { "iad-2": "dead" } }`. Those columns are kept too, so that a subscriber can match rows to that list.
- */
+/** Reduces a row to `columns`, so that a change to any other column costs the subscriber nothing. */
 export function shortRecord(row: MachineRow, columns: Columns, hosts: RegionMachines["hosts"] = {}): MachineRow {
   const record: Record<string, unknown> = {};
+  // `hosts` says which hosts are down: `{ worker: { "iad-2": "dead" } }` affects the rows whose column `worker` is
+  // "iad-2". The subscriber needs that column to find those rows, so it is kept too.
   for (const name in row) if (columns.has(name.toLowerCase()) || Object.hasOwn(hosts, name)) record[name] = row[name];
   return record;
 }
 
 /**
  * For each machine that is moving between regions, `moves` has a note with the other region, the move's progress, and
- * sometimes a copy of the machine's row. This reduces those copies to short records.
+ * sometimes a copy of the machine's row. This reduces those copies to `columns`.
  */
 export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">>(region: T, columns: Columns): T {
   if (region.moves === undefined) return region;
@@ -57,22 +57,22 @@ export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">
   return { ...region, moves: Object.fromEntries(notes) };
 }
 
+/** Reduces all of a part's rows to `columns`. */
 export function shortPart(part: AnyPart, columns: Columns): AnyPart {
-  const records = (rows: readonly MachineRow[], { hosts }: Pick<RegionMachines, "hosts">): MachineRow[] =>
+  const reduce = (rows: readonly MachineRow[], { hosts }: Pick<RegionMachines, "hosts">): MachineRow[] =>
     rows.map((row) => shortRecord(row, columns, hosts));
   if (!("regions" in part)) {
     // `nodes`, the addresses of the workers' agents, is sent only with whole rows.
     const { nodes: _nodes, ...rest } = withShortNotes(part, columns);
-    return { ...rest, machines: records(part.machines, part), short: true };
+    return { ...rest, machines: reduce(part.machines, part), short: true };
   }
-  const regions = part.regions.map((it) => ({ ...withShortNotes(it, columns), instances: records(it.instances, it) }));
+  const regions = part.regions.map((it) => ({ ...withShortNotes(it, columns), instances: reduce(it.instances, it) }));
   return { ...part, regions, short: true };
 }
 
 /**
- * Adapts a part for subscribers of 0.2.0, which do not know `shortened`. That flag is unrelated to short records: it
- * says that an oversized app's rows lack their long values. Claiming that a machine was left out is the only way to
- * tell these subscribers that the app is incomplete.
+ * An app that is too large to send loses its long values, and is flagged as `shortened`. Subscribers of 0.2.0 do not
+ * know that flag. Claiming that one machine was left out is the only way to tell them that the app is incomplete.
  */
 export function legacyPart(part: AnyPart): AnyPart {
   if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;

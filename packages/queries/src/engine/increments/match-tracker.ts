@@ -1,7 +1,7 @@
 /**
- * Keeps the remembered _matches_ of a live query (a SQL subscription) in step with the database. A match is one
- * combination of rows that the query joins, written as their keys: in `tasks JOIN hosts`, task 7 on host 2 is a match.
- * A _source_ is a table in the FROM clause, and `source.matches` has the remembered matches of each of its rows.
+ * A live query (a SQL subscription) remembers which rows it has joined, to find the results that a change affects. In
+ * `tasks JOIN hosts`, the two tables are the _sources_, and "task 7 with host 2" is a _match_, stored as a string of
+ * both keys. This class updates the matches after a write: `keysToReread` picks the rows, and `refresh` rereads each.
  */
 import type { TableKeys } from "../changed-keys.js";
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
@@ -24,8 +24,8 @@ export class MatchTracker<Query> {
   /** Returns, for each source, the keys of the rows whose matches may have changed. */
   keysToReread(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const keysBySource = new Map(this.remembered.sources.map((source) => [source, new Set<string>()]));
-    // Every match has a row of the first table in FROM, so any match can be reread through that table's key.
-    const [firstSourceKeys] = keysBySource.values();
+    // This is the result's set for the first table in FROM, such as `tasks`. The LEFT JOIN case below adds to it.
+    const [firstTableKeysToReread] = keysBySource.values();
     for (const [source, sourceKeys] of keysBySource) {
       const changedKeys = changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []));
       const isLeftJoined = source.isOptional;
@@ -33,17 +33,20 @@ export class MatchTracker<Query> {
         for (const key of changedKeys) sourceKeys.add(key);
         continue;
       }
-      // The source is on the right side of a LEFT JOIN. In `tasks LEFT JOIN hosts`, deleting a host leaves its tasks in
-      // the result with NULLs, which reading by the host's key would not find. Its tasks are therefore reread instead.
+      // In `tasks LEFT JOIN hosts`, deleting host 2 creates the match "task 7 with no host", which a query for host 2
+      // would not find. Every match does have a task, so the host's previous and current tasks are reread instead.
       for (const key of changedKeys) {
         const oldAndNewMatches = [...source.matches.get(key), ...this.read(source, key)];
-        for (const match of oldAndNewMatches) firstSourceKeys?.add(firstSourceKey(match));
+        for (const match of oldAndNewMatches) firstTableKeysToReread?.add(firstSourceKey(match));
       }
     }
     return keysBySource;
   }
 
-  /** Updates the matches of one row. Returns the GROUP BY groups of its old and new matches. */
+  /**
+   * Updates the matches of one row. In a query with GROUP BY, each match also names its group. The groups of the old
+   * and new matches are returned, because their results must be computed again.
+   */
   refresh(source: Source<Query>, key: string): string[] {
     const oldMatches = new Set(source.matches.get(key));
     const newMatches = new Set(this.read(source, key));
@@ -54,11 +57,13 @@ export class MatchTracker<Query> {
 
   /** Reads the current matches of one row, or of one group, from the database. */
   read({ matchesSql }: Pick<KeyedSource, "matchesSql">, key: string): string[] {
-    if (matchesSql === undefined) return []; // This plan reads its matches together with the result rows.
+    // A simple query has no separate statement for its matches, because its result rows already include them.
+    if (matchesSql === undefined) return [];
+    // Each returned row holds one match's keys, starting at column 0.
     return this.#reader.read(matchesSql, key).map((row) => matchText(this.#plan, row, 0));
   }
 
-  /** Remembers the new matches instead of the old ones. It uses up `oldMatches`. */
+  /** Remembers the new matches instead of the old ones. Afterwards, `oldMatches` has only those that vanished. */
   replace(oldMatches: Set<string>, newMatches: ReadonlySet<string>): void {
     for (const match of newMatches) {
       const wasRemembered = oldMatches.delete(match);

@@ -23,7 +23,9 @@ export const YOUNGER_BY_MS = 10_000;
 
 type Verdict = "better" | "same" | "worse";
 
+/** The agent has said that its endpoints may not be all. */
 const INCOMPLETE = "incomplete list";
+/** The response has no `endpoints` field at all. */
 const NO_LIST = "no list";
 /**
  * An agent may not know which regions it is missing, for example if it cannot reach the global index of apps. It then
@@ -52,16 +54,17 @@ export function gapsOf({ complete, endpoints, missing = [], regions = [] }: List
  * list is incomplete while a region is lost.
  */
 export function isNoWorse(candidate: Listing, inUse: Listing): boolean {
-  return gapsOf(candidate).every((gap) => hasGap(inUse, gap));
+  return gapsOf(candidate).every((gap) => mayHaveGap(inUse, gap));
 }
 
-/** Whether the list has this gap. A list with unnamed missing regions may lack any region that it does not include. */
-function hasGap(list: Listing, gap: string): boolean {
+/** Whether the list has this gap, or may have it. */
+function mayHaveGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   if (gaps.includes(gap)) return true;
-  const hasUnnamedGaps = gaps.includes(UNKNOWN_REGIONS);
-  if (!hasUnnamedGaps || list.regions === undefined) return false;
-  // The unnamed gaps stand for `INCOMPLETE`, and for every region that is not listed.
+  const lacksUnknownRegions = gaps.includes(UNKNOWN_REGIONS);
+  if (!lacksUnknownRegions || list.regions === undefined) return false;
+  // The list says, for example, "I have iad, and do not know what else exists". It may then have any gap, such as
+  // "fra" or `INCOMPLETE`, except for two: it does have iad, and it is a list.
   const isListedRegion = list.regions.some(({ region }) => region === gap);
   return gap !== NO_LIST && !isListedRegion;
 }
@@ -76,6 +79,7 @@ export function compare(candidate: Listing, inUse: Listing, hasNear: boolean): V
   const addsGap = !isNoWorse(candidate, inUse);
   if (addsGap) return "worse";
 
+  // The candidate has no additional gap. It wins if it has fewer gaps, and otherwise the age decides.
   const verdict = closesGap(candidate, inUse) ? "better" : compareAges(candidate, inUse);
   // A better list is not worth sending traffic further away.
   if (verdict === "better" && !hasNear && drawsTrafficAway(candidate, inUse)) return "same";
@@ -97,7 +101,7 @@ function compareAges(candidate: Listing, inUse: Listing): Verdict {
 function closesGap(candidate: Listing, inUse: Listing): boolean {
   // The candidate's response has no `regions`, and so cannot show stale ones. To be fair, ignore them on both sides.
   const comparableGaps = gapsOf({ ...inUse, regions: [] });
-  return comparableGaps.some((gap) => !hasGap(candidate, gap));
+  return comparableGaps.some((gap) => !mayHaveGap(candidate, gap));
 }
 
 /**

@@ -11,6 +11,7 @@ export class TimerInputs {
   /** Flushes SQLite's write-ahead log in a background thread. `AgentDriver` sets it during startup. */
   flusher: LogFlusher | undefined;
   readonly #agent: Agent;
+  /** Passes an input to the agent at once (`runNow`), or in its turn (`enqueue`). Its `queue` takes any function. */
   readonly #steps: StepRunner;
 
   constructor(agent: Agent, steps: StepRunner) {
@@ -30,12 +31,16 @@ export class TimerInputs {
    * still notice that its replica is becoming stale. Measuring lag writes nothing, so it can skip the queue.
    */
   #measureReplicationLag(input: Input): void {
+    // The exception is a restarted agent that still defers local writes, because any timer may make it commit them.
     const skipsQueue = this.#steps.queue.isHeld && !this.#agent.defersWrites;
     if (skipsQueue) this.#steps.runNow(input);
     else this.#steps.enqueue(input);
   }
 
-  /** If the round would block the main thread by flushing the log to disk, the background thread flushes it first. */
+  /**
+   * Runs when the timer's turn has come. Some rounds sync the database to disk (`syncsAt`), which would block the main
+   * thread. The background thread then flushes the log first, and the round runs afterwards.
+   */
   #startAntiEntropyRound(input: Input): void {
     const steps = this.#steps;
     const now = systemNow();

@@ -60,7 +60,10 @@ type SnapshotFrame =
   | (SnapshotPiece & {
       readonly kind: "piece";
       readonly number: number;
-      /** An earlier piece whose `holdings`, unchanged `dependencies` and `PurgeFrame`s are not sent again, or 0. */
+      /**
+       * 0 if this piece comes with the sender's full state. Otherwise the number of an earlier piece, from which the
+       * receiver already has the `holdings`, the unchanged `dependencies` and the `PurgeFrame`s.
+       */
       readonly previous: number;
     })
   /** Asks the receiver to fetch a snapshot, because the sender has rows that its versions do not account for. */
@@ -85,11 +88,11 @@ type ConnectionFrame =
   | { readonly kind: "hello"; readonly protocol: ProtocolRange; readonly cluster: ClusterId; readonly node: NodeId }
   /** Follows each `hello`, and identifies the sender's process. */
   | ({ readonly kind: "start" } & ProcessStart)
-  /** Follows the greeting, with the sender's hash of the history that the receiver has written. */
+  /** Follows the greeting. It hashes the receiver's own writes as the sender has them, so that the two can compare. */
   | { readonly kind: "links"; readonly links: readonly OriginLink[] }
   /**
-   * A later process has the receiver's node id, so the receiver's frames are now ignored. `isThere` is true if that
-   * process is connected to the sender, and false if the sender believes that it is gone.
+   * "I am ignoring you, because a newer process has your node id." `isThere` is true if that process is connected to
+   * the sender, and false if the sender believes that it is gone.
    */
   | ({ readonly kind: "outlived"; readonly isThere: boolean } & ProcessStart)
   /** Asks whether the receiver has streams to these nodes. */
@@ -110,7 +113,10 @@ export interface OriginLink {
   readonly chain: bigint;
 }
 
-/** A "mark" tells a member's latest version. `stamp` is the requester's time, which the responses echo. */
+/**
+ * A mark says, for example, "my latest version is 42". The requester is behind until it has that version too. `stamp`
+ * is the time of the request, which the responses echo.
+ */
 type LagFrame =
   /** Requests the receiver's own mark, and those that it has of `nodes`. */
   | { readonly kind: "mark-want"; readonly stamp: number; readonly nodes: readonly NodeId[] }
@@ -124,7 +130,7 @@ type LagFrame =
       readonly isStuck: boolean;
       /** Some origins for which the sender has just got new versions. */
       readonly heads: Heads;
-      /** The sender's expired leases. */
+      /** Unrelated to lag: the expired leases that the sender could not write to its database. */
       readonly lapses: LapseReport;
     }
   /** Follows a `mark` in a large cluster, to pass on other members' expired leases. */

@@ -1,8 +1,9 @@
 /**
- * Decides what the result of a router's lookup says about the regions that are not asked. A region that may have the
- * app is reported as missing, so that the client does not mistake an empty result for proof that the app is absent.
+ * To look up an app, a router asks the regions that its index lists for the app (`routes`), and may also "probe"
+ * unlisted regions. A region is skipped if it has no known address, or if there are too many to ask.
  *
- * A route is an index entry that says that a region runs the app. A probe is a request to a region without a route.
+ * This file decides which of the regions that are not asked are reported as missing, so that the client does not
+ * mistake an empty result for proof that the app is absent.
  */
 import type { Route } from "./fib.js";
 import type { Missing, Plan, RouterView } from "./lookup-plan.js";
@@ -21,18 +22,22 @@ export function describeOmittedRegions(
   view: RouterView,
   { routes, wanted, firstRound, secondRound }: Lookup,
 ): Pick<Plan, "unasked" | "unverified" | "missing"> {
-  const describedByRouteAlone = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
+  // A skipped region that the index lists is not missing, because the result can still say that the app runs there.
+  const answeredFromIndex = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
 
-  const alwaysMissing = probesAmong(firstRound.skipped);
+  // After a skipped probe, nothing is known about the region.
+  const alwaysMissing = skippedProbesIn(firstRound.skipped);
   if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, routes, wanted));
 
-  const missingIfFallbackIsNeeded = probesAmong(secondRound.skipped);
+  // These regions matter only if the first round finds no healthy machine.
+  const missingIfFallbackIsNeeded = skippedProbesIn(secondRound.skipped);
   if (wanted === undefined) missingIfFallbackIsNeeded.push(...unpublishedRegions(view, routes));
 
-  return { unasked: describedByRouteAlone, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
+  return { unasked: answeredFromIndex, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
 }
 
-function probesAmong(skipped: Round["skipped"]): Missing[] {
+/** `ask` is the request that was not sent, and `note` says why, as in "not asked: no address known". */
+function skippedProbesIn(skipped: Round["skipped"]): Missing[] {
   return skipped.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
 }
 

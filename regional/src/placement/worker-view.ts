@@ -1,11 +1,11 @@
 /**
- * Wires together the components with which a worker resolves apps anywhere in the fleet:
- * - `RegionParts` reads apps from the worker's own replica, and a feed sends their changes to subscribers such as
- *   routers.
- * - `WorkerSource` adds the other regions, which it receives over a link (a WebSocket) to a router.
- * - The view caches the combined result for each app that clients have requested.
+ * Wires together the components with which a worker resolves apps anywhere in the fleet. The data flows like this:
  *
- * While the worker's replica is stale, it also reads its own region through the router.
+ *   own replica ──► parts ──► feed ──► routers
+ *                     ▼
+ *   a router ─────► source ──► view (a cache) ──► lookups and watches
+ *
+ * The router supplies the other regions over a WebSocket (`link`), and this region too while the replica is stale.
  */
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -47,6 +47,7 @@ export interface WorkerViewOptions {
 }
 
 export interface WorkerView {
+  /** Reads this region's part of each app from the replica. */
   readonly parts: RegionParts;
   /** Lets a lookup wait until the replica has the client's own write. */
   readonly waiting: WriteWaiter;
@@ -57,6 +58,7 @@ export interface WorkerView {
    * is stale.
    */
   readonly watchFeed: Feed;
+  /** Combines this region's machines with those of the other regions. */
   readonly source: WorkerSource;
   readonly view: View;
   /** Streams the view's changes to the clients that watch apps across regions. */
@@ -134,8 +136,8 @@ function ownRegion(
   probe: PeerProbe,
 ): OwnRegion {
   // DNS ignores case, so `names` finds the real spellings of a lower-case name, such as `Shop` for `shop`.
-  const listeners = new Set<(name: string) => void>();
-  const names = new OwnNames(daemon, appReader, parts, (name) => listeners.forEach((listener) => listener(name)));
+  const spellingListeners = new Set<(name: string) => void>();
+  const names = new OwnNames(daemon, appReader, parts, (name) => spellingListeners.forEach((notify) => notify(name)));
   const writes = new OwnWrites(daemon);
   return {
     name: daemon.database.cluster.name,
@@ -143,16 +145,19 @@ function ownRegion(
     // A standalone worker is configured without routers. Its region is the "whole fleet" once that has been verified.
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
+    // Whether this agent wrote the machine while its replica was stale, so that a router's data may lack the write.
     hasWritten: (app, id) => writes.has(app, id),
-    replyOf: (app) => parts.replyOf(app),
+    replyOf: (app) => parts.replyOf(app), // The app's state in the replica.
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.database.refusesWrites,
-    // In a roll call, the routers tell a worker that reaches few of its peers which hosts are running.
+    // The next three concern a worker that is "cut off", which means that it reaches less than half of its region.
+    // In a roll call, the routers tell such a worker which hosts are running.
     hasRollCall: () => workers.hasRollCall,
     reachesNoPeer: () => probe.reachesNone,
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
+      // A change in the facts above can affect every app.
       workers.onCutOff(() => listener(ALL_APPS));
       routers.onWholeFleetChanged(() => listener(ALL_APPS));
       probe.onChanged(() => listener(ALL_APPS));
@@ -160,7 +165,8 @@ function ownRegion(
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
           listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.
       });
-      listeners.add(listener);
+      // These two report single apps.
+      spellingListeners.add(listener);
       parts.onChanged(listener);
     },
   };

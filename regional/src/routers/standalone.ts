@@ -23,7 +23,7 @@ export interface StandaloneCheckOptions {
   readonly isStandalone: () => boolean;
   /** Learns the routers that a peer knows. Returns false if the peer does not answer. */
   readonly learnFrom: (api: string) => Promise<boolean>;
-  /** Receives whether the checks have passed. The caller trusts the setting only if it still knows no router. */
+  /** Receives true once the peers have been consulted. If the worker still knows no router then, there is none. */
   readonly onResult: (isConfirmed: boolean) => void;
 }
 
@@ -53,6 +53,7 @@ class StandaloneCheck {
     const { agent, isStandalone, onResult } = this.#options;
     if (!isStandalone()) return;
     if (!isUpToDate(agent)) {
+      // This worker has been out of touch, so earlier responses no longer count.
       this.#confirmation = undefined;
       return onResult(false);
     }
@@ -60,7 +61,8 @@ class StandaloneCheck {
 
     const runningPeers = agent.members().filter(({ state }) => isUpFor("presence", state)); // Includes suspected ones.
     if (this.#confirmation === undefined) {
-      // Only a region's sole member needs no confirmation. Peers that seem stopped may be running behind a partition.
+      // Until a peer has responded, the result is false, unless the region has no other member to ask. It is not
+      // enough that all peers seem stopped, because they may be running behind a network partition.
       const isAloneInRegion = runningPeers.length === 0 && isSoleMember(agent);
       onResult(isAloneInRegion);
     }
@@ -81,8 +83,8 @@ class StandaloneCheck {
     if (!responded.includes(true)) return;
     if (!isUpToDate(agent)) return; // The replica became stale during the requests.
 
-    // A region's first host has no seeds to wait for, so it seems up to date as soon as it starts. The first
-    // confirmation therefore waits until the replication lag has really been measured.
+    // `isUpToDate` can be true too early: a region's first host has no seeds to wait for when it starts. The first
+    // confirmation therefore also needs a real measurement of the replication lag. Without it, a later run tries again.
     const isFirstConfirmation = this.#confirmation === undefined;
     if (isFirstConfirmation && !isLagMeasured(agent, peers)) return;
     this.#confirmation = { recheckAtMs: systemNow().monotonicMs + CHECK_EVERY_MS };

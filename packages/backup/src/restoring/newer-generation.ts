@@ -17,24 +17,26 @@ export async function findNewerGeneration(
   cluster: string,
   localGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [found, newestRecordNumber] = await Promise.all([
+  // The search ignores the copies. If an original is lost, it either misses that generation, or infers it from the
+  // generation's checkpoints and returns it without a record.
+  const [searchResult, newestRecordNumber] = await Promise.all([
     searchOriginalsAndCheckpoints(objects, cluster, localGeneration),
     newestNumberIncludingCopies(objects, cluster),
   ]);
   // For example, the node has generation 2, and a copy of record 3 is listed, but the search did not find record 3.
-  const isOriginalLost = newestRecordNumber > localGeneration && hasMissedRecord(found, newestRecordNumber);
-  if (!isOriginalLost) return found;
+  const isOriginalLost = newestRecordNumber > localGeneration && lacksRecord(searchResult, newestRecordNumber);
+  if (!isOriginalLost) return searchResult;
   try {
     const copy = await readNewestRecordOrCopy(objects, cluster);
-    return copy === undefined ? found : { generation: copy.generation, opened: copy };
+    return copy === undefined ? searchResult : { generation: copy.generation, opened: copy };
   } catch (thrown) {
-    if (isDamage(thrown)) return found;
+    if (isDamage(thrown)) return searchResult; // The copy is unusable too.
     throw thrown;
   }
 }
 
-function hasMissedRecord(found: CurrentGeneration | undefined, recordNumber: number): boolean {
-  if (found === undefined) return true;
-  if (found.generation > recordNumber) return false; // Checkpoints of a later generation make the record irrelevant.
-  return found.opened?.generation !== recordNumber;
+function lacksRecord(searchResult: CurrentGeneration | undefined, recordNumber: number): boolean {
+  if (searchResult === undefined) return true;
+  if (searchResult.generation > recordNumber) return false; // A later generation makes the record irrelevant.
+  return searchResult.opened?.generation !== recordNumber;
 }

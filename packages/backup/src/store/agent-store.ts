@@ -37,18 +37,19 @@ type Step = Parameters<CheckpointStorePort["stepMove"]>[0];
 const FAIL_FAST = { s3Limits: S3_LIMITS.short };
 
 export class AgentStore implements CheckpointStorePort {
+  /** Forwards each request to the current store, so callers can keep this object across a move. */
   readonly objects: CheckpointStore;
-  /** Periodically checks that the store can still be opened, and renews the records of its key (`keepKey`). */
+  /** Periodically calls `keepKey`, which checks that the store still opens, and renews the stored copies of its key. */
   readonly watch: StoreWatch;
   /** Periodically checks that the store still refuses to overwrite objects. */
   readonly createOnly: CreateOnlyWatch;
   /** A move updates this object in place, so read its fields for each use. */
   readonly location: { store: string; keyFile: string | undefined };
-  /** The same object as `objects`. It forwards each request to the current store, so callers can keep it. */
+  /** The same object as `objects`, with the methods that only this class may call. */
   readonly #switching: SwitchingStore;
   readonly #config: Config;
   readonly #log: Logger;
-  /** Serialises the calls of `#reopen`, so that a slow call cannot switch back to the old store. */
+  /** Serialises the calls of `#reopenIfChanged`, so that a slow call cannot switch back to the old store. */
   #reopenQueue: Promise<void> = Promise.resolve();
 
   private constructor(config: Config, location: StoreLocation, first: CheckpointStore, log: Logger) {
@@ -65,6 +66,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Opens the store without sending any request. */
   static async open(config: Config, log: Logger): Promise<AgentStore> {
+    // The note of an earlier move is obsolete once the configuration names the new store.
     await dropSettledNote(config).catch((err: unknown) =>
       log.warn({ err }, "cannot delete the note of a store's move"),
     );
@@ -114,7 +116,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Performs one step of a move. Each step is safe to repeat. */
   async stepMove({ step, store, key }: Step): Promise<{ probe?: string }> {
-    const ring = readRequest(store, key);
+    const ring = validateUrlAndParseKey(store, key);
     if (ring === undefined && this.location.keyFile !== undefined) {
       throw new AppError(
         "sealing-key-missing",
@@ -124,7 +126,7 @@ export class AgentStore implements CheckpointStorePort {
         },
       );
     }
-    if (step === "check") return { probe: await this.#probe(store, ring) };
+    if (step === "check") return { probe: await this.#writeTestObject(store, ring) };
     // If this agent already uses the new store, the step is a repetition, and there is nothing to do.
     if (this.location.store === store) return {};
     if (step === "pause") await this.#pause();
@@ -133,7 +135,7 @@ export class AgentStore implements CheckpointStorePort {
   }
 
   /** Tests write access to the new store. It writes only if a move has prepared that store. */
-  async #probe(store: string, ring: KeyRing | undefined): Promise<string> {
+  async #writeTestObject(store: string, ring: KeyRing | undefined): Promise<string> {
     if ((await readIncomingMove(openObjectStore(store, FAIL_FAST))).state === "none") {
       throw new AppError("store-differs", `no move has begun in ${store}, as this host sees it`, {
         hint: "All hosts and the command must reach the same store under this URL.",
@@ -152,9 +154,10 @@ export class AgentStore implements CheckpointStorePort {
     await this.#switching.settle();
   }
 
-  /** Returns whether the store is marked as moved. `keepKey` is used because it lists the folder with the marker. */
+  /** Returns whether the store is marked as moved. */
   async #discoverMoveMarker(): Promise<boolean> {
     try {
+      // The marker lies beside the stored key, so the routine check of the key comes across it, and then throws.
       await this.objects.keepKey();
       return false;
     } catch (thrown) {
@@ -170,15 +173,15 @@ export class AgentStore implements CheckpointStorePort {
     if ((await readMoveMarker(openObjectStore(former, FAIL_FAST))) === undefined) throw this.#notMovedError();
     const copyProgress = await readIncomingMove(openObjectStore(store, FAIL_FAST));
     if (copyProgress.state !== "done") throw unfinishedMove({ url: store }, copyProgress);
-    await this.#probe(store, ring);
-    await noteMove(this.#config, store, ring);
+    await this.#writeTestObject(store, ring);
+    await noteMove(this.#config, store, ring); // Writes the local move note, which `#reopenIfChanged` then reads.
     await this.#queueReopen();
     this.#log.info({ former, store }, "this agent has switched to another checkpoint store");
     await this.watch.check();
   }
 
   async #queueReopen(): Promise<void> {
-    this.#reopenQueue = this.#reopenQueue.catch(() => undefined).then(async () => this.#reopen());
+    this.#reopenQueue = this.#reopenQueue.catch(() => undefined).then(async () => this.#reopenIfChanged());
     return this.#reopenQueue;
   }
 
@@ -186,7 +189,7 @@ export class AgentStore implements CheckpointStorePort {
    * Reopens the store if its URL or key file has changed. This also picks up a key file that was delivered after the
    * move.
    */
-  async #reopen(): Promise<void> {
+  async #reopenIfChanged(): Promise<void> {
     const wanted = await storeLocationOf(this.#config);
     if (wanted.store === this.location.store && wanted.keyFile === this.location.keyFile) return;
     this.#switching.switchTo(await openAt(wanted, () => this.watch.checkSoon(), { readsKeyLater: false }));
@@ -204,7 +207,7 @@ export class AgentStore implements CheckpointStorePort {
  * Validates a request's URL, and parses its key. Errors become `bad-request`, because the caller is at fault rather
  * than the agent's configuration.
  */
-function readRequest(store: string, key: string | undefined): KeyRing | undefined {
+function validateUrlAndParseKey(store: string, key: string | undefined): KeyRing | undefined {
   try {
     // The store is opened only to validate its URL, which sends no request.
     openObjectStore(store, FAIL_FAST);

@@ -1,8 +1,7 @@
 /**
- * Takes checkpoints of this agent's replica, when the schedule or an operator asks. A base has the whole database, and
- * is written by a child process. A delta has the changes since an earlier checkpoint, its parent, and takes three
- * steps: choose the parent, write the transactions beyond the parent's (`holdings`) to a temporary file, and upload it.
- * The delta levels are `d0` (every ten seconds), `d1` (five minutes) and `d2` (hourly).
+ * Takes checkpoints (backups) of this agent's replica. A base has the whole database, and is written by a child
+ * process. A delta has only the changes since an earlier checkpoint, its parent. Deltas have three levels: `d0` is
+ * taken every ten seconds, `d1` every five minutes, and `d2` hourly.
  */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -87,19 +86,22 @@ export class CheckpointWriter {
     // The delta's size is not known yet, so this checks only that the disk's reserve is free.
     await assertDiskSpace(nodeDir, 0);
     const nowMs = await objects.now();
+
+    // 1. Choose the parent. In the rare case that it has missed a newer base, the delta is taken on that base instead.
     const parent = await this.#parents.find(level, nowMs);
     if (parent === undefined) return NEEDS_BASE;
+    const deltaOnNewerBase = await this.#trySwitchToNewerBase(parent, level, path, nowMs);
+    if (deltaOnNewerBase !== undefined) return deltaOnNewerBase;
 
-    const onNewBase = await this.#trySwitchToNewerBase(parent, level, path, nowMs);
-    if (onNewBase !== undefined) return onNewBase;
-
+    // 2. Write to `path` all transactions except those that the parent has (`holdings`).
     const delta = await deltas.takeDelta(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
     // The delta would be too long, or would miss deletions whose tombstones have been purged.
     const isParentTooOld = delta.kind !== "delta";
-    if (isParentTooOld) return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : NEEDS_BASE;
+    if (isParentTooOld) return level === "d1" ? this.#takeD0Instead(path, nowMs) : NEEDS_BASE;
     if (this.#maySkipUpload(delta.facts, level, parent, nowMs)) return "unchanged";
 
+    // 3. Upload the file, unless its parent has disappeared.
     if (!(await this.#parents.existsInStore(parent))) return NEEDS_BASE;
     return this.#uploadDelta(path, delta.facts, level, parent);
   }
@@ -112,9 +114,9 @@ export class CheckpointWriter {
   }
 
   /**
-   * A delta that was taken while a new base was uploading still builds on the old base, and so would all its
-   * successors. If `parent` is such a delta, this takes a delta directly on the new base instead. It gets the level
-   * `d2`, so that later deltas of every level build on it. Returns undefined if that is unnecessary or impossible.
+   * Suppose that `parent` was taken while base B was still uploading, and so builds on the older base A. All later
+   * deltas would then skip B too. To prevent that, this takes a delta directly on B, with the level `d2` so that deltas
+   * of every level build on it. Returns undefined if that is unnecessary or impossible.
    */
   async #trySwitchToNewerBase(
     parent: Manifest,
@@ -140,7 +142,7 @@ export class CheckpointWriter {
    * Replaces a `d1` whose parent is too old with a `d0`, whose parent is the most recent checkpoint. This is not done
    * for a `d2`, because chains would then grow to thousands of short deltas.
    */
-  async #takeShortDeltaInstead(path: string, nowMs: number): Promise<Manifest | NoDeltaReason> {
+  async #takeD0Instead(path: string, nowMs: number): Promise<Manifest | NoDeltaReason> {
     await rm(path, { force: true });
     const parent = await this.#parents.find("d0", nowMs);
     if (parent === undefined) return NEEDS_BASE;

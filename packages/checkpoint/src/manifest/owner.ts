@@ -44,7 +44,7 @@ export async function checkOwnership(
   cluster: string,
   claimant: Claimant,
 ): Promise<OwnershipVerdict> {
-  return judge(objects, cluster, claimant, await readOwners(objects, cluster, claimant));
+  return decideOwnership(objects, cluster, claimant, await readOwners(objects, cluster, claimant));
 }
 
 /** Checks the ownership, and brings the records up to date if the store is the claimant's or `isForced` is set. */
@@ -56,9 +56,9 @@ export async function claimStore(
 ): Promise<OwnershipVerdict> {
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
     const owners = await readOwners(objects, cluster, claimant, isForced);
-    const verdict = isForced ? "own" : await judge(objects, cluster, claimant, owners);
+    const verdict = isForced ? "own" : await decideOwnership(objects, cluster, claimant, owners);
     if (verdict !== "own") return verdict;
-    const change = unrecordedChange(claimant, owners, isForced);
+    const change = recordToAdd(claimant, owners, isForced);
     if (change === undefined) return verdict;
     const record = encodeRecord(change, Math.floor(await objects.now()));
     if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return verdict;
@@ -72,7 +72,7 @@ export async function claimStore(
   );
 }
 
-interface OwnerChange {
+interface NewOwnerRecord {
   /** The CAs that the claimant trusts. */
   readonly authorities: readonly string[];
   /** The CAs that it has stopped trusting. */
@@ -85,18 +85,21 @@ interface OwnerChange {
  * Returns what a new record must say, or undefined if none is needed. For example, a rotation from CA A to B adds two
  * records: "A and B are trusted", and later "B is trusted, and A was replaced".
  */
-function unrecordedChange(claimant: Claimant, owners: Owners, isForced: boolean): OwnerChange | undefined {
+function recordToAdd(claimant: Claimant, owners: Owners, isForced: boolean): NewOwnerRecord | undefined {
   const { authorities } = claimant;
   const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
-  // Only an agent may declare that a CA has been replaced, and only a forced claim may revert that.
+
+  // An agent that trusts only B declares the older CA A as replaced, unless that is recorded. Operators may not.
   const isAgent = claimant.issuer !== undefined;
   const replaced = isAgent ? replacedBy(authorities, owners.records) : [];
+
+  // If the claimant still trusts A after that, only a forced claim makes A valid again.
   const isRecordedAsReplaced = (authority: string): boolean => replacementTimes(owners.records).has(authority);
   const adopted = isForced && authorities.some(isRecordedAsReplaced);
   return hasNewAuthority || replaced.length > 0 || adopted ? { authorities, replaced, adopted } : undefined;
 }
 
-function encodeRecord({ authorities, replaced, adopted }: OwnerChange, nowMs: number): Uint8Array {
+function encodeRecord({ authorities, replaced, adopted }: NewOwnerRecord, nowMs: number): Uint8Array {
   const replacedAtMs = Object.fromEntries(replaced.map((it) => [it, nowMs]));
   return withChecksum({ fmt: 1, authorities: [...authorities], ended: replacedAtMs, adopted });
 }
@@ -105,7 +108,7 @@ function encodeRecord({ authorities, replaced, adopted }: OwnerChange, nowMs: nu
  * Decides who owns the checkpoints. The claimant proves ownership with a CA that an owner record names, or with writes
  * of its members in the newest checkpoints.
  */
-async function judge(
+async function decideOwnership(
   objects: ObjectStore,
   cluster: string,
   claimant: Claimant,
@@ -124,8 +127,8 @@ async function judge(
 }
 
 /**
- * Reads the owner records. Every member does this regularly, so their copies (see `spare.ts`) are read only if a record
- * is missing or damaged, or if the claimant may have to add one.
+ * Reads the owner records. The store also has a spare copy of each. Every member calls this regularly, so the copies
+ * are skipped in the usual case, in which all originals are intact and the claimant has nothing to add.
  */
 async function readOwners(
   objects: ObjectStore,
@@ -133,15 +136,16 @@ async function readOwners(
   { authorities }: Claimant,
   isForced = false,
 ): Promise<Owners> {
-  const stored = await readOwnerTexts(objects, cluster);
-  const owners = parseOwners(cluster, stored, []);
+  const originals = await readOwnerTexts(objects, cluster);
+  const owners = parseOwners(cluster, originals, []);
   const areAuthoritiesRecorded = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
   // Records are numbered consecutively from 1, so a lower count means that one is missing or damaged.
   const hasAllRecords = owners.records.length === owners.next - 1;
+  // The claimant has neither gained nor dropped a CA since the last record.
   const isUpToDate = areAuthoritiesRecorded && replacedBy(authorities, owners.records).length === 0;
   const mayAddRecord = isForced || !isUpToDate;
   if (hasAllRecords && !mayAddRecord) return owners;
-  return parseOwners(cluster, stored, (await readSpare(objects, cluster)).copies);
+  return parseOwners(cluster, originals, (await readSpare(objects, cluster)).copies);
 }
 
 export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {

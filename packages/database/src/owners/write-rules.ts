@@ -7,10 +7,8 @@
  *   no worker, or does not exist   change it, take it, create it for itself or without an owner
  *   another worker                 only claim it: w takes it over
  *
- * Each change of owner, even of a deleted row, starts a new epoch, whose writes win against those of all earlier
- * epochs. An epoch therefore has one owner, unless two workers took the row without knowing of each other. Every write
- * in the epoch carries an ownership mark with the hand-over timestamp (`cut`), which identifies the last state that the
- * new owner had seen.
+ * A row's `epoch` counts its changes of owner, and a write with a higher epoch always wins. Its ownership `mark`
+ * records the last write that the new owner had seen, so that the former owner can tell which of its writes were lost.
  */
 import { AppError, valueToJson } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -41,6 +39,7 @@ export class WriteRules {
     if (!tableRows.hasOwners) return withMark(row, this.#marks.read(db, table.name, keyBytes, row.epoch));
     if (explicitTimestamp !== undefined) throw explicitTimestampError(table.name);
 
+    // The row exists (`before` is its last write), has been deleted, or is new.
     const tombstone = row.hasTombstone ? tableRows.tombstone(keyBytes) : undefined;
     if (row.before !== undefined) return this.#authorizeExisting(db, row, row.before);
     if (tombstone !== undefined) return this.#authorizeDeleted(db, row, tombstone);
@@ -55,7 +54,8 @@ export class WriteRules {
     if (isDeletion(row) && row.asOwner === true) return withMark(row, storedMark);
     const nextOwner = this.#ownerAfter(row, row.ownerBefore);
     this.#assertAllowed(row, row.ownerBefore, nextOwner);
-    if (nextOwner !== row.ownerBefore || row.isClaim === true) return this.#inNewEpoch(row, lastWrite);
+    // A new owner or an explicit claim raises the epoch. Any other write keeps the epoch and the mark.
+    if (nextOwner !== row.ownerBefore || row.isClaim === true) return this.#asChangeOfOwner(row, lastWrite);
     return withMark({ ...row, epoch: lastWrite.epoch }, storedMark);
   }
 
@@ -68,15 +68,18 @@ export class WriteRules {
     const lastOwner = storedMark?.owner;
     const nextOwner = this.#ownerAfter(row, lastOwner);
     this.#assertAllowed(row, NO_OWNER, nextOwner);
-    if (nextOwner !== lastOwner || row.isClaim === true) return this.#inNewEpoch(row, lastWrite);
+    if (nextOwner !== lastOwner || row.isClaim === true) return this.#asChangeOfOwner(row, lastWrite);
     return withMark({ ...row, epoch: lastWrite.epoch }, storedMark);
   }
 
-  /** Returns the write in the epoch after that of `lastWrite`, marked as having seen `lastWrite`. */
-  #inNewEpoch(row: PendingRow, lastWrite: Clock): PendingRow {
+  /**
+   * Raises the epoch, and records `lastWrite` in the mark's field `cut`. Each epoch thus has one owner, unless two
+   * workers took the row without knowing of each other.
+   */
+  #asChangeOfOwner(row: PendingRow, lastWrite: Clock): PendingRow {
     const writerId = this.#origins.originOf(lastWrite.origin);
-    const handoverStamp = { hlc: lastWrite.hlc, origin: writerId, version: lastWrite.version };
-    return withMark({ ...row, epoch: lastWrite.epoch + 1, beginsEpoch: true }, { cut: handoverStamp });
+    const lastWriteSeen = { hlc: lastWrite.hlc, origin: writerId, version: lastWrite.version };
+    return withMark({ ...row, epoch: lastWrite.epoch + 1, beginsEpoch: true }, { cut: lastWriteSeen });
   }
 
   /** A deletion leaves the owner as it is, unless it is also a claim. */
@@ -99,12 +102,12 @@ function isDeletion(row: PendingRow): boolean {
   return row.state === undefined;
 }
 
-/** Attaches the hand-over timestamp to a write. A deletion also gets the last owner, since it has no owner column. */
+/** Attaches the mark to a write. A deleted row has no owner column any more, so its mark also names the last owner. */
 function withMark(row: PendingRow, mark: Pick<OwnershipMark, "cut"> | undefined): PendingRow {
   const owner = isDeletion(row) ? row.ownerBefore : undefined;
-  const handoverStamp = mark?.cut;
-  if (owner === undefined && handoverStamp === undefined) return row;
-  return { ...row, mark: { cut: handoverStamp, owner } };
+  const lastWriteSeen = mark?.cut;
+  if (owner === undefined && lastWriteSeen === undefined) return row;
+  return { ...row, mark: { cut: lastWriteSeen, owner } };
 }
 
 function notOwner({ rows, key }: PendingRow, owner: string, verb: "is" | "would be"): AppError {

@@ -20,8 +20,8 @@ export interface PublisherOptions extends NameOptions, NameSyncOptions {
 /** The most names that may be waiting for data from a region or a router. Further such names get SERVFAIL. */
 const WAITING_MAX = 1024;
 /**
- * How often one question may wait for an app before it gets SERVFAIL. A name can be split into app and region in two
- * ways, and each way may need two spellings of the app.
+ * How often one question may wait for an app before it gets SERVFAIL. It may have to try several apps: `web.fra` can
+ * mean the app `web.fra`, or `web` in fra, and each may need two spellings.
  */
 const WAITS_MAX = 5;
 const PENDING_RETRY_MS = 250;
@@ -32,7 +32,10 @@ type Pending = Extract<Meaning, { kind: "pending" }>;
 export class NamePublisher {
   readonly #options: PublisherOptions;
   readonly #names = new PublishedNames((name) => this.#onRemoved(name));
-  /** Sends updates to the DNS thread's cache, and schedules `#refresh` for outdated names. */
+  /**
+   * Controls the DNS thread's cache. `invalidate` stops it from serving a name, and schedules `#refresh` for that name.
+   * `confirm` lets it serve the name again.
+   */
   readonly #dnsThread: NameSync;
   #waitingQuestions = 0;
   #isClosed = false;
@@ -48,11 +51,11 @@ export class NamePublisher {
     const mayWait = (): boolean => waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX;
     let resolved: PublishedName | undefined; // If this stays undefined, the client gets SERVFAIL.
     try {
-      const found = this.#resolveForQuery(question);
+      const found = this.#getCachedOrResolve(question);
       if (!isPending(found)) resolved = found;
       else if (mayWait()) return this.#waitForApp(found, question, waits);
     } catch (thrown) {
-      this.#report(thrown);
+      this.#reportIfUnexpected(thrown);
     }
     this.#dnsThread.reply(question.name, resolved);
   }
@@ -78,7 +81,7 @@ export class NamePublisher {
   }
 
   /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
-  #resolveForQuery(question: NameQuestion): PublishedName | Pending {
+  #getCachedOrResolve(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
     // A name is cached in lower case, or under its exact spelling if its case matters.
     const cached = this.#names.get(question.lowerName) ?? this.#names.get(exactKey(question.name));
@@ -87,7 +90,7 @@ export class NamePublisher {
       cached.dependencies.every((snapshot) => snapshot.isCurrent(nowMs));
     if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs);
     cached.askedMs = nowMs;
-    this.#dnsThread.confirm(cached); // Lets the DNS thread serve the name from its cache again.
+    this.#dnsThread.confirm(cached);
     return cached;
   }
 
@@ -96,7 +99,7 @@ export class NamePublisher {
       this.#waitingQuestions--;
       this.answer(question, waits + 1);
     };
-    this.#options.view.settled(app, answerAgain, need);
+    this.#options.view.settled(app, answerAgain, need); // Calls back once the app is no longer pending.
     this.#waitingQuestions++;
   }
 
@@ -126,10 +129,10 @@ export class NamePublisher {
   }
 
   #onAppChanged(name: PublishedName, change: AppChangeKind | "dropped", hasRecords: boolean): void {
-    if (change === "dropped") return this.#names.delete(name.key);
-    // `age` means that only the estimate of the data's staleness has changed, which DNS records do not state. That
-    // happens constantly during a bulk load, when invalidating would make queries wait for the busy main thread.
-    // A name without records is still invalidated, because a stale agent must stop denying that there are machines.
+    if (change === "dropped") return this.#names.delete(name.key); // The view no longer caches the app.
+    // With `age`, the machines are the same, and only the data's staleness has changed. Records are then still served,
+    // or queries would constantly wait for the busy main thread during a bulk load. An empty answer is not, because a
+    // stale agent must not claim that there are no machines.
     const areRecordsStillValid = change === "age" && hasRecords;
     if (areRecordsStillValid) this.#dnsThread.refreshWhileServing(name);
     else this.#dnsThread.invalidate(name);
@@ -141,7 +144,7 @@ export class NamePublisher {
     // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#names.delete(name.key);
     try {
-      // The app may have changed only in columns that do not affect the name.
+      // `recheck` is true if the app has changed only in columns that do not matter here.
       const isUnaffected =
         name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs()));
       if (isUnaffected) return this.#dnsThread.confirm(name);
@@ -149,7 +152,7 @@ export class NamePublisher {
       if (isPending(found) && this.#names.includes(name)) this.#dnsThread.retryAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {
       this.#names.delete(name.key);
-      this.#report(thrown);
+      this.#reportIfUnexpected(thrown);
     }
   }
 
@@ -159,7 +162,7 @@ export class NamePublisher {
   }
 
   /** Reports unexpected errors. An `AppError` is expected here, and only means that the view is full. */
-  #report(thrown: unknown): void {
+  #reportIfUnexpected(thrown: unknown): void {
     if (!(thrown instanceof AppError)) this.#options.onFault(thrown);
   }
 }

@@ -1,11 +1,7 @@
 /**
- * Finds this region's "emptied" apps, which are those that have recently lost their last endpoint, so that `patina
- * status` can report them. It works from the journal, the agent's local history of machine changes. Each change is read
- * once, either on request or in the background after many changes, so writes never wait for this.
- *
- * A read has two phases. First, it goes through the new changes by their sequence numbers, and collects the "losses":
- * apps that have lost an endpoint and gained none since. Second, it looks up whether each of those apps has any
- * endpoint left. For example, if one of two machines stops, the app has a loss, but is not emptied.
+ * Finds this region's "emptied" apps, which have recently lost their last endpoint, for `patina status`. It reads the
+ * journal, the agent's numbered history of machine changes, and continues where the previous read stopped. It does so
+ * on request or in the background, so writes never wait for it.
  */
 import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
 import { isEndpoint } from "@patina/endpoints";
@@ -31,6 +27,7 @@ export class EmptiedAppFinder {
   readonly #journal: HistoryJournal;
   readonly #options: EmptiedOptions;
   readonly #limits: typeof LIMITS;
+  /** The candidates: apps that have lost an endpoint and gained none since. They may still have other endpoints. */
   readonly #losses: EndpointLosses;
   /** The sequence number of the last journal change that has been read. */
   #readUpTo = 0;
@@ -74,6 +71,8 @@ export class EmptiedAppFinder {
 
   async #catchUp(sinceMs: number): Promise<void> {
     const slices = new Slices(); // `slices.next()` lets other work run.
+
+    // 1. Choose where to start. If too many changes are unread, the oldest are skipped.
     const { first, last } = this.#journal.sequence;
     this.#restartIfNumbersWereReused();
     const firstUnread = this.#readUpTo + 1;
@@ -81,21 +80,23 @@ export class EmptiedAppFinder {
     const start = Math.max(first, firstUnread, firstWithinLimit);
     if (start > firstUnread) this.#noteSkippedChanges(start - 1, sinceMs);
 
+    // 2. Collect the candidates from the new changes.
     const { changesPerStep } = this.#limits;
     for (let from = start; from <= last; from += changesPerStep) {
       this.#applyChanges(from, Math.min(last, from + changesPerStep - 1), sinceMs);
       await slices.next();
     }
 
-    let rowsInStep = 0;
+    // 3. Forget old candidates, and check whether the new ones have any endpoint left.
+    let rowsSincePause = 0;
     for (const [app, loss] of this.#losses.byApp) {
       const isExpired = loss.atMs < sinceMs;
       if (isExpired) this.#losses.byApp.delete(app);
       if (isExpired || loss.endpointsLeft !== "unchecked") continue;
       const machinesRead = this.#checkEndpointsLeft(app, loss);
-      rowsInStep += machinesRead + 1; // The app itself counts as a row, since it may have no machines.
-      if (rowsInStep < changesPerStep) continue;
-      rowsInStep = 0;
+      rowsSincePause += machinesRead + 1; // The app itself counts as a row, since it may have no machines.
+      if (rowsSincePause < changesPerStep) continue;
+      rowsSincePause = 0;
       await slices.next();
     }
   }
@@ -110,6 +111,7 @@ export class EmptiedAppFinder {
   /** Skipped changes may have emptied further apps, or given tracked apps an endpoint again. */
   #noteSkippedChanges(lastSkippedSeq: number, sinceMs: number): void {
     const [lastSkipped] = this.#journal.changesOfAll(sinceMs, lastSkippedSeq, lastSkippedSeq);
+    // The result counts as incomplete only if the journal has that change, and it is no older than `sinceMs`.
     if (lastSkipped !== undefined) this.#losses.markIncompleteUntil(lastSkipped.at);
     for (const loss of this.#losses.byApp.values()) loss.endpointsLeft = "unchecked";
   }

@@ -5,8 +5,6 @@
  * - A new client gets the columns, and then fetches the rows in chunks, so that a slow client delays no other.
  * - A client that reconnects with `from`, the id of its last change, gets only the changes that it missed.
  * - If those changes have been dropped, a client that allows it (`mayReset`) gets a `reset` line, and starts over.
- *
- * A client is one subscription, and its caller is whoever opened it. The limits are shared fairly among the callers.
  */
 import { asAppError, messageOf, must } from "@patina/base";
 import { refuseSecrets } from "@patina/database/threads";
@@ -37,7 +35,7 @@ const CHUNK_CHARS = 1 << 20;
 export class Subscribers {
   readonly #live: LiveQueries;
   readonly #config: LiveQueriesConfig;
-  /** The query and the caller of each client, by the client's number. */
+  /** For each client's number, its query's id, and the API caller against whose share of the limits it counts. */
   readonly #clients = new Map<number, { readonly id: string; readonly caller: string }>();
   readonly #cursors = new Map<number, Cursor>();
   /** Keeps each query while it has clients, and for a while afterwards. */
@@ -63,6 +61,7 @@ export class Subscribers {
     try {
       let resetLine = "";
       if (from !== FROM_START) {
+        // Try to resume. `#live.join` calls back with the query's current state (`view`).
         const needsRows = false;
         const outcome = await this.#live.join(id, needsRows, (view) => resume(view, from, mayReset, reply));
         if (outcome === "resumed") return;
@@ -71,9 +70,10 @@ export class Subscribers {
       // The client is new, or could not resume. Unlike resuming, this may have to wait for the query's rows.
       await this.#live.join(id, !skipRows, (view) => reply(this.#startAfresh(view, request, resetLine, beganMs)));
     } catch (thrown) {
-      const isStillWaiting = this.#clients.has(request.client);
+      // The client may have disconnected during the wait, in which case a retry is pointless.
+      const isStillConnected = this.#clients.has(request.client);
       this.leave(request.client);
-      if (!isStillWaiting || attempt === "retry") throw thrown;
+      if (!isStillConnected || attempt === "retry") throw thrown;
       // The query that was found may have ended, because it belonged to an older schema. One retry opens a new one.
       const hasQueryEnded = asAppError(thrown).code === "subscription-unknown";
       if (mayCreate && hasQueryEnded) return this.join(request, reply, "retry");

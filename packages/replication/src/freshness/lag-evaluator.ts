@@ -1,8 +1,12 @@
 /**
- * Lists the members whose writes are late in reaching this replica, and publishes how fresh the replica is as a result.
+ * Works out how far this replica lags behind the other members, and publishes the result. The terms are:
  *
- * `FreshnessMonitor` takes the measurements, in rounds of about a second. It keeps a watermark for each member: the
- * time up to which this replica has all that member's writes (`currentAtMs`).
+ *                      one member's writes   the whole replica
+ *   behind             late                  stale
+ *   not catching up    stalled               stuck
+ *
+ * The input is a watermark for each member: the time up to which this replica has all that member's writes
+ * (`currentAtMs`). `FreshnessMonitor` measures these in rounds of about a second.
  */
 import type { NodeId } from "@patina/base";
 import type { Effect } from "../protocol.js";
@@ -40,20 +44,21 @@ export class LagEvaluator {
     return this.#agent.config.markEveryMs * this.slowdown;
   }
 
-  /** With the scope `already-late`, a measured member can stop being late, but cannot become late. */
+  /** Each round evaluates `all` members. In between, a response rechecks only those that are `already-late`. */
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
+    // Voters count towards a majority. Direct peers are the running voters to which this agent is connected.
     const { watermarks, askable: directPeers, counted: otherVoters } = this.#members;
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
     // The whole replica is stale if most members are late, or if it has failed to fetch what a third member offers.
-    const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#membersPerDirectPeer() });
-    // Peers also report on their own replicas: that they are stale, or even stuck (failing to catch up).
+    const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#weightOfLatePeer() });
+    // Peers also report on their own replicas: whether they are stale or stuck.
     const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
     const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
     return this.publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
   }
 
-  /** In a large cluster, only the connected members are `askable`. With 20 of 100, each counts 2 * 100 / 20 times. */
-  #membersPerDirectPeer(): number {
+  /** How many members a late peer stands for. If 20 of 100 members are direct peers, it is 2 * 100 / 20. */
+  #weightOfLatePeer(): number {
     const { peers, delivery } = this.#agent;
     const isLargeCluster = delivery.isRelayed;
     return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;
@@ -81,7 +86,9 @@ export class LagEvaluator {
       late.push({
         node,
         currentAtMs: watermark.currentAtMs ?? watermark.assumedMs, // Assumed until the first measurement.
+        // Whether the member can be asked, is unreachable, or has exited.
         kind: reachabilityOf(this.#agent, node, watermark, this.#members.askable),
+        // Whether a third member has the missing writes, which puts the fault on this replica.
         isOffered: couldHaveFetchedElsewhere(watermark, circumstances),
         isStalled: msWithoutProgress >= this.#agent.config.stalledAfterMs * this.slowdown,
       });

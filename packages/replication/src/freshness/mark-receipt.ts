@@ -42,7 +42,8 @@ function recordReportedLags({ agent, members, lagReports }: MonitorState, respon
     if (isLate !== true) continue;
     const node = originNode(origin);
     lagsMs.set(node, ageMs);
-    // The reporter is asked again in the next round, so that its report ends as soon as the lag does.
+    // If the cluster is large (`isRelayed`) and this agent cannot ask the late member itself, it asks the reporter
+    // again in the next round, to learn when the lag ends.
     const reliesOnReport = agent.delivery.isRelayed && !members.askable.has(node);
     if (reliesOnReport) members.askNextRound(reporter);
   }
@@ -62,16 +63,17 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
     const isBeingMeasured = watermark.outstandingSinceMs !== undefined;
     if (!isBeingMeasured) continue;
 
-    // A replica counts as stale if many members are late. If a wrong MTU lets only small frames cross the network, a
-    // stale peer could hide that, by confirming all idle members on its side. Its marks about them are ignored.
+    // Suppose that a wrong MTU lets these small responses through, but no data. Marks about idle members, whose latest
+    // version is already here, would still make most members look up to date, and so hide the fault. Such a mark is
+    // therefore ignored if it comes second-hand from a peer that is itself behind.
     const isThirdMember = node !== from;
-    const isRelayedByStalePeer = frame.isStale && isThirdMember;
-    if (isRelayedByStalePeer && latestVersion(database, origin) >= head) continue;
+    const isSecondHandFromStalePeer = frame.isStale && isThirdMember;
+    if (isSecondHandFromStalePeer && latestVersion(database, origin) >= head) continue;
 
-    // Queue the mark until its version is here, which may already be so. The peer holds the versions that it relays.
+    // From now on, a third member's version can be fetched from the peer, so any further delay is on our side.
     const availableAtPeerSinceMs = isThirdMember ? nowMs : undefined;
-    watermark.announce({ origin, head, atMs }, availableAtPeerSinceMs);
-    watermark.advance(database.held, nowMs);
+    watermark.announce({ origin, head, atMs }, availableAtPeerSinceMs); // Queues the mark.
+    watermark.advance(database.held, nowMs); // Applies the queued marks whose versions are here.
   }
 }
 

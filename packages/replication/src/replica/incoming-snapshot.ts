@@ -1,9 +1,9 @@
 /**
- * A snapshot of a peer's rows that `Merge` is reading, piece by piece. This class removes the rows that the peer has
- * deleted, and finally records the peer's transactions (versions) as received.
+ * Tracks a snapshot of a peer's rows while this replica downloads it in pieces, and finds the rows that the peer has
+ * deleted. A deletion normally arrives as a tombstone. If the peer has purged that tombstone, the only sign is that
+ * the snapshot lacks the row, so such rows are removed by mark and sweep.
  *
- * A deletion normally arrives in the snapshot as a tombstone. If the peer has purged that tombstone, the only sign is
- * that the snapshot lacks the row. Such rows are removed by mark and sweep.
+ * The caller uses the methods from top to bottom: the first two for arriving pieces, and the rest after the last one.
  */
 import { coversHeads, type OriginId, type PurgeRecord } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
@@ -15,7 +15,7 @@ import { sweepableVersions } from "./sweep-scope.js";
 
 export class IncomingSnapshot {
   readonly #database: DatabasePort;
-  /** What the peer has reported, and which versions the pieces have brought. */
+  /** What the peer has reported, and which transactions (versions) the pieces have brought. */
   readonly progress: MergeProgress;
   /** The cursor from which to request the next piece. */
   cursor: Uint8Array = NO_CURSOR;
@@ -33,10 +33,11 @@ export class IncomingSnapshot {
    */
   isInvalidatedBy(latestPurge: PurgeAnnouncement | undefined): boolean {
     const knownPurge = this.progress.senderPurge;
-    if (latestPurge === undefined) return false;
-    if (knownPurge === undefined) return true;
-    const isNoLater = coversHeads(peerVersionsAt(knownPurge), peerVersionsAt(latestPurge));
-    return !isNoLater;
+    if (latestPurge === undefined) return false; // The peer has never purged.
+    if (knownPurge === undefined) return true; // It has now purged for the first time.
+    // Each purge records how many transactions the peer had of each writer. If no number has risen, it is not new.
+    const isAlreadyKnown = coversHeads(peerVersionsAt(knownPurge), peerVersionsAt(latestPurge));
+    return !isAlreadyKnown;
   }
 
   /** Protects a piece's rows from the sweep. No sweep can follow if the peer has never purged. */
@@ -50,12 +51,13 @@ export class IncomingSnapshot {
     return this.missedPurge !== undefined;
   }
 
-  /** Checks the next `rowsMax` rows, and returns those that it has removed. */
+  /** Checks the next `rowsMax` local rows, and removes and returns the unmarked ones that the peer has deleted. */
   sweep(missedPurge: PurgeRecord, rowsMax: number): ReturnType<MergesPort["sweep"]> {
     // The peer can only have deleted a row that it once had, and that is no newer than its last purged deletion.
     const { settled: peerVersionsAtPurge, horizon: newestPurgedTimestamp } = missedPurge;
-    const versions = sweepableVersions(this.progress, peerVersionsAtPurge, this.#database.lineage.forks);
-    const batch = this.#database.merges.sweep(versions, newestPurgedTimestamp, rowsMax);
+    // If a writer's disk was cloned (`forks`), its later versions may differ at the peer, so their rows are kept.
+    const versionsThatPeerHad = sweepableVersions(this.progress, peerVersionsAtPurge, this.#database.lineage.forks);
+    const batch = this.#database.merges.sweep(versionsThatPeerHad, newestPurgedTimestamp, rowsMax);
     this.progress.removed += batch.rows.length;
     return batch;
   }
@@ -68,7 +70,6 @@ export class IncomingSnapshot {
   }
 }
 
-/** The version that the peer had reached for each writer when it purged. A higher one shows a later purge. */
 function peerVersionsAt({ settled }: PurgeAnnouncement): ReadonlyMap<OriginId, number> {
   return settled ?? new Map<OriginId, number>();
 }

@@ -1,11 +1,11 @@
 /**
- * Decides when this member merges a snapshot of all of a peer's rows, and from which peer. Members normally exchange
- * individual transactions (versions). `Reconciliation` reports its comparisons with peers here, and this class starts a
- * `Merge` in three cases:
+ * Decides when this member copies (merges) all of a peer's rows, instead of exchanging single transactions (versions).
+ * There are three reasons. Each has its own helper, to which this class passes the news from peers.
  *
- *   behind        at once, if a peer's report shows that very many versions are missing here
- *   lost-writer   in a later round, if this replica depends on versions whose writer is permanently gone
- *   differing     in a later round, if a peer has the same versions but different rows
+ * - `behind`: very many versions are missing here. This merge starts at once, and the others in a later round.
+ * - `lost-writer`: peers send a version without the rows that a later version has overwritten. If that later version
+ *   is lost together with its writer, only a merge can bring those rows.
+ * - `differing`: a peer has the same versions, but different rows (divergence).
  */
 import type { Holdings, NodeId, Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -46,15 +46,17 @@ export class MergePlanner {
   /** Continues the running merge, or starts the next one, once per round of anti-entropy. Throws `store-failed`. */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     this.#divergenceRepair.onRound(peers);
-    const effects = this.#isMerging ? this.#merge.onRoundDue(now) : this.#beginNext(peers, now);
+    const effects = this.#isMerging ? this.#merge.onRoundDue(now) : this.#beginNextMerge(peers, now);
+    // Also send any queued requests that ask peers to merge this member's rows.
     return [...effects, ...this.#divergenceRepair.takeRequestsTo(peers)];
   }
 
   /** Repairing a lost writer takes priority over peers with different rows. */
-  #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
+  #beginNextMerge(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#database.isComplete) this.#merge.dropInterrupted(); // A replica that awaits no rows need not resume.
-    const repairPeer = this.#lostWriterRepair.nextPeer(peers, now); // This may find that the repair is done.
-    const repairEndEffects = this.#endRepairIfDone();
+    // A lost-writer repair merges one peer after another. If `nextPeer` finds none left, it marks the repair as done.
+    const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
+    const repairEndEffects = this.#endLostWriterRepairIfDone();
     if (repairEndEffects.length > 0) return repairEndEffects;
     if (repairPeer !== undefined) return this.#merge.begin(repairPeer, "lost-writer", now);
     const differingPeer = this.#divergenceRepair.nextPeer(now);
@@ -67,16 +69,18 @@ export class MergePlanner {
     this.#divergenceRepair.onMerged(merged, now);
     if (merged.reason !== "lost-writer") return [];
     this.#lostWriterRepair.onMerged(merged, now);
-    return this.#endRepairIfDone();
+    return this.#endLostWriterRepairIfDone();
   }
 
   /** Gives up waiting for the lost versions if enough peers have been merged. Otherwise, it returns no effects. */
-  #endRepairIfDone(): ReplicaEffect[] {
+  #endLostWriterRepairIfDone(): ReplicaEffect[] {
     const result = this.#lostWriterRepair.takeResult();
     if (result === undefined) return [];
     const { origins: lostWriters } = result;
+    // An interrupted merge may have left rows here whose versions were never recorded. Normal replication cannot pass
+    // those rows on, so the peers have to merge them from this member.
     const hasRowsWithoutVersions = this.#database.merges.giveUp(lostWriters);
-    if (hasRowsWithoutVersions) this.#divergenceRepair.askPeersToMerge(); // Peers can get those rows in no other way.
+    if (hasRowsWithoutVersions) this.#divergenceRepair.askPeersToMerge();
     const repairFinished = event({ kind: "restituted", ...result });
     return [repairFinished];
   }
@@ -108,7 +112,7 @@ export class MergePlanner {
     this.#lostWriterRepair.noteWriter(peer, this.#database.held);
   }
 
-  /** Versions have arrived without the rows that were overwritten since, so a running repair must cover them too. */
+  /** More versions have arrived without their overwritten rows, so the peers merged so far may no longer be enough. */
   noteRebuiltChanges(): void {
     this.#lostWriterRepair.noteRebuiltChanges();
   }
@@ -119,6 +123,7 @@ export class MergePlanner {
     this.#divergenceRepair.noteCompared(peer, hasSameRows);
   }
 
+  /** The peer asks this member to merge its rows. */
   onDiffers(peer: NodeId): void {
     this.#divergenceRepair.onAskedToMerge(peer);
   }

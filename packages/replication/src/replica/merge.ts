@@ -28,11 +28,11 @@ import { PieceWriter } from "./piece-writer.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
-/** A piece of a snapshot. Only `piece-requests.ts` interprets the two numbers. */
+/** A numbered piece of a snapshot. It does not repeat what the piece `previous` has said about the peer's state. */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
 /** The timer that makes `RemoteChanges` call `sweep` again. */
-const SWEEP_NEXT: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
+const SCHEDULE_SWEEP: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
 
 export interface Merged extends Pick<Transfer, "peer" | "reason"> {
   /** The peer's state when the first piece was read. */
@@ -44,6 +44,7 @@ export interface Merged extends Pick<Transfer, "peer" | "reason"> {
 }
 
 export interface MergeStep {
+  /** The messages, events and timers that the caller has to carry out. */
   readonly effects: ReplicaEffect[];
   /** Set when the merge has ended. */
   readonly merged?: Merged;
@@ -61,7 +62,7 @@ export class Merge {
   readonly #config: AgentConfig;
   readonly #writer: PieceWriter;
   readonly #pieceRequests: PieceRequests;
-  /** The exchange with the current peer. Undefined while no merge is running. */
+  /** The peer that is being asked, with the request's deadline and retries. Undefined while no merge is running. */
   #transfer: Transfer | undefined;
   /** What has been merged so far. It outlives an interrupted transfer, so that any peer can continue it. */
   #snapshot: IncomingSnapshot | undefined;
@@ -77,7 +78,7 @@ export class Merge {
   begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
     if (this.#transfer !== undefined) return [];
     // Only a catch-up merge may resume from the progress of an interrupted merge.
-    if (!isCatchUp(reason)) this.#discardProgress();
+    if (!isCatchUp(reason)) this.#discardSnapshot();
     this.#transfer = newTransfer(peer, reason);
     return [
       event({ kind: "merge", state: "begun", peer, reason, removed: 0 }),
@@ -98,12 +99,12 @@ export class Merge {
     const transfer = this.#transfer;
     if (transfer?.peer !== from || this.isSweeping) return { effects: [] };
     if (!answersLastRequest(piece, transfer, this.#cursor)) return { effects: [] };
-    noteReceived(transfer);
+    noteReceived(transfer); // Resets the count of retries.
 
     // Some pieces, such as the first, come with the peer's full state: its versions, and what it has purged. After a
     // further purge, rows from earlier pieces may have been deleted without a trace, so the merge starts again.
     if (hasFullState(piece) && this.#snapshot?.isInvalidatedBy(senderPurge) === true) {
-      this.#discardProgress();
+      this.#discardSnapshot();
       return { effects: [this.#requestPiece(transfer, now)] };
     }
     this.#snapshot ??= new IncomingSnapshot(this.#database, piece);
@@ -114,10 +115,10 @@ export class Merge {
     const isLastPiece = piece.next.length === 0;
     if (isLastPiece) {
       const needsSweep = snapshot.planSweep();
-      return needsSweep ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(transfer, snapshot, effects);
+      return needsSweep ? { effects: [...effects, SCHEDULE_SWEEP] } : this.#finish(transfer, snapshot, effects);
     }
     snapshot.cursor = piece.next;
-    noteWritten(transfer, piece);
+    noteWritten(transfer, piece); // The next piece need not repeat the peer's state.
     return { effects: [...effects, this.#requestPiece(transfer, now)] };
   }
 
@@ -136,15 +137,16 @@ export class Merge {
     if (transfer === undefined || snapshot?.missedPurge === undefined) return { effects: [] };
     transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs; // `onRoundDue` retries after this deadline.
     const { rows, isDone } = snapshot.sweep(snapshot.missedPurge, this.#config.sweepRowsMax);
-    if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SWEEP_NEXT] };
-    return isDone ? this.#finish(transfer, snapshot, []) : { effects: [SWEEP_NEXT] };
+    // Removed rows are announced first. Even after the last batch, finishing is then left to the next call.
+    if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SCHEDULE_SWEEP] };
+    return isDone ? this.#finish(transfer, snapshot, []) : { effects: [SCHEDULE_SWEEP] };
   }
 
   #finish({ peer, reason }: Transfer, snapshot: IncomingSnapshot, effects: ReplicaEffect[]): MergeStep {
     const { skippedVersions, first, hasRecovered, removed } = snapshot.progress;
     snapshot.recordVersions();
     this.#transfer = undefined;
-    this.#discardProgress();
+    this.#discardSnapshot();
     return {
       effects: [...effects, event({ kind: "merge", state: "done", peer, reason, removed })],
       merged: { peer, reason, first, hasRecovered, skippedVersions },
@@ -161,7 +163,7 @@ export class Merge {
    * send a deleted row again after the sweep has passed it.
    */
   get isSweeping(): boolean {
-    return this.#snapshot?.missedPurge !== undefined;
+    return this.#snapshot?.missedPurge !== undefined; // `planSweep` sets this field if a sweep is needed.
   }
 
   // Timeouts and interruptions.
@@ -173,7 +175,7 @@ export class Merge {
 
   /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
   dropInterrupted(): void {
-    if (this.#transfer === undefined && this.#snapshot !== undefined) this.#discardProgress();
+    if (this.#transfer === undefined && this.#snapshot !== undefined) this.#discardSnapshot();
   }
 
   /**
@@ -187,13 +189,13 @@ export class Merge {
   onRoundDue(now: Now): ReplicaEffect[] {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.untilMs > now.monotonicMs) return [];
-    if (this.isSweeping) return [SWEEP_NEXT];
+    if (this.isSweeping) return [SCHEDULE_SWEEP];
     if (transfer.retries++ < this.#config.mergeRetriesMax) return [this.#requestPiece(transfer, now)];
     this.#transfer = undefined;
     return [];
   }
 
-  #discardProgress(): void {
+  #discardSnapshot(): void {
     this.#snapshot = undefined;
     this.#database.merges.reset();
   }

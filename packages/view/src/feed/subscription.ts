@@ -22,8 +22,9 @@ export interface SubscriberContext {
 
 export class Subscription {
   /**
-   * `records` and `rows` mean that the subscriber named the app, and wants only the endpoint columns or whole rows.
-   * `unnamed` means that it gets the app only because it subscribes to all apps.
+   * - `records`: the subscriber has asked for this app by name, and wants only the endpoint columns.
+   * - `rows`: it has asked by name, and wants whole rows.
+   * - `unnamed`: it gets the app only because it subscribes to all apps.
    */
   kind: "records" | "rows" | "unnamed" = "unnamed";
   /** Undefined until the app is first sent, because handling a subscription request has to be cheap. */
@@ -54,6 +55,7 @@ export class Subscription {
     const { isNamed } = this;
     this.reset();
     const newTopic = this.#context.topics.join(this.#app, format, this.#context.outbox);
+    // `this.topic` is still the old topic here, so this moves the subscriber from the old count to the new one.
     if (isNamed) this.adjustTopicNamedCount(-1);
     this.topic = newTopic;
     if (isNamed) this.adjustTopicNamedCount(1);
@@ -61,26 +63,27 @@ export class Subscription {
     return newTopic;
   }
 
-  /** A topic counts the subscribers that have named its app. If there are any, it uses patches for smaller apps too. */
+  /** `followers` counts the subscribers that asked by name. With any, even a smaller app is sent as patches. */
   adjustTopicNamedCount(by: 1 | -1): void {
     if (this.topic !== undefined) this.topic.followers += by;
   }
 
   /** Tells the subscriber to discard its copy, if it has one, and leaves the topic. */
   reset(): void {
-    const hadTransfer = this.#context.transfers.byApp.delete(this.#app);
-    const hadBase = this.deliveredVersion?.isBase === true;
-    if (hadTransfer || hadBase) this.#context.output.send(JSON.stringify({ forget: this.#app }));
+    const hadPartialMessage = this.#context.transfers.byApp.delete(this.#app);
+    const hadVersionToPatch = this.deliveredVersion?.isBase === true;
+    if (hadPartialMessage || hadVersionToPatch) this.#context.output.send(JSON.stringify({ forget: this.#app }));
     this.deliveredVersion = undefined;
     this.leaveTopic();
   }
 
+  /** Stops the topic's updates. It changes neither `this.topic` nor the count of `followers`. */
   leaveTopic(): void {
     const { topic } = this;
     if (topic === undefined) return;
     const { topics, options, outbox } = this.#context;
     topics.leave(topic, outbox);
-    // A router has subscribed to the app itself on this subscriber's behalf.
+    // If this agent is a router, it has been fetching the app for this subscriber, and can now stop.
     options.source.release?.(topic.app, topic.format, outbox);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * A feed pushes the state of apps to other agents. This class records which apps one such subscriber wants, and which
- * version of each it has. A subscriber names each app that it wants, or subscribes to all apps ("listing"), or both.
+ * Records the apps that one other agent (the subscriber) wants to have pushed to it. It can subscribe in two ways, also
+ * at once: to single apps by name, or to all apps, which is called "listing". An app that it gets only through listing
+ * has an `unnamed` subscription, which is created on demand, and discarded when it is no longer useful.
  */
 import { asAppError } from "@patina/base";
 import type { PacedOutput } from "./paced-output.js";
@@ -13,15 +14,17 @@ import type { Transfers } from "./transfers.js";
 
 export interface SubscriptionContext {
   readonly options: FeedOptions;
+  /** A topic reads and serialises one app once, for all subscribers that want the same format. */
   readonly topics: Topics;
   readonly formatOf: (wantsRows: boolean) => AppFormat;
 }
 
-/** An app of this size is never forgotten, so that the cost of its updates can be measured to throttle them. */
+/** An app with this many machines keeps its topic after a delivery, so that updates can be measured and throttled. */
 const KEPT_MACHINES_MIN = 200;
 
 export class Subscriptions {
   readonly #context: SubscriptionContext;
+  /** The means of sending to this subscriber. Its `outbox` also serves as its identity in topics. */
   readonly #subscriber: SubscriberContext;
   readonly #byApp = new Map<string, Subscription>();
   /** The number of apps that the subscriber has named. */
@@ -83,16 +86,13 @@ export class Subscriptions {
     if (isListing) listers.add(this.#subscriber.outbox);
     else listers.delete(this.#subscriber.outbox);
     for (const [app, subscription] of this.#byApp) {
-      // A subscriber to all apps always gets whole rows, so this app changes its format and has to be sent again.
+      // Listing forces whole rows. Starting or ending it thus changes this app's format, so it is sent again.
       if (subscription.kind === "records") this.#subscriber.outbox.mayBegin(app);
       if (!subscription.isNamed) this.#remove(app, subscription);
     }
   }
 
-  /**
-   * Returns the app's topic, which reads and serialises it once for all subscribers that want the same format.
-   * If this agent cannot supply the app, the subscription is rejected, and the result is undefined.
-   */
+  /** Returns the app's topic. If this agent cannot supply the app, it tells the subscriber, and returns undefined. */
   joinTopic(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
     const { options, formatOf } = this.#context;
     const { kind, topic } = subscription;
@@ -131,6 +131,7 @@ export class Subscriptions {
     this.#byApp.clear();
   }
 
+  /** Subscriptions by name are counted both for each subscriber and for each topic. */
   #adjustNamedCounts(subscription: Subscription, by: 1 | -1): void {
     this.#namedCount += by;
     subscription.adjustTopicNamedCount(by);

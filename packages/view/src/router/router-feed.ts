@@ -1,12 +1,9 @@
 /**
- * Supplies the feed through which workers subscribe to apps at a router. A worker's `format` says what it wants:
+ * Supplies the data for the feed through which workers subscribe to apps at a router. A worker in iad, for example,
+ * subscribes in one of two formats:
  *
- * - A worker in iad normally asks for apps `without` iad, which it has in its own replica. It gets the other regions
- *   from the router's cache (the view), together with the lag of the router's links to those regions.
- * - While its replica is stale, it also asks for `only` iad. The router then relays what its link to iad receives.
- *
- * The feed calls `hold` when a worker subscribes, `replyOf` for the app's first state and after each change, and
- * `release` at the end. It calls `status` and `regions` to answer each of the worker's pings.
+ * - Normally, `{ without: "iad" }`. It has its own region already, and gets the others from the router's cache, `view`.
+ * - While its replica is stale, also `{ only: "iad" }`. The router then relays what its connection to iad receives.
  */
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
@@ -25,6 +22,7 @@ import { routerStatus } from "./router-status.js";
 export interface RouterFeedOptions {
   readonly clock: Clock;
   readonly view: View;
+  /** The router's connections to the regions. */
   readonly links: RegionLinks;
   readonly source: Pick<RouterSource, "relay" | "endRelay">;
   readonly config: ViewConfig;
@@ -41,6 +39,7 @@ const STATUS_KEEP_MS = 10;
 export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
+  /** Keeps the apps that have subscribers in the cache. */
   readonly #heldApps: HeldApps;
   readonly #detailByFormat = new WeakMap<AppFormat, "endpoints" | "rows">();
   #cachedStatus: { readonly untilMs: number; readonly status: Status } | undefined;
@@ -54,13 +53,13 @@ export class RouterFeed implements FeedSource {
     this.#heldApps = new HeldApps({
       view,
       config,
-      // `links.view` is the router's map of apps to regions. Only a complete map shows that no region has an app.
+      // An app is certainly absent only if the router's index of apps to regions (`links.view`) is complete.
       isUnknown: (app) => !view.isKnown(app) && links.view.complete,
       onChanged: (app) => this.feed.changed(app),
     });
   }
 
-  /** `reader` identifies the worker, which may use only its share of the router's subscriptions. */
+  /** Subscribes a worker (`reader`) to an app. Each worker may use only its share of the router's subscriptions. */
   hold(app: string, format: AppFormat, reader: object): void {
     this.#heldApps.hold(app, this.#detailFor(format), reader);
     if (format.only !== undefined) this.#options.source.relay(app, format.only);
@@ -71,14 +70,17 @@ export class RouterFeed implements FeedSource {
     this.#heldApps.release(app, this.#detailFor(format), reader);
   }
 
+  /** Returns the app's state, which is sent when a worker subscribes and after each change. */
   replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
     // The view reports an app's next change only after the app has been read, so read it even for a relay.
-    const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#detailFor(format));
+    const { placement, isPending, hasPartialMap, names, madeMs: cachedAtMs } = view.peek(app, this.#detailFor(format));
     if (format.only !== undefined) return relayedReply(links.find(format.only), app, clock.monotonicMs());
     if (isPending) return undefined; // The router is itself still waiting for the app.
+
+    // Leave out the worker's own region, and add the time spent in the cache to the age of the others' data.
     const isOtherRegion = ({ region }: { readonly region: string }): boolean => region !== format.without;
-    const cachedForMs = clock.monotonicMs() - madeMs;
+    const cachedForMs = clock.monotonicMs() - cachedAtMs;
     const regions = placement.regions.filter(isOtherRegion).map((region) => aged(region, cachedForMs));
     // `blind` tells the worker that the app may run in further regions. `names` has other spellings of its name.
     const optionalFields = {
@@ -88,6 +90,7 @@ export class RouterFeed implements FeedSource {
     return { app, part: { regions, missing: placement.missing.filter(isOtherRegion), ...optionalFields } };
   }
 
+  /** Answers a worker's ping with the lag of the router's connections to the regions. */
   status({ only }: AppFormat): Status {
     const nowMs = this.#options.clock.monotonicMs();
     if (only !== undefined) return relayedStatus(this.#options.links.find(only), nowMs);
@@ -98,6 +101,7 @@ export class RouterFeed implements FeedSource {
     return this.#cachedStatus.status;
   }
 
+  /** Lists the fleet's regions and their locations, also for each ping. */
   regions(): readonly KnownPlace[] {
     const { regions } = this.#options.view;
     if (this.#cachedRegions?.of === regions) return this.#cachedRegions.list;

@@ -1,10 +1,9 @@
 /**
  * Finds the type to which the PostgreSQL-to-SQLite compiler converts several values. That is needed for a comparison,
- * such as `a < b`, and for a choice between alternatives, such as CASE, `coalesce` or UNION. Usually the widest type
- * wins, so an integer and a float give a float. A literal or parameter of the type `unknown` adapts to the others.
+ * such as `a < b`, and for a choice between alternatives, such as CASE, `coalesce` or UNION. Two types are special:
  *
- * Some mixtures of text and numbers that PostgreSQL rejects are accepted, for queries that were written for SQLite.
- * They get the type `any`, which leaves the values to SQLite's rules.
+ * - `unknown` is a quoted literal, NULL or parameter, which adopts the type of the other values.
+ * - `any` means "do not convert, and let SQLite's rules apply".
  */
 import { refusal } from "../refusals.js";
 import { isNumber, isTime, type Shape, type SqlType } from "../values/sql-types.js";
@@ -21,13 +20,15 @@ const YEAR_OR_MONTH = /^\d{4}(-\d\d)?$/;
 /** The type that all values convert to; unknown if none has a type yet. */
 export function commonType(values: readonly ValueInfo[], use: "comparison" | "choice" = "choice"): SqlType {
   const isComparison = use === "comparison";
-  if (isComparison ? comparesBySqliteRules(values) : isMixedChoice(values)) return "any";
+  // Some mixtures with text that PostgreSQL rejects are accepted, for queries that were written for SQLite.
+  if (isComparison ? isMixedComparison(values) : isMixedChoice(values)) return "any";
   return values.map(typeOf).reduce((common, type) => {
     if (type === "unknown") return common;
-    // Text or an untyped value that is compared with a time is read as a time.
+    // In `text_column < now()`, the text is read as a time, whichever side it is on.
     if (isComparison && isTime(type) && isTextOrAny(common)) return type;
     if (isComparison && isTime(common) && isTextOrAny(type)) return common;
     if (common === "any" || type === "any") return "any";
+    // Otherwise the wider type wins. For example, an integer widens to a float.
     if (widens(common, type)) return type;
     if (widens(type, common)) return common;
     const cause = `the types ${common} and ${type} cannot be ${isComparison ? "compared" : "matched"}`;
@@ -39,7 +40,7 @@ const isTextOrAny = (type: SqlType): boolean => type === "text" || type === "any
 const isNumberOrBool = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
 
 /** Whether a comparison mixes text with times or numbers in a way that is accepted. */
-function comparesBySqliteRules(values: readonly ValueInfo[]): boolean {
+function isMixedComparison(values: readonly ValueInfo[]): boolean {
   const hasTime = values.map(typeOf).some(isTime);
   // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
   if (hasTime) return values.some(({ literal }) => YEAR_OR_MONTH.test(literal ?? ""));
@@ -61,14 +62,16 @@ function isComparableWithNumber(text: ValueInfo): boolean {
 function isMixedChoice(values: readonly ValueInfo[]): boolean {
   const types = values.map(typeOf);
   if (types.includes("text")) return values.some(isNumberOrBool) || types.some(isTime);
+  // A quoted literal is not `text` yet. `'5'` can adopt a numeric type, whereas `'none'` cannot.
   const hasWord = values.some(({ literal }) => typeof literal === "string" && !MAY_BE_NUMBER_OR_TIME.test(literal));
   return hasWord && types.some((type) => isNumber(type) || isTime(type));
 }
 
 /**
- * Returns the type information for a result that may be any one of these values. The result inherits three properties
- * if all values but the literal NULL share them: the number of decimal places (`scale`), being a JSON member (`loose`),
- * and being the difference of two times (`isElapsed`).
+ * Describes a result that may be any one of these values. It keeps each property that all non-NULL values share:
+ * - `scale`: the number of decimal places.
+ * - `loose`: the text is a JSON member, and so may be compared with a number.
+ * - `isElapsed`: the value is the difference of two times.
  */
 export function commonShape(values: readonly ValueInfo[]): ValueInfo {
   const nonNullValues = values.filter(({ literal }) => literal !== null);

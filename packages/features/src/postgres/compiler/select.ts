@@ -1,10 +1,6 @@
 /**
- * Compiles a single SELECT of a PostgreSQL query into SQLite's SQL: the select list, WHERE, GROUP BY, HAVING, WINDOW
- * and ORDER BY. `queries.ts` calls this, and `sources.ts` compiles the FROM clause. In the generated SQL, the result
- * columns are called c0, c1 and so on.
- *
- * FROM is compiled first, because it provides the input columns (`fields`) that all other clauses refer to. The
- * result's SQL is a function of the column types, because the other side of a UNION or an IN may still change them.
+ * Compiles a single SELECT of a PostgreSQL query into SQLite's SQL, in which the result columns are called c0, c1 and
+ * so on. A `Scope` holds the names that an expression may refer to, and grows as the clauses are compiled.
  */
 import { AppError } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
@@ -26,8 +22,11 @@ const NOT_FOUND = -1;
 type ResultColumn = Typed & Column;
 
 export function compileSelect(select: Select, order: readonly Sort[], outer: Scope): Relation {
+  // 1. FROM sees only the enclosing query, and provides the input columns (`fields`).
   const scopeBeforeFrom: Scope = { ...outer, outer, fields: [], items: [], windows: select.windows };
   const from = compileFrom(select.from, scopeBeforeFrom);
+
+  // 2. The select list (`items`) sees the input columns.
   const scope = { ...scopeBeforeFrom, fields: from.fields };
   const columns: ResultColumn[] = [];
   for (const item of select.items) {
@@ -35,11 +34,14 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
     else columns.push(compileResultColumn(item, scope));
     if (columns.length > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
   }
+
+  // 3. The remaining clauses also see the select list's aliases.
   const scopeWithAliases = { ...scope, items: select.items };
   // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
   const laterClauses = scope.context.isView ? "" : compileClausesAfterFrom(select, order, columns, scopeWithAliases);
   return {
     columns,
+    // The caller passes the final column types, because the other side of a UNION or an IN may still change them.
     sql: (types) => {
       const list = columns.map((column, i) => `${coerce(column, types[i] ?? "text").sql} AS c${i}`);
       return `SELECT ${select.isDistinct ? "DISTINCT " : ""}${list.join()}${from.sql}${laterClauses}`;
@@ -79,7 +81,8 @@ function compileClausesAfterFrom(
   columns: readonly ResultColumn[],
   scope: Scope,
 ): string {
-  // SQLite may turn DISTINCT with ORDER BY into GROUP BY, which would evaluate a random column twice.
+  // `requireStable` rejects SQL that calls `random()`. SQLite may turn DISTINCT with ORDER BY into GROUP BY, which
+  // would evaluate such a column twice.
   if (select.isDistinct && order.length > 0)
     for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
   // `isFilter` makes a `random()` in the condition run once for each input row.
@@ -111,9 +114,11 @@ function groupKeySql(node: Expression, columns: readonly ResultColumn[], scope: 
   const isInputColumn = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
   const position = isInputColumn ? undefined : resultPositionOf(node, columns.map(jsonAsText));
   if (position === undefined) {
+    // The key is an input column or an expression, as in `GROUP BY lower(app)`.
     const key = jsonAsText(compile(node, scope));
     return requireStable(keySql(key), "in GROUP BY");
   }
+  // The key is a result column, as in `GROUP BY 2` or `GROUP BY alias`.
   requireStable(columns[position - 1]?.sql ?? "", "in GROUP BY");
   return String(position);
 }

@@ -1,10 +1,9 @@
 /**
- * Prepares the GROUP BY groups of a live query (a SQL subscription) for being recomputed. The query remembers which
- * rows, or joined combinations of rows, make up each group. These are the group's _matches_.
+ * A live query (a SQL subscription) with GROUP BY remembers which rows, or joined rows, are in each group. These are
+ * its _matches_. When a row is deleted, only they can tell which group has to be recomputed.
  *
- * The database can be ahead of the changes that have been reported. Suppose that a group's `count(*)` is about to
- * include task 9, whose insert has not been reported yet. If task 9 is deleted before that report arrives, only a
- * remembered match can tell which group has to be counted again. So the matches are brought up to date first.
+ * Recomputing a group reads the database, which may have new rows that the query has not been notified of yet. This
+ * file remembers those rows first. Otherwise a row could be counted and then deleted, and the count would stay wrong.
  */
 import { must } from "@patina/base";
 import type { GroupStatements } from "../plan/keyed-plan.js";
@@ -19,15 +18,16 @@ export function syncGroups<Query>(
 ): "synced" | "needs-whole-run" {
   // The loop also visits the groups that it adds.
   for (const group of groups) {
-    // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
+    // `group` is the GROUP BY values as text. If they had invalid UTF-8, they cannot be looked up in SQLite again.
     if (isGarbled(group)) return "needs-whole-run";
-    const inDatabase = matches.read(statements, group);
-    const differing = symmetricDifference(matches.remembered.inGroup(group), inDatabase);
-    // Every match has a row of the first table in FROM, so it can be refreshed through that row's key.
+    const currentMatches = matches.read(statements, group);
+    const differing = symmetricDifference(matches.remembered.inGroup(group), currentMatches);
+    // Matches are reread by table row. In `tasks JOIN hosts`, every match has a task, so the first table is enough.
+    // `refresh` remembers a row's current matches, and returns the groups that it was in and is in now.
     const keys = new Set([...differing].map(firstSourceKey));
     for (const key of keys) {
-      const firstSource = must(matches.remembered.sources[0], "a source");
-      for (const affectedGroup of matches.refresh(firstSource, key)) groups.add(affectedGroup);
+      const firstTable = must(matches.remembered.sources[0], "a source");
+      for (const affectedGroup of matches.refresh(firstTable, key)) groups.add(affectedGroup);
     }
   }
   return "synced";

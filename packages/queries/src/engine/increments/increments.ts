@@ -22,8 +22,8 @@ import { MatchTracker } from "./match-tracker.js";
 import type { QueryIndex } from "./query-index.js";
 
 /**
- * Maps the key of a result row (its match, or its GROUP BY values) to its new cells. An affected row is first entered
- * as `NOT_IN_RESULT`, and gets its cells if it turns out to still exist.
+ * Maps the key of a result row (its match, or its GROUP BY values) to its new cells, or to `NOT_IN_RESULT` if the row
+ * is gone.
  */
 export type RowUpdates = Map<string, string | undefined>;
 
@@ -76,6 +76,7 @@ export class Increments<Query> {
   update(changes: readonly TableKeys[]): RowUpdates | "needs-whole-run" {
     this.#reader.beginUpdate();
     const keysBySource = this.#matches.keysToReread(changes);
+    // `unit` is the smallest part of the result that can be recomputed: a row, a group, or else the whole query.
     if (this.#plan.unit === "row") return this.#updateRows(keysBySource);
     if (this.#plan.unit === "group") return this.#updateGroups(keysBySource);
     return this.#touchesAnyMatch(keysBySource) ? "needs-whole-run" : new Map<string, string>();
@@ -88,8 +89,10 @@ export class Increments<Query> {
       const rowsSql = must(source.rowsSql, "a statement for result rows");
       for (const key of keys) {
         const oldMatches = new Set(source.matches.get(key));
-        // With a LEFT JOIN, a match may have no result row. Other queries read nothing here.
+        // This set normally starts empty, and is filled from the result rows below. Only a LEFT JOIN can have matches
+        // without a result row, so only then does `read` run a query.
         const newMatches = new Set(this.#matches.read(source, key));
+        // Remove all the old result rows, and then put back those that the database returns now.
         for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
         for (const row of this.#reader.read(rowsSql, key)) {
           const match = matchText(this.#plan, row, this.#columnCount);
@@ -108,10 +111,11 @@ export class Increments<Query> {
     const groups = new Set<string>();
     for (const [source, keys] of keysBySource) {
       for (const key of keys) {
+        // `refresh` rereads the row's matches, and returns the group of each old and each new match.
         for (const group of this.#matches.refresh(source, key)) groups.add(group);
       }
     }
-    // These groups may also have changes that have not been reported yet.
+    // The database may have further rows in these groups that have not been reported yet. Remember those too.
     if (syncGroups(this.#matches, statements, groups) === "needs-whole-run") return "needs-whole-run";
 
     const updates: RowUpdates = new Map();

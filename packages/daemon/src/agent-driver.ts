@@ -45,8 +45,10 @@ export class AgentDriver {
 
   readonly #dataDir: DataDir;
   readonly #agent: Agent;
+  /** Queues the inputs, runs one step for each, and passes the effects to `#perform`. */
   readonly #steps: StepRunner;
   readonly #writes: LocalWrites;
+  /** Turns each timer that fires into an input. */
   readonly #timerInputs: TimerInputs;
   readonly #timers = new AgentTimers((timer) => this.#timerInputs.deliver(timer));
   readonly #listeners = new Set<AgentListener>();
@@ -62,7 +64,7 @@ export class AgentDriver {
     const remembered = dataDir.rememberedPeers();
     const isNewcomer = startsAsNewcomer({ dataDir, database, gossip }, remembered.length);
     this.beganEmpty = isNewcomer;
-    dataDir.noteJoining(isNewcomer);
+    dataDir.noteJoining(isNewcomer); // A newcomer is not ready until it has joined, even if it restarts meanwhile.
     this.#agent = new Agent({
       isNewcomer,
       cluster: database.cluster,
@@ -86,7 +88,7 @@ export class AgentDriver {
     this.write = this.#writes.write.bind(this.#writes);
     this.writeAlone = this.#writes.writeAlone.bind(this.#writes);
     this.earlierWrites = this.#writes.earlierWrites.bind(this.#writes);
-    if (isNewcomer) this.observe(joiningRecorder(this.#agent, dataDir));
+    if (isNewcomer) this.observe(joiningRecorder(this.#agent, dataDir)); // Clears the note on disk once it has joined.
   }
 
   /** Listens and joins the cluster. Throws `port-in-use` or `config-invalid` when an address cannot be used. */
@@ -103,6 +105,7 @@ export class AgentDriver {
       await driver.#streams.stop();
       throw thrown;
     }
+    // Some timers' steps need SQLite's log on disk. Syncing it in the background first keeps the main thread free.
     driver.#timerInputs.flusher = new LogFlusher(`${options.dataDir.databasePath}-wal`, options.database);
     driver.#steps.enqueue({ kind: "start" });
     driver.#startPeriodicTasks();
@@ -137,7 +140,7 @@ export class AgentDriver {
 
   #perform(effect: Effect): void {
     switch (effect.kind) {
-      case "heard":
+      case "heard": // A member's message on a stream shows that it is alive.
         return this.#membership?.noteHeard(effect.node);
       case "unreachable":
         return this.#membership?.tell(effect);
@@ -149,7 +152,7 @@ export class AgentDriver {
         return this.#streams?.close(effect.stream);
       case "wake":
         return this.#timers.schedule(effect.timer, effect.afterMs);
-      case "outcome":
+      case "outcome": // A local write has finished. The ticket identifies its waiting caller.
         return this.#writes.settle(effect.ticket, effect.outcome);
       case "event":
         return this.#emit(effect.event);
@@ -164,16 +167,17 @@ export class AgentDriver {
     this.#listeners.add(listener);
   }
 
+  /** The observer is called after each step. */
   observe(observer: StepObserver): void {
     this.#steps.observers.add(observer);
   }
 
   /** Makes inputs wait while another SQLite connection writes, unless too many of them pile up. */
   async holdWrites(during: () => Promise<unknown>): Promise<void> {
-    await this.#steps.queue.runExclusively(async (full) => untilFull(during(), full));
+    await this.#steps.queue.runExclusively(async (queueFull) => untilFull(during(), queueFull));
   }
 
-  // The state of the cluster, and the connections to its members.
+  // The remaining methods only forward the daemon's calls to the parts above.
 
   /** This node's state as its own membership thread knows it. */
   get membership(): MembershipStatus {

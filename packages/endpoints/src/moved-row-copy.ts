@@ -7,7 +7,10 @@ import { isSameLife as isSameMachine, type RegionNote } from "./move-notes.js";
 import type { RegionMachines } from "./region-machines.js";
 import { hasRow } from "./surviving-arrival.js";
 
-/** `source` holds the note with the copy. `notes` are all regions' notes for the machine's id, latest first. */
+/**
+ * In the example, `source` is `{ region: "iad", note: { state: "gone", region: "fra", … } }`. `notes` are all regions'
+ * notes for the machine's id, latest first. Each move of an id has a higher number than the one before.
+ */
 export function isCopyNeeded(
   source: RegionNote,
   id: string,
@@ -21,11 +24,11 @@ export function isCopyNeeded(
   if (latest !== source) return false;
 
   const destinationResponse = responses.find(({ region }) => region === destination);
-  // Agents ask only the regions that the global index lists for the app. At first, the index may merely lag. Once it
-  // has had time to list the destination, a missing response means that the app no longer runs there.
+  // There is no response from fra if the global index does not list the app there. Just after the move, the index may
+  // merely lag, so the copy is needed. Once the note is old enough to be marked `late`, the app must have left fra.
   if (destinationResponse === undefined) return shouldBeIndexed !== true;
 
-  // If the destination's response already knows of this move or a later one, its own rows decide.
+  // With a response from fra, the copy is needed only if that response predates the move, and lacks the row.
   const destinationNote = notes.find(({ region: keptBy }) => keptBy === destination)?.note;
   if ((destinationNote?.number ?? 0) >= moveNumber) return false;
   return !hasRow(destinationResponse, id);

@@ -1,9 +1,10 @@
 /**
- * Decides what a worker's agent must write to its database about leases. Every process that registers machines holds a
- * lease: Patina's own registrars, and users' schedulers. If a lease lapses (expires), its machines become unhealthy.
+ * Decides what a worker's agent must write to its database about leases. Every process that registers machines (a
+ * registrar) holds a lease, and if that lapses (expires), its machines become unhealthy. Some registrars are built in,
+ * such as `docker`. Those that users run themselves are called schedulers.
  *
  * Renewals stay in memory, and only changes are written, so a healthy registrar causes no writes. Throughout, `source`
- * is a lease's name, such as `docker`, and `stored` are the leases that the database has now.
+ * is a lease's name, and `stored` are the leases that the database has now.
  */
 import { expiryMask } from "./expiry-mask.js";
 import { LeaseTimers } from "./lease-timers.js";
@@ -13,8 +14,8 @@ import { isSchedulerLease } from "./scheduler-leases.js";
 export class RegistrarLeases {
   readonly #timers: LeaseTimers;
   /**
-   * If this host returns from a long absence, it may learn after startup that the region has deleted its rows. These
-   * names are remembered so that the schedulers' leases are then written again, together with the machines.
+   * The region may delete a long-absent host's rows, and that deletion arrives only after the host has started again.
+   * The host then writes its machines back, and needs these names to write their schedulers' leases back too.
    */
   readonly #schedulersAtStart: Set<string>;
   #ticksSinceDiskFailure = Infinity;
@@ -41,7 +42,7 @@ export class RegistrarLeases {
 
   /** Returns the lease states that should be written now. */
   due(stored: readonly RegistrarState[]): RegistrarState[] {
-    const changed = this.#changedStates(stored);
+    const changed = this.#unsavedStates(stored);
     return this.mayWriteLapses ? changed : changed.filter(({ isLapsed }) => !isLapsed);
   }
 
@@ -58,11 +59,11 @@ export class RegistrarLeases {
    * learn of a lapse even if this disk is full. `isPartial` says that more may follow, as the agent has just started.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
-    const lapses = this.#changedStates(stored).filter(({ isLapsed }) => isLapsed);
+    const lapses = this.#unsavedStates(stored).filter(({ isLapsed }) => isLapsed);
     const lapsedSources = lapses.map(({ source }) => source);
-    // The mask includes schedulers only if the disk has failed recently.
-    const leases = expiryMask(lapsedSources, stored, this.#ticksSinceDiskFailure);
-    return { leases, isPartial: this.#timers.isAwaitingReconnection(stored) };
+    // Schedulers are reported only after a recent disk failure, or one scheduler's crash could make most hosts report.
+    const mask = expiryMask(lapsedSources, stored, this.#ticksSinceDiskFailure);
+    return { leases: mask, isPartial: this.#timers.isAwaitingReconnection(stored) };
   }
 
   /** The names of the schedulers' leases, whether or not they have lapsed or been written. */
@@ -70,7 +71,7 @@ export class RegistrarLeases {
     return this.#allSources(stored).filter(isSchedulerLease);
   }
 
-  #changedStates(stored: readonly RegistrarState[]): RegistrarState[] {
+  #unsavedStates(stored: readonly RegistrarState[]): RegistrarState[] {
     const storedBySource = new Map(stored.map((state) => [state.source, state]));
     return this.#allSources(stored).flatMap((source) => {
       const previous = storedBySource.get(source);

@@ -23,7 +23,10 @@ export type PurgeFrame =
       readonly applied: Heads;
     }
   /**
-   * Precedes a piece of a snapshot, with the versions that the sender held in full when it purged. If the snapshot
-   * lacks a row that such a version wrote no later than the horizon, the sender once had that row, and has deleted it.
+   * Precedes a piece of a snapshot. When the sender purged, it had received all versions up to `heads`.
+   *
+   * Suppose that `heads` says 9, and the snapshot lacks two of the receiver's rows, both older than the `horizon`:
+   * - The row from version 7 was deleted, because the sender once had it.
+   * - The row from version 12 stays, because the sender may simply not have received it.
    */
   | { readonly kind: "settled"; readonly heads: Heads };

@@ -14,7 +14,7 @@ export function isUnknownToRegion(daemon: Inputs, worker: string): boolean {
   return !daemon.database.workers.all().has(daemon.nodeId) && !hasTenure(daemon, worker);
 }
 
-/** Returns an empty list if the name is not recorded, but must not be written yet. */
+/** Returns the rows to write now. An empty list means "try again later", and `already-recorded` means "done". */
 export function nameWrites(
   daemon: Inputs,
   workers: Workers,
@@ -22,22 +22,23 @@ export function nameWrites(
   nowMs: number,
 ): RowWrite[] | "already-recorded" {
   const { database, nodeId } = daemon;
-  const nameRows = database.workers.naming(nodeId, worker); // Empty if the node has this name already.
-  if (nameRows.length === 0) return "already-recorded";
+  const missingRows = database.workers.naming(nodeId, worker); // Only builds the writes that the name still needs.
+  if (missingRows.length === 0) return "already-recorded";
   // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
   if (!daemon.hasSynced) return [];
-  return needsNewTenure(daemon, workers, worker) ? [...nameRows, newTenureRow(daemon, worker, nowMs)] : nameRows;
+  return needsNewTenure(daemon, workers, worker) ? [...missingRows, newTenureRow(daemon, worker, nowMs)] : missingRows;
 }
 
 function needsNewTenure(daemon: Inputs, workers: Workers, worker: string): boolean {
   // A restore from a backup can delete the row with the node's name, but keeps its tenure.
   const lostNameInRestore = hasTenure(daemon, worker) && !daemon.database.workers.all().has(daemon.nodeId);
   if (lostNameInRestore) return false;
-  // This is false for an earlier host with this name that has merely got a new disk.
+  // Only a host that is distinct from the name's earlier hosts starts a tenure. A new node id does not prove that,
+  // because a host without a certificate gets a new id with each new disk.
   return workers.isDistinct;
 }
 
-/** A tenure is one of a worker's administrative records, which the database calls `orders`. */
+/** Tenures are stored among a worker's administrative records (`orders`). `ordering` builds the write of one record. */
 function newTenureRow({ database, nodeId }: Inputs, worker: string, sinceMs: number): RowWrite {
   const takeoverTimes: number[] = []; // The host has not yet taken the name over from another host.
   return database.orders.ordering(worker, `tenure/${nodeId}` as const, sinceMs, takeoverTimes);

@@ -15,9 +15,14 @@ export class LostWritesWatch {
   readonly #timing: CheckTiming;
   /** Keeps the runs of `#check` from overlapping. */
   readonly #checks = new SharedRuns(async () => this.#check());
+  /** Reads the descriptions (manifests) of new checkpoints, and compares them with this agent's database. */
   readonly #scan: CheckpointScan;
   /** The checkpoints with missing writes. Of each series, only the last one (the tip, as in Git) is kept. */
   readonly #missing: MissingBranches;
+  /**
+   * Reads and writes the notes. While writes are missing, it also keeps the database from purging tombstones, without
+   * which a restore of those writes could bring deleted rows back.
+   */
   readonly #notes: LossNotes;
 
   constructor(options: LostWritesWatchOptions) {
@@ -30,12 +35,14 @@ export class LostWritesWatch {
 
   /** Call it every few seconds. Never throws. */
   async doWhatIsDue(): Promise<void> {
-    const { isEntitled, onFailed } = this.#options;
+    const { isEntitled: mayUseStore, onFailed } = this.#options;
     try {
       this.#scan.skipAnnounced(); // Checkpoints that this agent has heard of through replication need no check.
-      if (!isEntitled()) return; // This host was excluded from its cluster, or the store is another fleet's.
+      if (!mayUseStore()) return; // This host was excluded from its cluster, or the store is another fleet's.
+      // A check is due at startup, at this agent's turn among the members, and more often while something is wrong.
       if (this.#timing.takeDueCheck(this.#notes.areWritesMissing)) await this.#checks.run();
-      if (this.#timing.isPendingOrFailed) return;
+      if (this.#timing.isPendingOrFailed) return; // The notes wait until the latest check has succeeded.
+      // In a large cluster, an agent's turns are rare, so it also reads the others' notes once an hour.
       if (this.#notes.isReadDue()) await this.#notes.readAndProtectTombstones();
       await this.#notes.writeNewNotes();
     } catch (thrown) {
@@ -82,8 +89,8 @@ export class LostWritesWatch {
 
   /** The message for `patina status`, or undefined if all is well. It clears as soon as the missing writes arrive. */
   get fault(): string | undefined {
-    const { hasSynced, isEntitled } = this.#options;
-    const mayWarn = this.#notes.areWritesMissing && hasSynced() && isEntitled();
+    const { hasSynced, isEntitled: mayUseStore } = this.#options;
+    const mayWarn = this.#notes.areWritesMissing && hasSynced() && mayUseStore();
     return mayWarn ? this.#notes.warning() : undefined;
   }
 }

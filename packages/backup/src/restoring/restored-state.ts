@@ -41,9 +41,11 @@ export async function withRestoredState<T>(
   restore: RestoreState,
   use: (state: RestoredState) => T | Promise<T>,
 ): Promise<T> {
+  // `search` finds checkpoints, and tracks the damaged ones. `guard` wraps it, and skips untrustworthy checkpoints.
   const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
   const guard = await rejectingUntrusted(search, restore);
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
+    // `use` has to run inside the `try`, while the temporary file exists. This flag tells its errors from a restore's.
     const attempt = { isRestored: false };
     try {
       // Restore the first branch to a temporary file, and merge the other branches into it.
@@ -62,9 +64,8 @@ export async function withRestoredState<T>(
         });
       });
     } catch (thrown) {
-      // An error after the restore, such as one from `use`, is no reason to try other checkpoints.
       if (attempt.isRestored) throw thrown;
-      guard.reject(branches, thrown);
+      guard.reject(branches, thrown); // The next attempt avoids the bad checkpoint. Unexpected errors are rethrown.
     }
   }
   for (const each of search.damaged) restore.onDamaged?.(each);
@@ -72,14 +73,11 @@ export async function withRestoredState<T>(
   throw search.exhausted;
 }
 
-/**
- * Wraps the search so that it rejects the checkpoints that members would refuse: those from a revoked host or a
- * replaced CA, and those with future timestamps. Its `next` proposes branches, and `reject` reports that they failed.
- */
+/** Like the members, the search rejects checkpoints from a revoked host or a replaced CA, or with future timestamps. */
 async function rejectingUntrusted(search: ChainSearch, restore: RestoreState): Promise<GuardedSearch> {
   const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
   const { ended: caReplacementTimes } = await authoritiesOf(objects, cluster);
-  // The guard rejects timestamps that are ahead of its clock, so the caller's limit serves as the present time.
+  // With this clock, every timestamp after the caller's limit counts as being in the future.
   const clock = { nowMs: stampsUntilMs, behindMs: 0 };
   return new GuardedSearch(search, { cluster, revoked, ended: caReplacementTimes, clock, say });
 }

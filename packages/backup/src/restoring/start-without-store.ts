@@ -19,10 +19,11 @@ export async function startWithoutStore(
     return generation;
   };
 
-  // An empty node can copy the data of its running seeds (the peers to join) instead of restoring a checkpoint.
+  // A node without a database can copy the data of its running seeds (the peers to join). If the seeds have missed a
+  // restore, the node finds that out once the store is back.
   if (node.isEmpty) {
-    // That is safe because the store, once it is back, reveals any restore that the seeds have missed. If the fleet has
-    // moved to another store, this one never will.
+    // `mustRestore` means that the node is configured to start from a checkpoint, or has begun to restore one. Such a
+    // node waits if the fleet has moved to another store, because the old store would never reveal a missed restore.
     if (node.mustRestore && code === "object-store-moved") return "must-wait";
     const seedGeneration = await start.generationAtSeeds?.();
     // Never follow the seeds into an older generation than the store reported before it failed.

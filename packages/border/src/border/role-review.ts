@@ -44,6 +44,7 @@ export class RoleReview {
     this.#keepSummaryIf(this.#election.isAmongFirst(), now);
   }
 
+  /** Schedules a review. Many members often change at once, so it waits briefly, and keeps reviews `roleMs` apart. */
   reviewSoon(now: Now): void {
     const { config, effects } = this.#components;
     const { gatherMs: shortestDelayMs, roleMs: shortestIntervalMs } = config;
@@ -59,18 +60,20 @@ export class RoleReview {
     const schemaDefinesApps = view.definition !== undefined;
     // An agent that has not synced with its peers has incomplete data, and would withdraw apps that exist.
     const isEligible = hasSynced && schemaDefinesApps;
-    if (!isEligible) failover.reset();
+    if (!isEligible) failover.reset(); // It cannot stand in either, so it stops checking the publisher's heartbeats.
     const isElected = isEligible && this.#runElection(situation, now);
 
+    // Once the publisher's heartbeat is overdue, even an agent far down the order prepares a summary.
     const mayHaveToStandIn = failover.isAlarmed;
     this.#keepSummaryIf(isElected || mayHaveToStandIn || this.#election.isAmongFirst(), now);
 
     if (!isEligible) {
       // Poll, because no event announces a late schema, or that an agent without peers now counts as synced.
+      // The polls have no settings of their own, and borrow two other intervals.
       const { auditMs: schemaPollMs, roleMs: syncPollMs } = config;
       effects.wakeAfter("role", hasSynced ? schemaPollMs : syncPollMs, now);
     }
-    effects.wakeAt("role", failover.nextCheckMs, now);
+    effects.wakeAt("role", failover.nextCheckMs, now); // The next heartbeat check is also part of a review.
     return isElected;
   }
 

@@ -19,7 +19,7 @@ import type { DatabaseLimits } from "../sqlite/limits.js";
 
 export interface RowMergerParts {
   readonly db: Database;
-  /** The schema's tables by name. */
+  /** The schema's tables by name. A `TableRows` is the handle through which one table is read and written. */
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownRows: UnknownRows;
   /** The tables and columns that schema changes have dropped. */
@@ -30,7 +30,7 @@ export interface RowMergerParts {
 }
 
 export interface IncomingRow {
-  /** The row as it was received, with its key and its values (`state`) still encoded. */
+  /** The row exactly as it was received. The fields below are derived from it and its change. */
   readonly row: RowChange;
   /** Decides which row wins: its changes of owner (`epoch`), time (`hlc`), writer and transaction number. */
   readonly stamp: Stamp;
@@ -41,7 +41,7 @@ export interface IncomingRow {
   readonly rows: TableRows | undefined;
   /** The row's values, without those of dropped columns. Undefined for a deletion. */
   readonly decoded: DecodedState | undefined;
-  /** The same values as bytes. Unlike `row.state`, they lack the dropped columns. */
+  /** `decoded` as bytes. */
   readonly state: Uint8Array | undefined;
 }
 
@@ -66,27 +66,27 @@ export function decodeIncoming(
   const tableOfSameName = tables.get(row.table);
   const doesKeyFit = tableOfSameName?.table.key.length === key.length;
   const localTable = doesKeyFit ? tableOfSameName : undefined;
-  assertKeyForm(localTable, key, row.key);
+  assertCanonicalKey(localTable, key, row.key);
   // The state is decoded even if it will lose, so that every replica rejects a malformed change, whatever rows it has.
   const shape = localTable?.table ?? NO_TABLE;
-  const receivedState = row.state && decodeState(shape, row.state, limits.rowBytesMax);
+  const receivedValues = row.state && decodeState(shape, row.state, limits.rowBytesMax);
   if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
   const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
-  const { decoded, state } = dropped.strip(row, shape, receivedState);
-  return { row, stamp, originIndex, key, rows: localTable, decoded, state };
+  const { decoded: keptValues, state: keptBytes } = dropped.strip(row, shape, receivedValues);
+  return { row, stamp, originIndex, key, rows: localTable, decoded: keptValues, state: keptBytes };
 }
 
 /** A key must have the same bytes on every member, or one row would become two. */
-function assertKeyForm(rows: TableRows | undefined, key: readonly SqlValue[], bytes: Uint8Array): void {
-  const expected = rows === undefined ? key : rows.storedKey(key);
-  if (Buffer.compare(encodeKey(expected), bytes) === 0) return;
-  if (rows === undefined) throw new MalformedError("a key in another encoding than the canonical one");
-  throw new MalformedError(`a key that ${rows.table.name} would not keep as it is`);
+function assertCanonicalKey(localTable: TableRows | undefined, key: readonly SqlValue[], keyBytes: Uint8Array): void {
+  const keyAsStored = localTable === undefined ? key : localTable.storedKey(key);
+  if (Buffer.compare(encodeKey(keyAsStored), keyBytes) === 0) return;
+  if (localTable === undefined) throw new MalformedError("a key in another encoding than the canonical one");
+  throw new MalformedError(`a key that ${localTable.table.name} would not keep as it is`);
 }
 
-export function readLocal({ db, unknownRows }: RowMergerParts, { row, key, rows }: IncomingRow): LocalRow {
+export function readLocal({ db, unknownRows }: RowMergerParts, { row, key, rows: localTable }: IncomingRow): LocalRow {
   const { table, key: keyBytes } = row;
-  const stored = rows?.read(key, keyBytes);
+  const stored = localTable?.read(key, keyBytes);
   const unknown = stored === undefined ? unknownRows.read(db, table, keyBytes) : undefined;
   const liveRowTimestamp = stored?.clock ?? unknown?.clock;
   if (liveRowTimestamp !== undefined) return { stored, unknown, tombstone: undefined };

@@ -50,20 +50,23 @@ export class AppResolver {
 
     const need = this.#dataToSubscribeTo(scope, tags);
     const found = findAppIgnoringCase(this.view, name, need);
+    // DNS ignores case, so `shop` may mean the app `Shop`. Wait until the view knows which spelling exists.
     if (found === undefined) return { kind: "pending", app: lowerName, need };
-    // DNS ignores case, so the result for the app `Shop` also depends on the state of the name `shop`.
+    // The snapshot of `Shop` has the machines, and that of `shop` lists the spellings. The result depends on both.
     const { app, snapshot, lowerCaseSnapshot } = found;
     this.consulted.push(...new Set([lowerCaseSnapshot, snapshot]));
     if (found.dependsOnCase) this.dependsOnCase = true;
 
     const endpointList = this.#listEndpoints(snapshot, scope, tags);
     const places = machinesByRegion(endpointList, scope);
-    if (snapshot.isPending && !this.#isOwnRegionEnough(places, scope, tags)) return { kind: "pending", app, need };
+    // The app is identified, but other regions' machines may still be on their way.
+    if (snapshot.isPending && !this.#canAnswerLocally(places, scope, tags)) return { kind: "pending", app, need };
     return places.length > 0 ? { kind: "exists", places } : explainEmptyList(endpointList, lowerCaseSnapshot);
   }
 
+  /** From cheapest to costliest: the `own` region's endpoints, all regions' `endpoints`, or their whole `rows`. */
   #dataToSubscribeTo(scope: Scope, tags: readonly string[]): Need {
-    // This is "endpoints", or "rows" if the configured rules read further columns. Both cover all regions.
+    // This is "endpoints", unless the configured rules read further columns.
     const usualNeed = this.view.needFor(this.#rules);
     const isOwnRegion = typeof scope === "object" && scope.region === this.ownRegion;
     const needsOnlyLocalEndpoints = isOwnRegion && tags.length === 0 && usualNeed === "endpoints";
@@ -76,7 +79,7 @@ export class AppResolver {
   }
 
   /** No region is nearer than the agent's own, so if it has machines, there is no need to wait for the others. */
-  #isOwnRegionEnough([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
+  #canAnswerLocally([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
     if (scope === "everywhere" || first === undefined) return false;
     // With tags, an unhealthy local machine is not enough, because another region may have a healthy one.
     return first.region === this.ownRegion && (first.isPassing || tags.length === 0);

@@ -1,15 +1,10 @@
 /**
  * Manages all live queries of one database. A live query is a SELECT whose clients first receive its rows and then
- * every change of them. The live-query thread calls this class at each step of a query's life:
+ * every change of them. Clients with the same text and parameters share one query, which is in one of three states:
  *
- * 1. `open` creates the query. Clients with the same text and parameters share it.
- * 2. `join` attaches a client. The first client causes a _whole run_, which executes the full SQL in a child process.
- *    The query is _current_ once that run has finished, and the changes made during it have been applied.
- * 3. `onChanges` takes the keys of changed rows, and updates the affected queries. If possible, that happens _by key_,
- *    by rereading only those rows, and otherwise by a whole run. The changes of each result are stored in the
- *    _journal_, from which clients resume, and are then handed out.
- * 4. `makeDormant` stops updating a query that has no clients. Its rows stay in the journal until the next `join`.
- * 5. `close` deletes the query.
+ * - dormant: it has no clients, and is not updated. Every query starts like this.
+ * - in a whole run: a child process executes its full SQL, for example because a first client has joined.
+ * - current: its result is up to date. If possible, it is kept so "by key", by rereading only the rows that change.
  */
 import { type AppError, FairShares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -28,6 +23,7 @@ import { addLiveFunctions } from "./sql-functions.js";
 export interface LiveQueriesOptions extends RunPorts {
   /** A read-only connection for this object alone. */
   readonly db: Database;
+  /** Stores each query's rows and changes, so that clients can resume. */
   readonly journal: Journal;
   readonly limits: LiveQueriesLimits;
   /** Must never return an id twice. */
@@ -37,6 +33,7 @@ export interface LiveQueriesOptions extends RunPorts {
    * their last change id, which must not be mistaken for a change of a newer query with the same text.
    */
   readonly newFirstChangeId: () => number;
+  /** The output: changes of the queries' results, to be sent to their clients. */
   readonly onChanges: (changes: readonly QueryChanges[]) => void;
   /** Called once for each query that fails or is closed. */
   readonly onEnded: (id: string, error: AppError) => void;
@@ -81,7 +78,7 @@ export class LiveQueries {
     this.#options = options;
     this.#capacity = new QueryCapacity(this.#queries, this.callers, limits);
     const deadline = new Deadline(nowMs);
-    addLiveFunctions(db, () => deadline.check());
+    addLiveFunctions(db, () => deadline.check()); // Lets running SQL check whether its time is up.
     this.#context = {
       ...options,
       index: new QueryIndex(db), // Finds the queries that a changed row may affect.
@@ -89,14 +86,14 @@ export class LiveQueries {
       totals: this.#capacity.totals, // The memory usage of all queries together.
       deadline,
       inOneSnapshot: schemaCheckingTransaction(db, () => this.onNewSchema()),
-      publish: (query, run) => this.#publish([query], run),
+      publish: (query, run) => this.#storeAndSend([query], run),
       onExact: (id) => options.onExact?.(id),
       end: (query, error) => this.#end(query, error),
-      fairSize: (query, unit) => this.#capacity.fairSize(query, unit),
+      fairSize: (query, unit) => this.#capacity.fairSize(query, unit), // The rows or bytes that it is entitled to.
       makeRoom: () => this.#evictUntilWithinLimits(),
     };
     // The queries that were open before the restart come back as dormant.
-    for (const stored of journal.found.splice(0)) this.#add(stored);
+    for (const stored of journal.found.splice(0)) this.#addAsDormant(stored);
   }
 
   /** False while all queries are dormant, so that changed keys need not be reported. */
@@ -143,7 +140,7 @@ export class LiveQueries {
     if (eviction !== undefined) this.#end(eviction.query, eviction.error);
     const id = this.#options.newId();
     const changeId = this.#options.newFirstChangeId();
-    this.#add({ id, number: this.#lastJournalNumber + 1, spec, columns: undefined, changeId, lastRowId: 0 });
+    this.#addAsDormant({ id, number: this.#lastJournalNumber + 1, spec, columns: undefined, changeId, lastRowId: 0 });
     return id;
   }
 
@@ -163,7 +160,7 @@ export class LiveQueries {
     });
   }
 
-  /** Applies changed keys to the queries that they concern, in one snapshot of the database. */
+  /** The input: the keys of changed table rows. Updates the affected queries in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
     const { collecting: queriesInWholeRun, limits, nowMs } = this.#context;
     // These queries save the keys for later. Only the current queries are updated below.
@@ -178,7 +175,7 @@ export class LiveQueries {
         else query.update(queryChanges);
       }
     });
-    this.#publish([...changesByQuery.keys()]);
+    this.#storeAndSend([...changesByQuery.keys()]);
   }
 
   /** Adds each key to the changes of the current queries that its row may affect. */
@@ -218,7 +215,7 @@ export class LiveQueries {
     if (query?.isCurrent === true) query.runAgain();
   }
 
-  /** Makes a query dormant, as after a restart: it costs nothing until a client joins, and then runs again. */
+  /** Stops updating a query that has no clients. Its rows stay in the journal until the next `join`. */
   makeDormant(id: string): void {
     const query = this.#queries.get(id);
     if (query === undefined || query.isDormant) return;
@@ -232,7 +229,7 @@ export class LiveQueries {
     const { changeId, lastRowId } = result.take(); // The new object continues this numbering.
     this.#queries.delete(id); // Moves the id to the end of the map, so that older dormant queries are evicted first.
     query.close(unknownQuery(id));
-    this.#add({ id, number, spec, columns, changeId, lastRowId });
+    this.#addAsDormant({ id, number, spec, columns, changeId, lastRowId });
     this.#options.onDormant?.(id);
 
     // Dormant queries are limited too, so this one may displace older ones.
@@ -266,7 +263,7 @@ export class LiveQueries {
     return [...this.#queries.values()].filter(({ isDormant }) => !isDormant);
   }
 
-  #add(stored: StoredQuery): void {
+  #addAsDormant(stored: StoredQuery): void {
     const query = new LiveQuery(this.#context, stored);
     this.#lastJournalNumber = Math.max(this.#lastJournalNumber, query.number);
     this.#queries.set(query.id, query);
@@ -277,7 +274,8 @@ export class LiveQueries {
    * Stores the queries' pending changes in the journal, and then hands them out. `run` numbers the whole run that
    * produced the changes, and is omitted after an update by key.
    */
-  #publish(queries: readonly LiveQuery[], run?: number): void {
+  #storeAndSend(queries: readonly LiveQuery[], run?: number): void {
+    // `take` removes and returns the changes that a result has accumulated.
     const pending = queries
       .map(({ id, number, result }) => ({ id, number, changes: result.take() }))
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));

@@ -1,20 +1,16 @@
 /**
- * Lets the cluster learn of an expired lease even if the agent that noticed it cannot write to its database.
+ * Keeps the members' reports of lapses, which are expired leases that an agent cannot record in its database.
  *
- * A registrar, the process that registers a host's services, keeps renewing a lease at the host's agent. Suppose that
- * the registrar dies while the disk is full. Its services should become unhealthy, but the agent cannot record the
- * expiry. Such an unrecorded expiry is a lapse. Members poll each other in rounds to measure replication lag, so the
- * agent lists its lapses in its responses instead.
- *
- * This class keeps those reports: `onReport` takes them first-hand, `onForwarded` takes them second-hand, and `onRound`
- * expires them. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
+ * Suppose that the process that registers a host's services dies while the disk is full. Its lease expires, and the
+ * services should become unhealthy, but the agent cannot write that. Members poll each other in rounds anyway, so the
+ * agent lists the lapse in its responses instead. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
  */
 import type { HeldVersions, NodeId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossip";
 import { lapsesAfterReport, type ReportedLapse, type Version } from "./lapse-report.js";
 
 export class Lapses {
-  /** The report that this member sends about its own leases. `leases` is a bit mask of the lapsed ones. */
+  /** This member's own lapses, as a bit mask. Just after startup it may not know them all, so the report is partial. */
   own: LapseReport = { leases: 0, isPartial: true };
   /** The running members that this member asks directly. In a large cluster, they forward the reports of the rest. */
   asked: ReadonlySet<NodeId> = new Set();
@@ -28,21 +24,21 @@ export class Lapses {
   }
 
   /**
-   * Records a member's report about its own leases. `latest` is the member's latest version, with the report's time.
-   * `held` are the versions that this replica has. A member withdraws a lapse by leaving it out of its report.
+   * Records a member's report about its own leases. A lapse that it no longer lists is withdrawn, but stays in effect
+   * until the member's latest write has arrived here, because that write may mark the services as failed.
    */
   onReport(
     node: NodeId,
     report: LapseReport,
-    latest: Version & { readonly atMs: number },
-    held: Pick<HeldVersions, "get">,
+    latestWrite: Version & { readonly atMs: number },
+    receivedWrites: Pick<HeldVersions, "get">,
   ): void {
-    const lapses = lapsesAfterReport(this.#reports.get(node), report, latest, held);
+    const lapses = lapsesAfterReport(this.#reports.get(node), report, latestWrite, receivedWrites);
     if (lapses === undefined) this.#reports.delete(node);
     else this.#reports.set(node, lapses);
   }
 
-  /** The other members' reports that this member forwards to `asker`. Expired and withdrawn reports are left out. */
+  /** The reports to pass on to `asker`, except expired ones, and withdrawn ones, which have a `withdrawalVersion`. */
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#reports]
       .filter(
@@ -66,22 +62,19 @@ export class Lapses {
     }
   }
 
-  /**
-   * Must be called in each round. Expires forwarded reports about running members if nobody has repeated them since
-   * `oldestMs`.
-   */
-  onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
+  /** Must be called in each round. Drops the second-hand reports that nobody has repeated since `cutoffMs`. */
+  onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, cutoffMs: number): void {
     this.asked = asked;
-    this.#expiryCutoffMs = oldestMs;
+    this.#expiryCutoffMs = cutoffMs;
     for (const [node, report] of this.#reports) {
-      // A report stays in effect while its member is down, because the agent may only be restarting.
+      // A member that is down may only be restarting, so each round in which it is down renews its report.
       if (isDown(node)) {
         this.#reports.set(node, { ...report, downMs: nowMs });
         continue;
       }
       const isSecondHand = !asked.has(node);
       const lastRenewedMs = Math.max(report.reportedMs, report.downMs ?? -Infinity);
-      if (isSecondHand && lastRenewedMs < oldestMs) this.#reports.delete(node);
+      if (isSecondHand && lastRenewedMs < cutoffMs) this.#reports.delete(node);
     }
   }
 }

@@ -1,9 +1,4 @@
-/**
- * Writes a batch of other members' transactions (versions) to the database, and turns the outcome into events.
- *
- * A peer rebuilds old versions from its current rows. If version 9 has overwritten a row of version 5, version 5 comes
- * without that row, and this replica then depends on getting version 9. A version with no rows left is empty.
- */
+/** Writes a batch of other members' transactions (versions) to the database, and turns the outcome into events. */
 import { asAppError, type Change, type EmptyVersions } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
 import type { MergePlanner } from "./merge-planner.js";
@@ -15,23 +10,25 @@ export interface CommitParts {
   readonly database: DatabasePort;
   /** Passes applied changes on to other members. */
   readonly spread: Spread;
-  /** Has the dependencies that peers have announced, and that are not saved yet. */
+  /** Fetches missing versions from peers. */
   readonly reconciliation: Reconciliation;
-  /** Recovers omitted rows if a dependency never arrives. */
+  /** Repairs this replica from peers' snapshots if a version never arrives. */
   readonly planner: MergePlanner;
 }
 
+/** `empties` are versions that come without rows, because later versions have overwritten them all. */
 export function commitRemote(
   { database, spread, reconciliation, planner }: CommitParts,
   changes: readonly Change[],
   empties: readonly EmptyVersions[],
 ): ReplicaEffect[] {
   try {
+    // A peer rebuilds old versions from its current rows. If version 9 has overwritten a row of version 5, then 5 comes
+    // without that row, and this replica depends on getting 9. That dependency is saved together with the changes.
     const { dependencies } = reconciliation;
-    // The dependencies are saved in the same transaction as the changes.
     const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
     dependencies.clearPending();
-    // A rebuilt change is recognised by its lack of a `chain` hash.
+    // A repair that is under way must learn that more rows may be missing. Only rebuilt changes lack a `chain` hash.
     const mayOmitRows = empties.length > 0 || changes.some(({ chain }) => chain === undefined);
     if (mayOmitRows) planner.noteRebuiltChanges();
     return [

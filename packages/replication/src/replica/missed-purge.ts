@@ -18,20 +18,22 @@ export function findMissedPurge(database: DatabasePort, progress: MergeProgress)
   if (hasSeenDeletions(database, purgedUpTo)) return undefined;
   // Earlier releases do not announce this timestamp, so the latest one known here stands in for it.
   const newestPurgedTimestamp = senderPurge.horizon ?? database.highWater();
+  // The record has the same field names as the peer's announcement.
   return { heads: purgedUpTo, horizon: newestPurgedTimestamp, settled: heldAtPurge };
 }
 
 interface PeerPurge {
   /** The latest versions whose tombstones the peer has purged. */
   readonly purgedUpTo: Heads;
-  /** The versions that the peer had at that time. */
+  /** The versions that the peer had at that time. They tell the rows that it deleted from those that it never had. */
   readonly heldAtPurge: Heads;
 }
 
 function readAnnouncement(announcement: PurgeAnnouncement, lastInSnapshot: Heads): PeerPurge {
   const { heads: purgedUpTo, settled: heldAtPurge } = announcement;
   if (heldAtPurge !== undefined) return { purgedUpTo: new Map(purgedUpTo), heldAtPurge };
-  // The peer runs an earlier release, which keeps purging while it sends a snapshot. Ignore purges beyond the snapshot.
+  // An earlier release does not say what it held, so the snapshot's versions stand in for that. It also keeps purging
+  // while it sends: if the snapshot ends at version 9, a purge up to 12 counts only as a purge up to 9.
   const capped = new Map<OriginId, number>();
   for (const [origin, version] of purgedUpTo) capped.set(origin, Math.min(version, lastInSnapshot.get(origin) ?? 0));
   return { purgedUpTo: capped, heldAtPurge: lastInSnapshot };

@@ -1,14 +1,9 @@
 /**
  * Detects another process with this node's own id when there is no third member to report it, for example because every
- * host of a region was given the same certificate. Such processes meet because they all dial the seeds. The one that
- * started later supersedes the other, which then stops accepting writes.
+ * host of a region was given the same certificate. Such processes meet because they all dial the seeds.
  *
- * After its greeting, each end sends a `start` frame with its address and boot number, which is based on its start
- * time. Suppose that A, B and C share an id, and started in that order:
- *
- * - B meets C (`onStart`). B is superseded, and keeps dialling C to see whether it still runs (`onRound`).
- * - A meets B. A is superseded, and B tells it about C, so A watches C instead (`onOutlived`).
- * - C stops responding. A process that was watching it restarts with a higher boot number, and takes over.
+ * The process that started later wins. The earlier one is superseded: it stops accepting writes, and keeps dialling the
+ * winner. If the winner stops responding, the superseded process restarts and takes over.
  */
 import type { Now } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
@@ -26,10 +21,7 @@ export class DuplicateSelfDetector {
   readonly #config: AgentConfig;
   readonly #streams: PeerStreams;
   readonly #supersededState: SupersededState;
-  /**
-   * The latest process that this one has met or heard of, when it was last dialled, and how many dials it has left
-   * unanswered. Undefined while no later process is known.
-   */
+  /** The winner that this process keeps dialling. Undefined while no later process is known. */
   #laterProcess: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
 
   constructor(self: ProcessStart, streams: PeerStreams, supersededState: SupersededState, config: AgentConfig) {
@@ -39,7 +31,7 @@ export class DuplicateSelfDetector {
     this.#config = config;
   }
 
-  /** Handles the `start` frame of a process that has greeted with this node's id. */
+  /** A process with this node's id has introduced itself. Its `boot` number is based on its start time. */
   onStart(stream: StreamId, { boot, address }: ProcessStart, now: Now): Effect[] {
     const start = { boot, address };
     if (boot === this.#self.boot && address === this.#self.address) {
@@ -47,16 +39,16 @@ export class DuplicateSelfDetector {
     }
     // If the other process started later, this call marks the local one as superseded.
     const events = this.#supersededState.onMet(start, now);
-    const isWatchingEvenLater = this.#laterProcess !== undefined && isLater(this.#laterProcess.start, start);
-    // If this is the process that is already being watched, watching it anew resets its unanswered dials.
-    if (!isWatchingEvenLater) this.#watchIfLater(start, now);
+    const isOlderThanWatched = this.#laterProcess !== undefined && isLater(this.#laterProcess.start, start);
+    // Only the latest process is watched. Meeting the same one again resets its count of unanswered dials.
+    if (!isOlderThanWatched) this.#watchIfLater(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
     const closingEffects = this.#endStream(stream, start, reason);
     return [...closingEffects, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
   }
 
-  /** Ends the stream to a duplicate. If a third process started after both ends, the duplicate is told about it. */
+  /** If A, B and C started in that order, and C has superseded B, then B tells A about C as it ends their stream. */
   #endStream(stream: StreamId, duplicate: ProcessStart, reason: string): Effect[] {
     const latest = this.#supersededState.supersededBy;
     if (latest !== undefined && isLater(latest, duplicate)) {
@@ -67,7 +59,7 @@ export class DuplicateSelfDetector {
     return this.#streams.closeAccepted(stream, reason);
   }
 
-  /** Handles a duplicate's report of an even later process. This process then dials that one directly. */
+  /** The receiving side of the frame above: A learns of C, and watches C instead of B. */
   onOutlived({ boot, address }: ProcessStart, now: Now): void {
     const start = { boot, address };
     if (this.#laterProcess === undefined || isLater(start, this.#laterProcess.start)) this.#watchIfLater(start, now);
@@ -79,7 +71,7 @@ export class DuplicateSelfDetector {
     if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
     if (later.unanswered === UNANSWERED_MAX) {
       this.#laterProcess = undefined;
-      // The later process is gone. This local event restarts the agent with a boot number above `boot`.
+      // Take over. Unlike the frame of the same name, this event restarts the local agent, with a higher boot number.
       return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
     }
     later.dialedMs = monotonicMs;

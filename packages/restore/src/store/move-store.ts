@@ -63,16 +63,16 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   if (unfit !== undefined) throw unfit;
   if (destination.arrival.state === "done") return undefined;
 
-  // The move's records need no encryption keys (`ring`), but the checkpoints do. `mayBeFormer` allows access to a store
-  // that is already marked as moved.
+  // Open both stores again with their encryption keys (`ring`), which checkpoints need and the records above do not.
+  // `mayBeFormer` allows access to a store that is already marked as moved.
   const oldWithKeys = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
   const newWithKeys = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
   const copy = new StoreCopy(oldWithKeys, newWithKeys); // Each `pass` copies what the new store still lacks.
   if (!isCommitted) {
     say("asking the agents");
-    const running = await readyAgents(move, oldWithKeys);
-    await refuseForeign(move, oldWithKeys, running);
-    await refuseSameStore(oldStore, newStore);
+    const running = await readyAgents(move, oldWithKeys); // Throws unless all of them can switch.
+    await refuseForeign(move, oldWithKeys, running); // The move would stop another fleet's checkpoints in this store.
+    await refuseSameStore(oldStore, newStore); // Two different URLs can lead to one store.
     await recordIncomingMove(newStore, "begun", oldStore.url);
     await checkAccess(running, to, newWithKeys); // Find wrong credentials before spending time on the copy.
     say(`copying ${oldStore.url} to ${newStore.url}`);
@@ -84,7 +84,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
     await checkAccess(await readyAgents(move, oldWithKeys), to, newWithKeys);
   }
   say(`marking ${oldStore.url} as moved`);
-  await markMoved(oldStore, newStore.url);
+  await markMoved(oldStore, newStore.url); // This commits the move.
   // Errors are ignored here. If an agent fails to pause, its later checkpoints may not be copied, but the members still
   // have their rows. `switchAgents` reports such an agent.
   await mapLimited((await surveyFleet(fleet)).running, async (host) =>
@@ -111,16 +111,13 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
   return { switched: hostsToSwitch.length - failed.flat().length, left: [...failed.flat(), ...absent] };
 }
 
-/**
- * Makes sure that the new store's arrival record says `done`. A bucket's expiry rule may have deleted that record
- * before an absent host returns. Throws if the fleet has since moved on to a third store, if the new store is empty, or
- * if the move was never committed.
- */
+/** Sets the new store's arrival record to `done`, which lets agents switch. Throws if they must not switch. */
 async function ensureDoneRecord(next: ObjectStore): Promise<void> {
   const arrival = await readIncomingMove(next);
   const onwardMove = await readMoveMarker(next);
-  if (onwardMove !== undefined) throw movedError(next, onwardMove);
+  if (onwardMove !== undefined) throw movedError(next, onwardMove); // The fleet has moved on to a third store.
   if (arrival.state === "done") return;
+  // A bucket's expiry rule may delete the record before an absent host returns. That is fine if there are checkpoints.
   if (arrival.state === "none" && !(await hasCheckpoints(next))) {
     throw new AppError(
       "store-differs",
@@ -130,6 +127,7 @@ async function ensureDoneRecord(next: ObjectStore): Promise<void> {
       },
     );
   }
+  // A `begun` record names the old store, whose move record shows whether the move was committed.
   if (arrival.from !== undefined) {
     const moveRecord = await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS));
     if (moveRecord === undefined) throw unfinishedMove(next, arrival);

@@ -28,19 +28,20 @@ export class OwnOutage {
     this.#timing = timing;
   }
 
-  /** Returns `{}` if clients should use the region as usual. */
+  /** Returns `{}` if clients should use the region as usual, which is always so while the worker is not cut off. */
   labels(hearsRouter: boolean): OutageLabels {
     const routerSeesIntactRegion = this.#seenByRouter.isCurrent;
     if (routerSeesIntactRegion) {
-      // Usually only this host's gossip port is blocked, and its proxies can still use the region's machines.
+      // The fault is at this host. If only its gossip is blocked, its proxies can still use the region's machines.
       const areAllPortsBlocked = this.#seenLocally.reachesNoPeer?.() === true;
       if (!areAllPortsBlocked) return {};
     } else {
-      // If the routers say which hosts still run, the worker's endpoint lists remain valid.
+      // Most hosts may really be down. If the routers say which ones still run, clients can keep using those.
       const routersListSurvivors = this.#seenLocally.hasRollCall?.() === true;
       if (routersListSurvivors) return AS_MINORITY;
     }
-    // If no router is reachable either, it is more likely that the worker is isolated than that the region is lost.
+    // In the remaining cases, the region's machines seem unusable from here, so it counts as lost after a delay. The
+    // exception is a worker that reaches no router either, because it is probably isolated itself.
     if (!hearsRouter) return {};
     return this.#timing.clock.monotonicMs() >= this.lostAtMs ? { contact: "lost" } : {};
   }

@@ -1,9 +1,11 @@
 /**
- * Supplies the data for a worker's view, its in-memory cache of apps. The worker's own region normally comes from its
- * replica, and all other regions come through a router.
+ * Supplies the data for a worker's view, its in-memory cache of apps. The data comes from three places:
  *
- * The view calls `want` to subscribe to an app, and `compose` to join the own region and the others into a snapshot.
- * When the replica or the router reports a change, the source notifies the view, which then composes the app again.
+ * - `options.own` is the worker's replica, which has the local region.
+ * - `borrowed` has the local region as read through a router, and stands in while the replica is stale.
+ * - `link.mirror` caches what the routers have sent about all other regions.
+ *
+ * When any of them reports a change, the view is notified, and calls `compose` for a new snapshot of the app.
  */
 import type { EndpointRules } from "@patina/endpoints";
 import type { Location } from "@patina/placement";
@@ -29,9 +31,8 @@ export interface WorkerSourceOptions extends FleetLinkOptions {
 const NO_OTHERS: OtherRegions = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
 export class WorkerSource implements ViewSource {
-  /** The link to the routers. Its `mirror` caches each app's state (`part`) in the other regions. */
+  /** The connection to the routers. A `part` is one app's state in the other regions. */
   readonly link: Link<FleetPart>;
-  /** Reads the own region through a router while the replica is stale. */
   readonly borrowed: BorrowedRegion;
   readonly #options: WorkerSourceOptions;
   readonly #outage: OwnOutage;
@@ -62,12 +63,14 @@ export class WorkerSource implements ViewSource {
    * Undefined unsubscribes.
    */
   want(app: string, need: Need | undefined): void {
+    // Every subscription includes the local region, so `borrowed` must know of it in case the replica becomes stale.
     if (need === undefined) {
       if (this.#subscribedApps.delete(app)) this.borrowed.release(app);
     } else if (!this.#subscribedApps.has(app)) {
       this.#subscribedApps.add(app);
       this.borrowed.hold(app);
     }
+    // Then start or end the subscription to the other regions.
     const needsOtherRegions = need === "endpoints" || need === "rows";
     if (needsOtherRegions) return this.link.follow(app, need === "rows");
     this.link.mirror.drop(app);
@@ -81,6 +84,7 @@ export class WorkerSource implements ViewSource {
     const nowMs = clock.monotonicMs();
     const others = needsOtherRegions ? this.#otherRegions(fromRouter, need, nowMs) : NO_OTHERS;
     const local = this.own(app, need);
+    // `names` lists apps whose names differ only in case, for lookups that ignore it.
     const found = { app, local, others, remoteSpellings: fromRouter?.part?.names };
     return workerSnapshot(found, { replica, outage: this.#outage, locations: this.regions }, nowMs);
   }
@@ -88,6 +92,7 @@ export class WorkerSource implements ViewSource {
   #otherRegions(fromRouter: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
     const { own: replica, routers } = this.#options;
     if (replica.isWholeFleet?.() === true) return NO_OTHERS;
+    // Without data from a router, all other regions are reported as missing.
     if (fromRouter === undefined || routers().length === 0)
       return { ...allMissing(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
     return otherRegions(this.link, fromRouter, need, nowMs, this.#options);

@@ -18,18 +18,16 @@ import type { SelectParts } from "./select-parts.js";
 import { chooseStrategy, type PlanContext, type Unit } from "./update-strategy.js";
 
 /**
- * `rowsSql` always reads result rows, and `matchesSql` reads the matches behind them. After a row has changed, the
- * plan's `unit` decides which statements run:
- *
- *   unit     example            finds the affected matches   recomputes the result
- *   row      the query above    (the rows include them)      source.rowsSql
- *   row      with a LEFT JOIN   source.matchesSql            source.rowsSql
- *   group    with GROUP BY      source.matchesSql            group.matchesSql and group.rowsSql
- *   query    with a LIMIT       source.matchesSql            a full run, if any match is affected
- *
- * A statement that the plan does not need is undefined.
+ * A plan has the same pair of statements for the whole result, for one row of each source, and for one group. `rowsSql`
+ * always reads result rows, and `matchesSql` reads the matches behind them. Unneeded statements are undefined.
  */
 export interface KeyedPlan {
+  /**
+   * How much is recomputed when a changed row affects some matches:
+   * - `row`: only the result rows of those matches, as in the query above.
+   * - `group`: their groups, in a query with GROUP BY.
+   * - `query`: the whole result, as in a query with LIMIT.
+   */
   readonly unit: Unit;
   /** For a full run: all result rows. With `row` or `group`, each is followed by its match or its GROUP BY values. */
   readonly rowsSql: string;
@@ -54,7 +52,9 @@ export interface KeyedSource {
   readonly isOptional: boolean;
   /** Conditions such as `app = 'shop'`, by which changes of irrelevant rows are skipped. */
   readonly equalities: Equalities | undefined;
+  /** Recomputes the result rows that depend on this row. Only the unit `row` has it. */
   readonly rowsSql: string | undefined;
+  /** Finds the matches that this row affects. */
   readonly matchesSql: string | undefined;
 }
 
@@ -66,6 +66,8 @@ export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan
   const { unit, groupBy, matchFilters, isEachMatchAResultRow } = strategy;
 
   const builder = new KeyedSql(query, groupBy, context.textOf);
+  // In a plain join like the one above, the result rows already show all matches. A LEFT JOIN, GROUP BY or LIMIT needs
+  // a separate statement for them.
   const selectMatches = (conditions: readonly string[]): string | undefined =>
     isEachMatchAResultRow ? undefined : builder.selectMatches(matchFilters, conditions);
 

@@ -41,10 +41,10 @@ export class TrustedClock {
   /** Whether other agents have agreed with that time. */
   #isConfirmed = false;
 
-  // While the time is unconfirmed, each of these three clocks caps timestamps if it is set.
+  // An unconfirmed time may be in the future. Timestamps then use the earliest of these three clocks that is set.
   /** The time before the host's clock jumped, if the agent has followed the jump because it had nobody to ask. */
   #beforeJumpOffsetMs: number | undefined;
-  /** The latest time that is known to have passed. See `limitTo`. */
+  /** During startup, the latest time that is known to have passed, for example from the agent's files. */
   #knownOffsetMs: number | undefined;
   /** Another member's time, if the last round of reports had no majority. */
   #disputedOffsetMs: number | undefined;
@@ -123,8 +123,8 @@ export class TrustedClock {
     const winner = candidatesByPreference.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
     if (winner !== undefined) return this.#adoptAsConfirmed(winner);
 
-    // Otherwise, the corrected times vote on this agent's time from before any jump. Several hosts' clocks may have
-    // jumped while their agents still agree. This needs a majority too, since two clocks can be wrong in the same way.
+    // Second, the agents' corrected times vote. The hosts may have jumped to 9:00, 11:00 and 12:00, while their agents
+    // all still say 10:00. One agreeing peer is not enough, since two clocks can be wrong in the same way.
     const steadyTime = this.#beforeJumpOffsetMs ?? this.#agentOffsetMs;
     const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#adoptAsConfirmed(steadyTime);
@@ -139,6 +139,7 @@ export class TrustedClock {
       // Keep the time that was confirmed earlier, and only note a disagreement for `fault` to report.
       this.#disputedOffsetMs = confirmedPeerTimes.find((it) => !this.#agree(it, steadyTime));
     } else if (confirmedPeerTimes.length > 0) {
+      // Only peers have confirmed times. Take the earliest, which is the least likely to be in the future.
       this.#adoptAsConfirmed(Math.min(...confirmedPeerTimes));
     } else {
       // Nobody has a confirmed time, so cap timestamps at the earliest peer's clock.

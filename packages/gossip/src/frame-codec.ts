@@ -68,6 +68,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writeChanges(writer.u32(frame.interval.low).u32(frame.interval.high - 1), frame.changes).done();
 
     // Two members compare their versions: by a hash, in full, or only for the recently changed origins.
+    // `reportFlags` packs two bits: whether the frame is a reply, and whether the reported versions are safely on disk.
     case "sum":
       return writer.hex(frame.holdingsHash).hex(frame.digest).u8(reportFlags(frame)).done();
     case "holdings":
@@ -76,7 +77,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "recent":
       writeHoldings(writer, frame.holdings);
       return writer.hex(frame.restHash).u8(reportFlags(frame)).done();
-    case "holdings-want":
+    case "holdings-want": // Asks for the full list, if the hash of the remaining origins (`restHash`) differs too.
       return writer.u8(reportFlags(frame)).done();
 
     // A member requests the versions that it lacks. `repairing` begins the response, and `repaired` ends it.
@@ -84,7 +85,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writeOriginRanges(writer, frame.wants).done();
     case "empty": // Requested versions whose rows have all been overwritten.
       return writeOriginRanges(writer, frame.empties).done();
-    case "repairing":
+    case "repairing": // `dependencies` are later versions that may have overwritten rows of the requested ones.
       writeHeads(writer, frame.dependencies);
       return writer.done();
     case "repaired":
@@ -98,32 +99,32 @@ export function encodeFrame(frame: Frame): Uint8Array {
       writeHeads(writer, frame.heads);
       // `copy` is unused, but agents of 0.4.0 still send it. One byte says whether it follows.
       return frame.copy === undefined ? writer.u8(0).done() : writer.u8(1).hex(frame.copy).done();
-    case "horizon": // The latest timestamp of a purged tombstone.
+    case "horizon": // The latest timestamp of a purged tombstone. `applied` is unused and empty.
       writeHeads(writer.u64(frame.stamp), frame.applied);
       return writer.done();
-    case "links": // The sender's hashes of the receiver's own history.
+    case "links": // Running hashes (`chain`) of the receiver's own writes, for it to compare with its history.
       writer.varint(frame.links.length);
       for (const { origin, version, chain } of frame.links) writer.hex(origin).varint(version).u64(chain);
       return writer.done();
 
     // If two members' rows differ, one fetches a snapshot of the other's rows in pieces.
-    case "differs":
+    case "differs": // Asks the receiver to start fetching.
       return writer.done();
-    case "piece-want":
+    case "piece-want": // `previous` is the number of the last merged piece, and `after` is the cursor to continue from.
       return writer.varint(frame.previous).bytes(frame.after).done();
     case "piece":
       return writePiece(writer.varint(frame.number).varint(frame.previous), frame).done();
 
     case "start": // Identifies the sender's process.
       return writeStart(writer, frame).done();
-    case "outlived": // A later process has the receiver's node id.
+    case "outlived": // A later process has the receiver's node id. `isThere` says that it is connected to the sender.
       return writeStart(writer, frame).u8(Number(frame.isThere)).done();
     case "reach-want": // Asks whether the receiver has streams to these nodes.
       return writeNodes(writer, frame.nodes).done();
     case "reach":
       return writeNodes(writeNodes(writer, frame.reached), frame.unreached).done();
 
-    // Marks measure replication lag, and `lapses` passes on reports of expired leases.
+    // A mark, such as "my latest version is 42", lets the receiver measure its lag. `lapses` lists expired leases.
     case "mark-want":
     case "mark":
     case "lapses":

@@ -65,7 +65,10 @@ export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): bo
   return isAppUnknown || stored.app === app;
 }
 
-/** The note as readers receive it now. Two of its fields expire before the note itself. */
+/**
+ * The note as readers receive it now. Two of its fields expire before the note itself: the region in which the machine
+ * was created (`origin`), and iad's copy of the machine's new row in fra (`row`).
+ */
 export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undefined {
   if (isExpired(stored, nowMs)) return undefined;
   const { row: rowCopy, origin: firstRegion, ...lastingFields } = stored.note;
@@ -74,24 +77,28 @@ export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undef
   return rowCopy === undefined ? note : withCopyWhileNeeded(note, rowCopy, nowMs - stored.atMs);
 }
 
-/** Notes name the region in which the machine was created for only a week, so that it can then reuse the id. */
+/** A week after a machine's first move, notes stop naming its first region, so that this region can reuse the id. */
 function firstRegionExpiryMs({ life: firstMoveMs }: MoveNote): number {
   return (firstMoveMs ?? 0) + MOVE_NOTES_FOR_MS;
 }
 
 /** For this long, readers may hold a response from fra that predates the move, and need iad's copy of the row. */
 export const MOVE_COPY_FOR_MS = 600_000;
-/** The global index lists the app in fra within this time, which is shorter than the delay before it drops iad. */
+/** Within this time, the global index tells readers to ask fra about the app. It takes longer to stop naming iad. */
 export const MOVE_INDEXED_AFTER_MS = 3000;
 
 function withCopyWhileNeeded(note: MoveNote, row: MachineRow, ageMs: number): MoveNote {
+  // At first, readers may not know that they must ask fra, so they list the machine from the copy.
   if (ageMs < MOVE_INDEXED_AFTER_MS) return { ...note, row };
-  // `late` tells a reader that still has no response from fra to ignore the copy, as the app no longer runs there.
+  // By now, having no response from fra means that the app has left fra. `late` tells such a reader to ignore the copy.
   if (ageMs < MOVE_COPY_FOR_MS) return { ...note, row, late: true };
   return note;
 }
 
-/** Whether the region must report the app even without a machine: iad to supply its copy, and fra to override it. */
+/**
+ * After a recent move, both regions must report the app even if they have no machine of it. Readers need iad's response
+ * for the copy of the row, and fra's response to learn that the copy is outdated.
+ */
 export function isRecentMove({ note, atMs }: StoredNote, nowMs: number): boolean {
   return note.open === true || nowMs - atMs < MOVE_COPY_FOR_MS;
 }

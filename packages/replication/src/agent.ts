@@ -73,7 +73,8 @@ export class Agent {
       case "own-seed":
         return this.#onMembershipInput(input);
       case "doubted":
-        // The global index servers (routers) may know agents of this region of which this database has no record.
+        // The global index servers (routers) know agents of this region of which this database has no record. While
+        // that is so, the agent keeps joining, because it may have lost its disk rather than founded a new cluster.
         this.#joining.clusterMayExist = input.isDoubted;
         return [];
       case "stream-opened":
@@ -91,7 +92,7 @@ export class Agent {
       }
       case "stream-closed":
         return this.#streamUpkeep.onClosed(input.stream, input.isRefused);
-      case "refused":
+      case "refused": // The transport has rejected a sender, which is only reported.
         return [refusalEvent(input.from, { reason: `${input.transport}: ${input.reason}, ${input.times}×` })];
       case "write":
         return this.#routeReplicaEffects(this.#replica.write(input.writes, now));
@@ -106,7 +107,7 @@ export class Agent {
     switch (input.kind) {
       case "member":
         return this.#streamUpkeep.onMemberChanged(input.member, input.previous);
-      case "forgotten":
+      case "forgotten": // Failure detection has dropped its record of a dead or departed member.
         this.#peers.onForgotten(input.node);
         return [];
       case "fitness": // A slow or unstable member is unfit to relay changes.
@@ -130,7 +131,7 @@ export class Agent {
         return this.#checkIfAlone();
       case "marks": // A round of lag measurement.
         return [...this.#components.streams.onRound(), ...this.#components.freshnessMonitor.onRound(now)];
-      case "greeting":
+      case "greeting": // The deadline for a new stream's handshake.
         return this.#components.streams.onGreetingDue(timer.stream);
       case "update-streams":
         return this.#streamUpkeep.updateStreams();
@@ -150,6 +151,7 @@ export class Agent {
   }
 
   #updateMemberTable(now: Now): Effect[] {
+    // Records departures, and evicts members that have long been down. The `questions` ask peers whom they can reach.
     const { questions, replicaEffects } = runEvictionRound(this.#components, now);
     return [...questions, ...this.#routeReplicaEffects(replicaEffects)];
   }
@@ -171,7 +173,7 @@ export class Agent {
   /**
    * Whether the agent has caught up with a peer since it started, or has found that there is none because it has no
    * seeds or nobody responds. An agent that is joining with an empty database always needs a peer. The result is false
-   * in a process that has been superseded.
+   * if a later process has taken over this node's id.
    */
   get hasSynced(): boolean {
     return this.#hasSynced && !this.isJoining && this.supersededBy === undefined;
@@ -184,6 +186,7 @@ export class Agent {
 
   /** Handles the replica's report that it has caught up with a peer, and passes the event on if it counts. */
   #onSynced(syncedEvent: Effect): Effect[] {
+    // This ends the joining if the received data lists the live members, which shows that it is the cluster's data.
     this.#joining.onSynced(() => [...this.#peers.up().keys()]);
     // If the agent is still joining now, its peer may have been empty too, so the event is dropped. The exception is an
     // agent that the routers keep waiting (`clusterMayExist`): its event counts, and `isJoining` keeps it unready.
@@ -200,7 +203,7 @@ export class Agent {
 
   /** An agent that has waited for its peers and found none has nobody to catch up with, so it counts as synced. */
   #checkIfAlone(): Effect[] {
-    this.#joining.noteWaited();
+    this.#joining.noteWaited(); // From now on, data that lists a majority of the live members ends the joining.
     if (this.isJoining) return this.#scheduleAloneCheck();
     // If a later process with this node's id has been reported, the members may simply be ignoring this one.
     const mayBeIgnored = this.#components.supersededState.isContested;

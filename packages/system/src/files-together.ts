@@ -10,8 +10,6 @@
  * 3. Replace `member.key` with a link to `.iad.swap/current/member.key`. Readers still get the old content.
  * 4. Point `current` at `new`. This one rename switches all the files.
  * 5. Turn the links back into plain files, and delete the swap directory. After a crash, the next call does this.
- *
- * An "operator link" is a file that was a symbolic link to begin with, such as `member.key → /vault/key`. It stays one.
  */
 import { chmodSync, existsSync, linkSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
@@ -70,7 +68,7 @@ class Swap {
       for (const { name, text, secret } of files)
         writeInPlaceOf(join(this.#dir, name), this.#swapPath("new", name), text, { secret });
       // Steps 3 and 4.
-      for (const { name } of files) this.#replaceWithLink(this.#throughCurrent(name), join(this.#dir, name));
+      for (const { name } of files) this.#replaceWithLink(this.#targetViaCurrent(name), join(this.#dir, name));
       this.#replaceWithLink("new", this.#swapPath("current"));
       return true;
     } finally {
@@ -89,7 +87,8 @@ class Swap {
         const path = join(this.#dir, name);
         const old = this.#swapPath("old", name);
         const operatorLink = linkTextOf(path);
-        // A symbolic link is copied, and a relative target is adjusted for the deeper directory.
+        // The operator may have made the file a symbolic link, such as `member.key → vault/key`. Its copy lies two
+        // levels deeper, so it points to `../../vault/key`. A plain file is kept as a hard link.
         if (operatorLink !== undefined) symlinkSync(isAbsolute(operatorLink) ? operatorLink : UP + operatorLink, old);
         else if (existsSync(path)) linkSync(path, old);
       }
@@ -102,11 +101,11 @@ class Swap {
     return true;
   }
 
-  /** Step 5: turns the links back into files with the content that they lead to now. */
+  /** Step 5: turns the links back into files, with the new content if step 4 was reached, and otherwise the old. */
   dismantle(): void {
     if (!existsSync(this.#swapPath())) return;
     for (const name of readdirSync(this.#dir))
-      if (linkTextOf(join(this.#dir, name)) === this.#throughCurrent(name)) this.#restoreFile(name);
+      if (linkTextOf(join(this.#dir, name)) === this.#targetViaCurrent(name)) this.#restoreFile(name);
     removeDurably(this.#swapPath());
   }
 
@@ -119,10 +118,10 @@ class Swap {
     else removeDurably(path); // The file did not exist before, and step 4 has not happened.
   }
 
-  /** Puts back a link such as `member.key → /vault/key`. `savedTarget` is the target of the link's copy in `old`. */
+  /** Puts back the operator's own link, `member.key → vault/key`. `savedTarget` is `../../vault/key`, from step 1. */
   #restoreOperatorLink(name: string, savedTarget: string): void {
     const hasSwitched = linkTextOf(this.#swapPath("current")) === "new";
-    // `/vault/key` still has the old content, so update it through the saved link.
+    // `vault/key` still needs the new content. `old/member.key` is a link to it, so copying there updates it.
     if (hasSwitched) copyWithOwnerAndMode(this.#swapPath("current", name), this.#swapPath("old", name));
     const originalTarget = isAbsolute(savedTarget) ? savedTarget : savedTarget.slice(UP.length);
     this.#replaceWithLink(originalTarget, join(this.#dir, name));
@@ -136,7 +135,7 @@ class Swap {
     moveDurably(temporaryLink, path);
   }
 
-  #throughCurrent(name: string): string {
+  #targetViaCurrent(name: string): string {
     return join(this.#swapName, "current", name);
   }
 
@@ -148,7 +147,7 @@ class Swap {
 
 /** If `to` is a link, this writes the file that it leads to. */
 function copyWithOwnerAndMode(from: string, to: string): void {
-  writeInPlaceOf(from, to, readFileSync(from, "utf8"), { secret: false }); // `secret` could tighten the mode.
+  writeInPlaceOf(from, to, readFileSync(from, "utf8"), { secret: false }); // True could tighten the mode.
 }
 
 function hasText(path: string, text: string): boolean {

@@ -1,10 +1,9 @@
 /**
- * Defines the findings (health warnings) about leases. A registrar, or a user's scheduler, renews a lease to show that
- * it is still maintaining the machine rows whose ids begin with the lease's prefix. A lease's name is its `source`. It
- * is "silent" while it is not being renewed, and "lapsed" once it has expired, which makes its machines unhealthy.
+ * Defines the findings (health warnings) about leases. A program that writes machine rows renews a lease to show that
+ * it is still running. The program is Patina's registrar for one host, its registrar for a Kubernetes cluster, or a
+ * user's scheduler. A lease has a name (`source`), and covers the rows whose ids begin with its `rowPrefix`.
  *
- * Kubernetes leases are stored under `NO_WORKER`, and their `boot` field names the worker whose agent holds them.
- * Each function below returns a finding's text, or undefined if all is well.
+ * Each `describe…` function returns a finding's text, or undefined if all is well.
  */
 import {
   isSchedulerLease,
@@ -34,14 +33,14 @@ export function watchLeases(
 ): void {
   daemon.watchFinding(
     "silent-registrar",
-    () => silentRegistrars(daemon, availability) ?? silentClusters(daemon, workers, lifeCycle),
+    () => describeHostLeases(daemon, availability) ?? describeKubernetesLeases(daemon, workers, lifeCycle),
   );
-  daemon.watchFinding("expired-lease", () => expiredLeases(daemon, availability));
-  daemon.watchFinding("registrar-problems", () => registrarProblems(daemon));
+  daemon.watchFinding("expired-lease", () => describeSchedulerLeases(daemon, availability));
+  daemon.watchFinding("registrar-problems", () => describeRegistrarProblems(daemon));
 }
 
-function silentRegistrars({ database }: HostAgent, availability: MachineAvailability): string | undefined {
-  const silent = lapsedWithRows(database, availability, (source) => !isSchedulerLease(source));
+function describeHostLeases({ database }: HostAgent, availability: MachineAvailability): string | undefined {
+  const silent = expiredLeasesWithRows(database, availability, (source) => !isSchedulerLease(source));
   if (silent.length === 0) return undefined;
   const sources = silent.join(" and ");
   const remedy = database.refusesWrites
@@ -50,8 +49,11 @@ function silentRegistrars({ database }: HostAgent, availability: MachineAvailabi
   return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
 }
 
-/** The names of this worker's expired leases of one kind that still cover rows. */
-function lapsedWithRows(
+/**
+ * The names of this worker's expired (`isLapsed`) leases of one kind that still cover rows. `withMachines` returns
+ * those of the given workers that have a row with the prefix.
+ */
+function expiredLeasesWithRows(
   database: HostAgent["database"],
   availability: MachineAvailability,
   isOfKind: (source: string) => boolean,
@@ -68,14 +70,16 @@ function lapsedWithRows(
  * cluster: the lease's holder, or the coordinator once the lease has expired or the holder is unreachable. All releases
  * in a region must agree on this rule.
  */
-function silentClusters({ database }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
+function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
+  // Kubernetes leases are stored under `NO_WORKER`, and their `boot` field names the worker whose agent holds them.
   const leases = database.registrars.of(NO_WORKER);
   const isReportedHere = ({ isLapsed, boot: holder }: RegistrarState): boolean => {
     if (isLapsed || workers.reachableNodesOf(holder).length === 0) return lifeCycle.isCoordinator;
     return holder === database.owners.self.worker;
   };
+  // A silent lease is one that is not being renewed. It is either in its grace period, or has already expired.
   const renewedPrefixes = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
-  // A lease that is not being renewed matters only if it covers rows that no renewed lease covers.
+  // It matters only if some row has its prefix, and none of the `renewedPrefixes`.
   const hasUncoveredRows = ({ source }: RegistrarState): boolean =>
     withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), renewedPrefixes).length > 0;
   const silent = leases.filter((it) => isSilent(it) && isReportedHere(it)).filter(hasUncoveredRows);
@@ -101,9 +105,9 @@ function clustersPhrase(leases: readonly RegistrarState[], consequence: string):
   return `the Kubernetes cluster ${joinNames(clusters, ", ")}, so they ${consequence}`;
 }
 
-function expiredLeases({ database }: HostAgent, availability: MachineAvailability): string | undefined {
+function describeSchedulerLeases({ database }: HostAgent, availability: MachineAvailability): string | undefined {
   const { worker } = database.owners.self;
-  const names = lapsedWithRows(database, availability, isSchedulerLease);
+  const names = expiredLeasesWithRows(database, availability, isSchedulerLease);
   const [first] = names;
   if (first === undefined) return undefined;
   const subject = names.length === 1 ? `the lease ${first} has` : `the leases ${joinNames(names, ", ")} have`;
@@ -119,7 +123,7 @@ function expiredLeases({ database }: HostAgent, availability: MachineAvailabilit
   return `${subject} expired, so the machines whose ids begin with ${prefixes} count as unhealthy. ${remedy}`;
 }
 
-function registrarProblems({ database }: HostAgent): string | undefined {
+function describeRegistrarProblems({ database }: HostAgent): string | undefined {
   const { worker } = database.owners.self;
   const leasesHeldHere = [
     ...database.registrars.of(worker),

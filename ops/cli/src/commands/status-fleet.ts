@@ -1,11 +1,6 @@
 /**
- * Gathers the state of the whole fleet for `patina status`:
- *
- * 1. It inspects all clusters in parallel. Each has `figures` for the table, and `facts` from which findings follow.
- * 2. It asks the routers which apps are unhealthy (`hurt` in the API), and which regions' heartbeats are overdue.
- * 3. If no router has listed the unhealthy apps, it asks each region for its own.
- *
- * A standalone fleet is a single region without routers.
+ * Gathers the state of the whole fleet for `patina status`. Each cluster (a region, or the routers) gets a status with
+ * `figures` for the printed table, `facts` from which warnings are derived, and the agents that are `up`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -32,7 +27,7 @@ const TIMEOUT_MS = 3000;
 const HEARTBEAT_POLLS_MAX = 12;
 const POLL_EVERY_MS = 500;
 
-/** Returns the status of every cluster, and the fleet's unhealthy apps, if any agent could list them. */
+/** Returns the status of every cluster, and the fleet's unhealthy (`hurt`) apps, if any agent could list them. */
 export async function gatherFleetStatus(
   fleet: Fleet,
 ): Promise<{ statuses: ClusterStatus[]; hurt: UnhealthyApps | undefined }> {
@@ -44,26 +39,31 @@ export async function gatherFleetStatus(
     if (indirectReports === undefined) return gatherClusterStatus(fleet, cluster, states);
     return gatherStatusIndirectly(fleet, cluster, states, indirectReports);
   };
-  const pendingGlobal = inspect(GLOBAL_CLUSTER, fleet.global);
-  const pendingTargets = bestQueryTargets(fleet);
-  // The routers know every app. In a standalone fleet, the workers do.
-  const pendingAppHealth = pendingTargets.then(async ({ kind, agents }) =>
-    fleetAppHealth(kind === "standalone" ? agents : (await pendingGlobal).up),
+
+  // 1. Inspect the routers, the apps and the regions in parallel.
+  const pendingRouterStatus = inspect(GLOBAL_CLUSTER, fleet.global);
+  const pendingAgentsToAsk = bestQueryTargets(fleet);
+  // The routers know every app. A standalone fleet is one region without routers, so its workers are asked instead.
+  const pendingAppHealth = pendingAgentsToAsk.then(async ({ kind, agents }) =>
+    fleetAppHealth(kind === "standalone" ? agents : (await pendingRouterStatus).up),
   );
   const pendingRegions = Object.entries(fleet.regions).map(async ([region, agents]) => inspect(region, agents));
   const [regions, appHealth] = await Promise.all([Promise.all(pendingRegions), pendingAppHealth]);
-  const { figures, facts, up: routers } = await pendingGlobal;
+  const { figures, facts, up: routers } = await pendingRouterStatus;
 
+  // 2. Add to each region how old its heartbeat is, if the routers find it overdue.
   const overdueMsByRegion = await overdueHeartbeats(routers, regions);
   const completeRegion = async (region: ClusterStatus): Promise<ClusterStatus> => {
-    // `unheardMs` is the age of an overdue heartbeat. An entry agent may already have reported it.
+    // If an entry agent has already reported that age (`unheardMs`), its value is kept.
     const { cluster, unheardMs = overdueMsByRegion.get(cluster) } = region.facts;
+    // If nobody could list the whole fleet's unhealthy apps, each region is asked for its own.
     const appFacts = appHealth === undefined ? await regionAppHealth(region) : {};
     return { ...region, facts: { ...region.facts, unheardMs, ...appFacts } };
   };
   const completedRegions = await Promise.all(regions.map(completeRegion));
 
-  const { kind, partialViewError } = await pendingTargets;
+  // 3. Complete the table's `global` row, which a standalone fleet has too.
+  const { kind, partialViewError } = await pendingAgentsToAsk;
   const global: ClusterStatus = {
     figures: kind === "standalone" ? { ...figures, apps: appHealth?.total ?? null, standalone: true } : figures,
     // If no router responds, `partialView` says why some regions may be missing from the result.

@@ -1,14 +1,7 @@
 /**
- * Tracks the branches of the backup whose writes this agent lacks. A branch is a series of checkpoints, such as those
- * of a partitioned host, and is represented by its last checkpoint, the tip. Each branch has a status:
- *
- * - `awaited`: a member took the tip recently, and may still supply its writes.
- * - `growing`: its host was removed from the cluster, for example, but is still running and taking checkpoints.
- * - `lost`: only a restore can bring the writes back.
- *
- * A branch is "idle" if its writes changed no row, for example because they only announced checkpoints. Idle branches
- * are dropped. The other tips, whatever their status, are saved in a local file (`awaited-file.ts`), so that a
- * restarted agent finds them again.
+ * Tracks writes that are in the backup, but that this agent lacks. For example, a partitioned host keeps taking
+ * checkpoints of writes that no other member has received. Such a series of checkpoints is a branch, and is represented
+ * by its last checkpoint, the tip.
  */
 import { tryReadManifest, type Manifest, tipsOf } from "@patina/checkpoint";
 import { readAwaited, writeAwaited } from "./awaited-file.js";
@@ -23,9 +16,10 @@ const BRANCHES_MAX = 10;
 
 export class MissingBranches {
   readonly #options: LostWritesWatchOptions;
+  /** Knows when this process first and last listed the checkpoints in the store. */
   readonly #scan: Pick<CheckpointScan, "times">;
   #tips: readonly Manifest[] = [];
-  /** The results of `findIdleBranches`, by the tip's id. */
+  /** An idle branch is no loss: its writes changed no row, for example because they only announced checkpoints. */
   #activityByTipId = new Map<string, "idle" | "changed-rows">();
 
   constructor(options: LostWritesWatchOptions, scan: Pick<CheckpointScan, "times">) {
@@ -45,7 +39,7 @@ export class MissingBranches {
 
   /**
    * Records for each new tip whether its branch is idle, so that the next `update` can drop it. This can take many
-   * requests, so it skips awaited branches, which are not reported anyway.
+   * requests, so it skips branches whose writes may still arrive (`awaited`), which are not reported anyway.
    */
   async findIdleBranches(): Promise<void> {
     const { objects, database } = this.#options;
@@ -62,16 +56,20 @@ export class MissingBranches {
   }
 
   /**
-   * Returns the tips with this status whose writes are still missing. A lost or growing branch counts only once it is
-   * known to have changed rows.
+   * Returns the tips whose writes are still missing, and which have this status:
+   * - `awaited`: a member took the tip recently, and may still supply its writes.
+   * - `growing`: its host is no longer a member, but is still running and taking checkpoints.
+   * - `lost`: only a restore can bring the writes back.
    */
   withStatus(status: MissingWritesStatus): Manifest[] {
     return this.#tips.filter((tip) => {
+      // A branch is reported as growing or lost only after `findIdleBranches` has found that it changed rows.
       if (status !== "awaited" && this.#activityByTipId.get(tip.id) !== "changed-rows") return false;
       return this.#statusOf(tip) === status && !holdsWrites(this.#options.database, tip);
     });
   }
 
+  /** Saves the ids of all tips, not only the awaited ones, in a local file, so that a restarted agent finds them. */
   async saveTips(): Promise<void> {
     const ids = this.#tips.map(({ id }) => id);
     await writeAwaited(this.#options.nodeDir, ids);

@@ -13,22 +13,24 @@ import { findTrustedAlternatives } from "./trusted-alternatives.js";
 
 export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
-  /** Checks whether other members are running, in which case the rules for checkpoints are stricter. */
+  /** Checks whether other members are running, in which case the limit on future timestamps is stricter. */
   readonly findMembers?: () => Promise<boolean>;
   /** Whether the caller can fall back on the checkpoint to which an operator last restored the cluster. */
   readonly hasInitialCheckpoint?: boolean;
   readonly say: (message: string) => void;
 }
 
+/** A chain's last checkpoint, which alone decides whether the chain is trusted. */
 export function tipOf(chain: Chain): Manifest {
   return must(chain.at(-1), "a checkpoint");
 }
 
-class TakerRevoked extends AppError {}
+class TakenByRevokedHost extends AppError {}
 
 export class GuardedSearch {
   readonly #search: ChainSearch;
   readonly #options: GuardOptions;
+  /** Refuses checkpoints that come from a revoked host or a replaced CA, or that have timestamps in the future. */
   readonly #trust: RestoreTrust;
   #leftOut: readonly Chain[] = [];
 
@@ -63,7 +65,7 @@ export class GuardedSearch {
       this.#leftOut = untrusted;
       return alternatives;
     }
-    // An untrusted checkpoint is better than an empty cluster.
+    // An untrusted checkpoint is better than an empty cluster. `findTrustedAlternatives` has exempted it from step 3.
     for (const tip of tips) say(`${tip.id} is restored for lack of another checkpoint, although ${whyRefused(tip)}`);
     return proposed;
   }
@@ -79,18 +81,18 @@ export class GuardedSearch {
   /** Step 3: throws if those revocations rule out one of the restored chains. */
   confirm(branches: Branches): void {
     if (!this.#trust.allowsAll(branches.map(tipOf)))
-      throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
+      throw new TakenByRevokedHost("checkpoint-conflict", "a revoked host took this checkpoint");
   }
 
   /** Step 4, if the restore or step 3 threw: records damage for the next attempt, and rethrows unexpected errors. */
   reject([chain]: Branches, thrown: unknown): void {
-    if (thrown instanceof TakerRevoked) return; // Step 2 has already recorded the revocation.
+    if (thrown instanceof TakenByRevokedHost) return; // Step 2 has already recorded the revocation.
     this.#search.reject(tipOf(chain).id, thrown);
   }
 
   // The rest lets the caller rescue trusted members' writes from the chains that step 1 left out.
 
-  /** Empty if step 1 returned the untrusted chains for lack of any others. */
+  /** The chains that were left out. Empty if step 1 returned the untrusted chains for lack of any others. */
   get refused(): readonly Chain[] {
     return this.#leftOut;
   }
@@ -104,10 +106,12 @@ export class GuardedSearch {
     return this.#trust.hasMembers;
   }
 
+  /** The keys of the database rows that record the known revocations. */
   get revocations(): ReadonlySet<string> {
     return this.#trust.revocationRowIds();
   }
 
+  /** Returns a filter that says whose writes may be rescued from a refused checkpoint. */
   admitsFrom(refusedTip: Manifest): (writer: string, latestWrite: Hlc) => boolean {
     return this.#trust.trustedWritersIn(refusedTip);
   }

@@ -5,7 +5,11 @@
 import type { Branches, ChainSearch, Manifest } from "@patina/checkpoint";
 import type { RestoreTrust } from "./restore-trust.js";
 
-/** Returns undefined if there is no alternative. Records in `trust` which nodes took refused checkpoints. */
+/**
+ * Returns undefined if there is no alternative. It also records two things for the later steps of the restore:
+ * - `trust.distrustAuthorOf`: when writes are rescued from refused checkpoints, that node's writes are left out.
+ * - `trust.tolerate`: when the restored checkpoints are checked once more, these pass although they are untrusted.
+ */
 export async function findTrustedAlternatives(
   search: ChainSearch,
   trust: RestoreTrust,
@@ -15,18 +19,19 @@ export async function findTrustedAlternatives(
   const isRefused = (checkpoint: Manifest): boolean => whyRefused(checkpoint) !== undefined;
   for (const checkpoint of refused) trust.distrustAuthorOf(checkpoint);
 
+  // Search again, skipping every checkpoint for which the callback returns true.
   const chains = await search.without((checkpoint) => {
     if (!isRefused(checkpoint)) return false;
     trust.distrustAuthorOf(checkpoint); // The search also reaches older checkpoints, from other nodes.
     return true;
   });
   if (chains === undefined) {
-    trust.tolerate(refused); // The caller may have to restore them after all, so its final check must let them pass.
+    trust.tolerate(refused); // The caller may have to restore them after all, rather than start with no data.
     return undefined;
   }
 
   // Despite the filter, the search always keeps the checkpoint to which an operator last restored the cluster. An
-  // earlier release of Patina may have chosen one that is refused now, so the final check must let it pass too.
+  // earlier release of Patina may have chosen one that is refused now, and the restore cannot avoid it.
   const lastCheckpoints = chains.flatMap((chain) => chain.slice(-1));
   trust.tolerate(lastCheckpoints.filter(isRefused));
   return chains;

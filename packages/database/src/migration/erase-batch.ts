@@ -19,7 +19,9 @@ import type { Drop } from "../tables/schema-history.js";
 
 export interface EraserParts {
   readonly db: Database;
+  /** Reads and writes each table's rows, by table name. */
   readonly rows: ReadonlyMap<string, TableRows>;
+  /** Side tables for "unknown" data: whole rows, or single columns, that peers have sent but the local schema lacks. */
   readonly unknownData: UnknownData;
   readonly digest: Digest;
   /** A clock names the row's writer by a local number. This converts it to the writer's id, which the hash covers. */
@@ -52,7 +54,7 @@ export class BatchEraser {
     return keys;
   }
 
-  /** Does the same for unknown rows, which do not fit this member's schema and are kept encoded in a side table. */
+  /** Does the same for the whole rows in the side table. Each has its column values encoded in one blob, `state`. */
   eraseUnknownRows({ name, before }: Drop, { after, rowsMax }: Batch): Uint8Array[] {
     const [table, column] = splitName(name);
     const { db, digest, origins } = this.#parts;
@@ -65,8 +67,8 @@ export class BatchEraser {
         continue;
       }
       const state = stateWithout(row.state, [column]);
-      const stamp = { ...row.clock, origin: origins.originOf(row.clock.origin) };
-      const hash = rowHash(table, key, stamp, state);
+      const clockWithWriterId = { ...row.clock, origin: origins.originOf(row.clock.origin) };
+      const hash = rowHash(table, key, clockWithWriterId, state);
       unknownRows.put(db, table, key, { clock: { ...row.clock, hash }, state });
       digest.add(table, key, hash - row.clock.hash);
     }
@@ -89,7 +91,7 @@ export class BatchEraser {
     const key = decodeKey(keyBytes, keyBytes.length);
     const hash = rows.read(key, keyBytes)?.clock?.hash ?? 0n;
     rows.delete(key);
-    rows.clearUnknown(keyBytes);
+    rows.clearUnknown(keyBytes); // Deletes the row's data in the side tables too.
     this.#parts.digest.add(rows.table.name, keyBytes, -hash);
   }
 
@@ -103,15 +105,15 @@ export class BatchEraser {
     const values = table.values.map(({ name, defaultValue }, i) =>
       name === column ? defaultValue : (row.values[i] ?? null),
     );
-    const unknownColumns = row.unknownColumns.filter(([name]) => name !== column);
-    const stamp = { ...row.clock, origin: this.#parts.origins.originOf(row.clock.origin) };
-    const hash = rowHash(table.name, keyBytes, stamp, encodeState(table, values, unknownColumns));
+    // If the local schema lacks the column, its value is in the side table instead.
+    const unknownToKeep = row.unknownColumns.filter(([name]) => name !== column);
+    const clockWithWriterId = { ...row.clock, origin: this.#parts.origins.originOf(row.clock.origin) };
+    const hash = rowHash(table.name, keyBytes, clockWithWriterId, encodeState(table, values, unknownToKeep));
     if (hash === row.clock.hash) return; // The row has no value to erase.
     // This is empty if the table lacks the column. The update then stores only the new hash.
     const changedColumnIndexes = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
     rows.update(key, changedColumnIndexes, values, { ...row.clock, hash });
-    // Columns that this member's schema lacks are kept in a side table. This replaces them with those that remain.
-    rows.clearUnknown(keyBytes, unknownColumns);
+    rows.clearUnknown(keyBytes, unknownToKeep);
     this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);
   }
 }

@@ -51,14 +51,17 @@ export interface EventFilter {
 
 export type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
 
-// In the members table, the column `node` holds a record's key, and `db` holds its details as JSON.
+// In the members table, the column `node` holds a record's key, and `db` holds its details as JSON. `field("by")` is
+// the SQL for one of those details. For each kind of record below, `key.of(…)` builds a key such as `event/<key>`, and
+// `key.sql` is the SQL condition that matches all keys of the kind.
 const { event: START, eventEnd: END, outage: OUTAGE } = MEMBER_RECORDS;
-const ROWS = rowsTable(MEMBERS_TABLE_NAME);
-const STARTS = `FROM ${ROWS} WHERE ${START.key.sql}`;
-const ENDS = `SELECT node, db FROM ${ROWS} WHERE node > ? AND node < ?`;
+const TABLE = rowsTable(MEMBERS_TABLE_NAME);
+const FROM_STARTS = `FROM ${TABLE} WHERE ${START.key.sql}`;
+/** Selects one event's outcome rows. Their keys share a prefix, whose two bounds come from `END.key.boundsOf`. */
+const ENDS_SQL = `SELECT node, db FROM ${TABLE} WHERE node > ? AND node < ?`;
 
 /** Selects all rows of events and outages. A restore carries them into the next generation with `eventRow`. */
-export const EVENT_ROWS = `SELECT node, db FROM ${ROWS} WHERE ${START.key.sql} OR ${END.key.sql} OR ${OUTAGE.key.sql}`;
+export const EVENT_ROWS = `SELECT node, db FROM ${TABLE} WHERE ${START.key.sql} OR ${END.key.sql} OR ${OUTAGE.key.sql}`;
 
 /** Builds a row of the members table. It is flagged as evicted, so that no release counts it as a member. */
 export function eventRow(id: string, details: string): RowWrite {
@@ -76,14 +79,14 @@ export function eventEndRow(key: string, { outcome, atMs, ...texts }: EventEnd):
 /** Returns the matching events, newest first. */
 export function readEvents(read: Read, { sinceMs, action, limit }: EventFilter): StoredEvent[] {
   // Without an action to filter by, the comparison gives NULL, which `coalesce` turns into a match.
-  const sql = `SELECT node, db ${STARTS} AND ${field("atMs")} >= ? AND coalesce(${field("action")} = ?, 1)
+  const sql = `SELECT node, db ${FROM_STARTS} AND ${field("atMs")} >= ? AND coalesce(${field("action")} = ?, 1)
     ORDER BY ${field("atMs")} DESC, node LIMIT ?`;
-  return read(sql, [sinceMs, action ?? null, limit]).map((row) => eventIn(read, row));
+  return read(sql, [sinceMs, action ?? null, limit]).map((row) => eventFromStartRow(read, row));
 }
 
 export function readEvent(read: Read, key: string): StoredEvent | undefined {
-  const [row] = read(`SELECT node, db FROM ${ROWS} WHERE node = ?`, [START.key.of(key)]);
-  return row && eventIn(read, row);
+  const [row] = read(`SELECT node, db FROM ${TABLE} WHERE node = ?`, [START.key.of(key)]);
+  return row && eventFromStartRow(read, row);
 }
 
 /**
@@ -91,29 +94,31 @@ export function readEvent(read: Read, key: string): StoredEvent | undefined {
  * group loses its oldest events. A caller who floods the log therefore displaces only its own events.
  */
 export function surplusEvents(read: Read): RowWrite[] {
-  const eventCount = Number(read(`SELECT count(*) ${STARTS}`)[0]?.[0]);
+  const eventCount = Number(read(`SELECT count(*) ${FROM_STARTS}`)[0]?.[0]);
   const surplus = Math.min(eventCount + 1 - EVENTS_MAX, DROPPED_AT_ONCE_MAX);
   if (surplus <= 0) return [];
-  // Each group is numbered from its newest event, so the highest numbers are the oldest events of the largest groups.
+  // An event's `place` counts from the newest of its group, and the highest places are deleted first. With groups of
+  // 1,990 and 10 events, the first to go is place 1,990, the oldest event of the large group.
   const place = `row_number() OVER (PARTITION BY ${field("by")}, ${field("action")} ORDER BY ${field("atMs")} DESC, node)`;
-  const sql = `SELECT node FROM (SELECT node, ${field("atMs")} AS at, ${place} AS place ${STARTS}) ORDER BY place DESC, at LIMIT ?`;
+  const sql = `SELECT node FROM (SELECT node, ${field("atMs")} AS at, ${place} AS place ${FROM_STARTS}) ORDER BY place DESC, at LIMIT ?`;
   // Each event's start row is deleted together with the rows of its outcomes.
   return read(sql, [surplus])
-    .flatMap(([id]) => [id, ...read(ENDS, END.key.boundsOf(keyIn(id))).map(([end]) => end)])
+    .flatMap(([id]) => [id, ...read(ENDS_SQL, END.key.boundsOf(eventKeyOf(id))).map(([end]) => end)])
     .map((id) => ({ table: MEMBERS_TABLE_NAME, values: { node: String(id) }, deleted: true }));
 }
 
 /** Extracts the event's key from the id of its start row, `event/<key>`. */
-function keyIn(id: unknown): string {
+function eventKeyOf(id: unknown): string {
   return START.key.partsIn(String(id))?.[0] ?? "";
 }
 
 /** Builds an event from its start row, and looks up its outcome. */
-function eventIn(read: Read, [id, json]: readonly unknown[]): StoredEvent {
-  const key = keyIn(id);
-  const { atMs, texts } = detailsIn(json);
+function eventFromStartRow(read: Read, [id, json]: readonly unknown[]): StoredEvent {
+  const key = eventKeyOf(id);
+  const { atMs, texts } = parseDetails(json);
   const { action = "", subject = "", by = "", user, from, agent, reason } = texts;
-  const ends = new Map(read(ENDS, END.key.boundsOf(key)).map(([endId, details]) => [endId, detailsIn(details)]));
+  const ends = new Map(read(ENDS_SQL, END.key.boundsOf(key)).map(([endId, details]) => [endId, parseDetails(details)]));
+  // Take the first outcome that has a row, so that `done` wins over `failed`.
   const [end] = EVENT_OUTCOMES.flatMap((outcome) => {
     const found = ends.get(END.key.of(key, outcome));
     return found === undefined ? [] : [{ outcome, atMs: found.atMs, detail: found.texts["detail"] }];
@@ -121,6 +126,6 @@ function eventIn(read: Read, [id, json]: readonly unknown[]): StoredEvent {
   return { key, atMs, action, subject, by, user, from, agent, reason, end };
 }
 
-function detailsIn(json: unknown): EventDetails {
+function parseDetails(json: unknown): EventDetails {
   return START.details.decode(String(json)) ?? { atMs: 0, texts: {} };
 }

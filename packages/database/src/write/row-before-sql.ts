@@ -20,17 +20,21 @@ export function rowBeforeSql(
   rowNow: StoredRow | undefined,
 ): RowBeforeSql | undefined {
   const { key, keyBytes, appBefore, ownerBefore } = touched;
-  // A row without a clock looks new, but may replace a peer's row that was set aside for not fitting the local schema.
-  const setAsideRow = rowNow?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
-  const clock = previousClock(touched, rowNow) ?? setAsideRow?.clock;
+  // A row without a clock looks new. However, a peer may have sent a row with this key that did not fit the local
+  // schema. Such an "unknown" row waits in a side table, and counts as the previous row.
+  const unknownRow = rowNow?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
+  const clock = previousClock(touched, rowNow) ?? unknownRow?.clock;
+
+  // `appBefore` and `ownerBefore` are undefined if the SQL left that value alone, so the stored value is the old one.
   const app = appBefore === undefined ? rows.appOf(key, rowNow?.values) : appBefore.app;
-  const storedOwner = setAsideRow === undefined ? rows.ownerOf(rowNow?.values) : rows.ownerOfUnknown(setAsideRow);
+  const storedOwner = unknownRow === undefined ? rows.ownerOf(rowNow?.values) : rows.ownerOfUnknown(unknownRow);
   const owner = ownerBefore === undefined ? storedOwner : ownerBefore.owner;
   return clock === undefined ? undefined : { clock, app, owner };
 }
 
-/** The triggers saved the clock of a deleted row. An updated row still carries it, unless it came from another key. */
 function previousClock(touched: TouchedRow, rowNow: StoredRow | undefined): HashedClock | undefined {
+  // If the SQL removed the row that had this key, a trigger has saved its clock.
   if (touched.removedClock !== undefined) return touched.removedClock;
+  // An UPDATE leaves the old clock in the row. After `SET id = 2 WHERE id = 1`, though, that clock is about key 1.
   return touched.isMovedHere ? undefined : rowNow?.clock;
 }

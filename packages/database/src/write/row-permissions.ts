@@ -11,15 +11,17 @@ import type { PendingRow } from "../rows/pending-row.js";
 /** A claim is a write that takes a row over from its owner. */
 export function claimOf(row: PendingRow, thisWorker: string): "none" | "for-this-worker" | "for-other-worker" {
   if (row.isClaim !== true) return "none";
+  // A claim that names no owner, such as a deletion, is for this worker.
   const newOwner = row.rows.ownerOf(row.values) ?? thisWorker;
   return newOwner === thisWorker ? "for-this-worker" : "for-other-worker";
 }
 
 /** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
 export function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
-  // The rules let a worker claim only for itself. So authorise that claim, and then put the real new owner back.
+  // A worker may claim only for itself. If iad-1 claims a row for iad-2, it first puts "iad-1" in the owner column.
   const valuesWithThisOwner = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
   const authorizedClaim = owners.authorize(db, { ...row, values: valuesWithThisOwner });
+  // `authorize` has added the metadata that records a takeover. Keep that, with the original values that name "iad-2".
   return { ...authorizedClaim, values: row.values };
 }
 

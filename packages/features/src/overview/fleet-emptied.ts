@@ -37,6 +37,7 @@ interface Parts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | 
 
 export class FleetEmptied {
   readonly #source: Parts;
+  /** A `Latest` keeps the `last` successful response, and repeats its request at most once per interval. */
   readonly #listByRegion = new LRUCache<string, Latest<RegionList>>({ max: REGIONS_MAX });
 
   constructor(parts: Parts) {
@@ -87,9 +88,10 @@ export class FleetEmptied {
     const apps: EmptiedApp[] = [];
     await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
       // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
-      const isServed = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
+      const isServedElsewhere = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
       // An app that a client subscribes to at this agent is in demand, whatever the regions have reported.
-      if (!isServed && !unhealthy.has(app)) apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
+      if (!isServedElsewhere && !unhealthy.has(app))
+        apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
     });
     apps.sort(byUrgency);
     const summary = { ...summariseEmptied(apps), isWhole, unchecked };
@@ -102,17 +104,18 @@ export class FleetEmptied {
    */
   async #fetchLongestHistory(region: string): Promise<RegionList> {
     let longestHistory: RegionList | undefined;
-    // `ask` tries further agents until one's history (`coveredMs`) spans the whole period. The timer ends the wait
-    // shortly after the first response, even if `ask` has not finished.
-    const first = await new Promise<RegionList>((resolve, reject) => {
+    // The wait ends at (a) or (b), whichever comes first. `coveredMs` is how far back an agent's history goes.
+    const anyResponse = await new Promise<RegionList>((resolve, reject) => {
       const request = async (client: PatinaClient): Promise<RegionList> => {
         const list = await client.call(API.listEmptiedApps);
         if (list.coveredMs > (longestHistory?.coveredMs ?? -Infinity)) longestHistory = list;
+        // (a) A short time has passed since the first response.
         setTimeout(resolve, LONGER_HISTORY_WITHIN_MS, list).unref();
         return list;
       };
+      // (b) `ask` has finished. It sends the request to further agents until one's history is long enough.
       this.#source.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS).then(resolve, reject);
     });
-    return longestHistory ?? first;
+    return longestHistory ?? anyResponse;
   }
 }

@@ -17,30 +17,32 @@ import { refuseOtherStore } from "./same-store.js";
  * Describes a command that adds or deletes checkpoints. A command that only reads need not prove that the store belongs
  * to the fleet. The proof is `claimant`, the CAs and node ids in the operator's files, and the `running` agents' ids.
  */
-interface Change extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
+interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
   readonly work: "restore" | "prune";
   readonly running: readonly RunningAgent[];
 }
 
 /**
- * Opens the cluster's store. Throws `config-invalid` if the fleet has none, and with `change` also `store-foreign` or
+ * Opens the cluster's store. `patience` selects how long its requests may take.
+ *
+ * Throws `config-invalid` if the fleet has no store, and with `change` also `store-foreign` or
  * `store-differs`. If the fleet has moved away from the store, the first request throws `object-store-moved`.
  */
 export async function openFleetStore(
   fleet: Fleet,
   cluster: string,
-  { patience = "long", change }: { readonly patience?: Patience; readonly change?: Change | undefined } = {},
+  { patience = "long", change }: { readonly patience?: Patience; readonly change?: StoreEdit | undefined } = {},
 ): Promise<ObjectStore> {
   const opened = await openStore(await locateFleetStore(fleet, cluster, patience), { patience });
   if (change === undefined) return opened;
   const { work, claimant, running, isDryRun = false } = change;
   const objects = isDryRun ? readOnly(opened, cluster) : opened;
-  const isRestoring = work === "restore" && !isDryRun;
+  const isRealRestore = work === "restore" && !isDryRun;
   // The running agents must use this same store, or they would never see the restore.
-  if (isRestoring) await refuseOtherStore({ cluster, claimant }, objects, running);
-  // The ownership check can also record this fleet as the owner, unless it is a dry run. Pruning may lack the
-  // permission for that write.
-  const mayRecordOwner = isRestoring;
+  if (isRealRestore) await refuseOtherStore({ cluster, claimant }, objects, running);
+  // The store must also not belong to another fleet. That check can write a record which names this fleet as the owner.
+  // Pruning may lack the permission for the write, so it always runs the check as a dry run.
+  const mayRecordOwner = isRealRestore;
   await refuseForeignStore({ cluster, claimant, isDryRun: !mayRecordOwner }, objects, running);
   return objects;
 }
@@ -81,9 +83,8 @@ export async function locateFleetStore(
 
 /**
  * Whether the records of a store move show that `next` has replaced `former`. A different URL alone proves nothing,
- * because a cluster may have its own store. The records are only used to confirm a store that the fleet already names,
- * and are never followed. Either store may be gone, or its record may have expired; without a confirmation, the command
- * stays with the remembered store.
+ * because a cluster may have its own store. The records only confirm a store that the fleet already names: a URL found
+ * in them is never opened. One record is enough, because either store may be gone, or its record may have expired.
  */
 async function isConfirmedSuccessor(next: ObjectStore, former: ObjectStore): Promise<boolean> {
   // A move leaves two records: the new store names where it came from, and the old store names where it went.

@@ -55,7 +55,7 @@ export class Peers<Part> {
    */
   candidates(): readonly string[] {
     const listed = this.#options.agents();
-    // Only a link to a region has this option.
+    // A worker's link to the routers has no `isRegionSilent` callback, which tells the two kinds of link apart.
     const isLinkToRegion = this.#options.isRegionSilent !== undefined;
     if (this.primary === undefined || !isLinkToRegion) return listed;
     this.primary.isUnlisted = !listed.includes(this.primary.api);
@@ -85,17 +85,17 @@ export class Peers<Part> {
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
     const sinceLastByteMs = nowMs - primary.heardMs;
     if (sinceLastByteMs <= patienceMs) return true;
-    // An idle link asks nothing for seconds, which is not the primary's fault. So count only the silence that a busy
-    // link would have seen: one ping interval, plus the time for which a request has been waiting.
-    const silenceIfBusyMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
-    return silenceIfBusyMs <= patienceMs;
+    // The primary may be silent only because an idle link pings it rarely. The time before a request therefore counts
+    // as one normal ping interval: 2 s of idling, and then 100 ms of waiting for a reply, count as 300 + 100 ms.
+    const countedSilenceMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
+    return countedSilenceMs <= patienceMs;
   }
 
   /** Drops the agents that their cluster no longer lists, because they may be isolated from it. */
   dropUnlisted(): void {
-    const listed = this.candidates();
+    const addressesToKeep = this.candidates();
     for (const [api, peer] of this.#byAddress) {
-      if (listed.includes(api)) continue;
+      if (addressesToKeep.includes(api)) continue;
       this.#byAddress.delete(api);
       this.#events.onClosed(peer, "its cluster no longer names it");
     }

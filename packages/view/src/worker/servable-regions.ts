@@ -11,16 +11,19 @@ import type { KeptRegion } from "./carry-over.js";
 /** Returns the regions that may still be served, and when the first one expires. */
 export function servableRegions(appState: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
   const received: readonly KeptRegion[] = appState.regions;
-  const lacksColumns = appState.short;
+  // To save space, the router may have sent only the columns that this worker has subscribed to.
+  const isWholeAppShortened = appState.short;
   const regions: PlacedRegion[] = [];
   let expiresAtMs = Infinity;
-  for (const { ageMaxMs = Infinity, shortened: lacksLongValues, ...reported } of received) {
-    // The flag `shortened` warns of incomplete rows. Only a caller that needs whole rows gets it.
-    const hasPartialRows = hasRows(reported) && (lacksLongValues ?? lacksColumns) === true;
+  for (const { ageMaxMs = Infinity, shortened: isRegionShortened, ...reported } of received) {
+    // Rows can be incomplete in this region alone, for example if the app is too large there, or in all regions.
+    const hasPartialRows = hasRows(reported) && (isRegionShortened ?? isWholeAppShortened) === true;
+    // Incomplete rows are enough for endpoints, so only a caller that needs whole rows is warned with `shortened`.
     const flagged: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
 
     const region = aged(flagged, nowMs - arrivedMs);
-    // A region has an age limit if its machines were kept from the previous router, because the new router has none.
+    // Most regions have no age limit. One applies if the worker has switched to a router that lacks the region's
+    // machines, and is still serving those from the previous router.
     if (region.ageMs > ageMaxMs) continue;
     regions.push(region);
     expiresAtMs = Math.min(expiresAtMs, whenTooOld(region.ageMs, ageMaxMs, nowMs));

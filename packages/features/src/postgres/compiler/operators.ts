@@ -46,12 +46,13 @@ function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): T
   // Without json(), SQLite's JSON functions would treat the extracted member as a plain string.
   if (operator === "->") return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 
-  // With SQLite's path syntax, as in `meta ->> '$.cpus'`, a JSON number stays a number. `loose` allows a value to be
-  // mixed with numbers, although PostgreSQL would reject that.
+  // PostgreSQL rejects `meta ->> 'cpus' > 2`, which compares text with a number, but SQLite accepts it. Both results
+  // below are therefore marked `loose`, which lets later operators mix them with numbers.
   const sqlKeepingType = `patina_member_value(${json}, ${key.sql})`;
+  // With SQLite's path syntax, as in `meta ->> '$.cpus'`, a JSON number always stays a number.
   if (isPath(right.literal ?? "")) return { sql: sqlKeepingType, type: "any", loose: "number" };
 
-  // `meta ->> 'cpus'` is text, as in PostgreSQL. In `meta ->> 'cpus' > 2`, a loose member switches to its `native` SQL.
+  // With a plain key, the result is text, as in PostgreSQL. Next to a number, `native` is used in place of `sql`.
   return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native: sqlKeepingType };
 }
 

@@ -21,10 +21,10 @@ const NO_LIMIT = -1;
 export function compileQuery(query: Query, outer: Scope): Relation {
   // `deeper` enforces the limits on a statement's nesting and size.
   return deeper(outer, () => {
-    // `named` holds the visible WITH queries. `isFilter` marks a WHERE or ON condition, and is not inherited.
-    const named = new Map(outer.named);
-    const scope = { ...outer, named, isFilter: false };
-    // Each WITH query adds itself to `named`, so that later ones and the body can read it.
+    const visibleWithQueries = new Map(outer.named);
+    // A subquery may stand inside a WHERE or ON condition (a filter), but its own expressions are not that condition.
+    const scope = { ...outer, named: visibleWithQueries, isFilter: false };
+    // Each WITH query adds itself to `visibleWithQueries`, so that later ones and the body can read it.
     const definitions = query.named.map((withQuery) => compileWithQuery(withQuery, query, scope));
     const { body, order } = query;
     const relation = body.kind === "select" ? compileSelect(body, order, scope) : compileSortedBody(query, scope);
@@ -55,7 +55,8 @@ function rowCountSql(node: Expression | undefined, clause: "LIMIT" | "OFFSET", s
   const needsRounding = value.type === "numeric" || value.type === "float8";
   const { sql } = needsRounding ? castTo(value, "int8") : coerce(value, "int8");
   const isUnsignedLiteral = /^\d+$/.test(sql);
-  // Queries written for SQLite use `LIMIT -1`, compiled as `(-1)`, because SQLite has no OFFSET without a LIMIT.
+  // One negative count is allowed: `LIMIT -1`, which arrives here as `(-1)`. Queries written for SQLite use it to mean
+  // "no limit", because SQLite has no OFFSET without a LIMIT.
   const isSameAsOmitted = sql === `(${countIfOmitted})`;
   if (isUnsignedLiteral || isSameAsOmitted) return sql;
   // `patina_rows` rejects a negative count at run time. NULL is the same as leaving the clause out.
@@ -78,12 +79,13 @@ function compileBody(body: Body, scope: Scope): Relation {
   if (body.kind === "select") return compileSelect(body, [], scope);
   if (body.kind === "query") return asSubquery(compileQuery(body, scope));
   if (body.kind === "values") return compileValues(body.rows, scope);
+  // The remaining kind, "set", is a UNION, INTERSECT or EXCEPT.
   const [left, right] = deeper(scope, () => [compileBody(body.left, scope), compileBody(body.right, scope)] as const);
   // SQLite evaluates set operations from left to right, so an INTERSECT on the right needs its own subquery.
-  const second = body.right.kind === "set" ? asSubquery(right) : right;
+  const rightOperand = body.right.kind === "set" ? asSubquery(right) : right;
   return {
     columns: commonColumns([left.columns, right.columns]),
-    sql: (types) => `${left.sql(types)} ${body.operator} ${second.sql(types)}`,
+    sql: (types) => `${left.sql(types)} ${body.operator} ${rightOperand.sql(types)}`,
   };
 }
 
@@ -103,6 +105,7 @@ function compileValues(nodes: readonly (readonly Expression[])[], scope: Scope):
   };
 }
 
+/** Each result column gets its name from the first row, and a type that fits all rows. */
 function commonColumns(rows: readonly (readonly Column[])[]): Column[] {
   const [first = []] = rows;
   for (const row of rows) assertWidth(row.length, first.length);

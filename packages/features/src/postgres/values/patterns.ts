@@ -8,7 +8,7 @@ import { refusal, unsupported } from "../refusals.js";
 const LETTER = String.raw`\p{Alphabetic}`;
 const WORD = `${LETTER}0-9_`;
 /** Translations that apply inside square brackets. */
-const CLASSES: ReadonlyMap<string, string> = new Map([
+const INSIDE_BRACKETS: ReadonlyMap<string, string> = new Map([
   ["[:digit:]", "0-9"],
   ["[:alpha:]", LETTER],
   ["[:alnum:]", `${LETTER}0-9`],
@@ -22,7 +22,7 @@ const CLASSES: ReadonlyMap<string, string> = new Map([
 ]);
 const [WORD_START, WORD_END] = [`(?<![${WORD}])(?=[${WORD}])`, `(?<=[${WORD}])(?![${WORD}])`];
 /** Translations that apply outside square brackets. */
-const OUTSIDE: ReadonlyMap<string, string> = new Map([
+const OUTSIDE_BRACKETS: ReadonlyMap<string, string> = new Map([
   ["\\w", `[${WORD}]`],
   ["\\W", `[^${WORD}]`],
   ["\\m", WORD_START],
@@ -34,19 +34,26 @@ const OUTSIDE: ReadonlyMap<string, string> = new Map([
   ["}", "\\}"],
   ["{", "\\{"],
 ]);
-/** Matches one element of a pattern: a bracket expression, a repetition count, or a possibly escaped character. */
+/**
+ * Splits a pattern into pieces, so that `[a-z]{2,3}\.x` gives `[a-z]`, `{2,3}`, `\.` and `x`. Its alternatives are:
+ *
+ *   \[\^?\]?(?:…)*\]     a bracket expression, which may contain classes, escapes and a literal `]` at its start
+ *   \{\d+(?:,\d*)?\}     a repetition count
+ *   \\?.                 one character, with or without a backslash
+ */
 const PIECE = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\[]|\[(?!:\w+:\]))*\]|\{\d+(?:,\d*)?\}|\\?./gsu;
 
 export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
   // A leading `(?i)` makes the pattern ignore case. It is removed here, and becomes a flag below.
   const body = pattern.replace(/^\(\?i\)/, "");
   const source = body.replace(PIECE, (piece) => {
-    if (!piece.startsWith("[") || piece === "[") return OUTSIDE.get(piece) ?? escaped(piece);
-    // Inside a bracket expression, escape literal brackets and translate classes such as `[:digit:]`. Unknown classes
-    // and the forms `[.x.]` and `[=x=]` are rejected.
+    // Any piece other than a bracket expression is translated as a whole. A lone `[` is one that was never closed.
+    if (!piece.startsWith("[") || piece === "[") return OUTSIDE_BRACKETS.get(piece) ?? translateEscape(piece);
+    // Between the brackets, find each class (`[:digit:]`), other opener (`[.`, `[=`, `[:`), escape and literal bracket.
     const inner = piece.slice(1, -1).replace(/\[:\w+:\]|\[[.=:]|\\.|[[\]]/gsu, (part) => {
-      if (part.length === 1) return `\\${part}`;
-      return CLASSES.get(part) ?? (part.startsWith("[") ? refuse(part) : escaped(part));
+      if (part.length === 1) return `\\${part}`; // A literal bracket.
+      // Unknown classes and the forms `[.x.]` and `[=x=]` are rejected.
+      return INSIDE_BRACKETS.get(part) ?? (part.startsWith("[") ? refuse(part) : translateEscape(part));
     });
     return `[${inner}]`;
   });
@@ -61,12 +68,10 @@ export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
   }
 }
 
-/**
- * Translates a backslash escape. Those that JavaScript shares are kept, and other letters and digits are rejected.
- * Escaped punctuation becomes a code point, because JavaScript's Unicode mode forbids needless escapes.
- */
-function escaped(piece: string): string {
+function translateEscape(piece: string): string {
+  // Keep plain text, and the escapes that JavaScript shares, such as `\d` and `\n`.
   if (!piece.startsWith("\\") || /^\\[dDsSnrtf]?$/.test(piece)) return piece;
+  // Reject other letters and digits. `\-` becomes `\u{2d}`, because JavaScript's Unicode mode forbids needless escapes.
   return /^\\[a-z\d]/i.test(piece) ? refuse(piece) : `\\u{${piece.codePointAt(1)?.toString(16)}}`;
 }
 
@@ -78,13 +83,15 @@ function refuse(piece: string): never {
 export function likePatternOf(pattern: string, escape: string): string {
   if (Array.from(escape).length > 1) throw refusal("22025", "invalid escape string", "Give one character, or none.");
   let result = "";
-  let isEscaped = false;
+  let followsEscape = false;
   for (const character of pattern) {
-    const startsEscape: boolean = !isEscaped && character === escape;
-    if (!startsEscape) result += isEscaped || character === "\\" ? `\\${character}` : character;
-    isEscaped = startsEscape;
+    const startsEscape: boolean = !followsEscape && character === escape;
+    // With ESCAPE '!', `!%` becomes `\%`. A backslash was an ordinary character there, so it becomes `\\`.
+    if (!startsEscape) result += followsEscape || character === "\\" ? `\\${character}` : character;
+    followsEscape = startsEscape;
   }
   // PostgreSQL fails or finds no match, depending on how far it gets in the text.
-  if (isEscaped) throw unsupported("a LIKE pattern that ends in its escape character", "Write that character twice.");
+  if (followsEscape)
+    throw unsupported("a LIKE pattern that ends in its escape character", "Write that character twice.");
   return result;
 }

@@ -23,6 +23,7 @@ export type Sign = (request: {
 /** Like `fetch`, but it trusts this process's CAs, never times out on an idle response, and follows no redirects. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
   const { origin } = new URL(url);
+  // This is the origin itself, unless the agent is reached through a tunnel's URL or at `unix:/PATH`.
   const reachableUrl = reachableUrlOf(origin);
   const { method, headers, body: stream } = new Request(url, init);
   const isInMemory = typeof init.body === "string" || init.body instanceof Uint8Array;
@@ -52,21 +53,26 @@ export async function authorizedFetch(url: string, init: RequestInit): Promise<R
  */
 export function identifiedFetch(urls: readonly string[], sign: Sign | undefined): Fetch {
   const advertisedUrls = urls.map((url) => url.replace(/\/$/, ""));
+
   const chooseTargetAndCredential = async (url: string, method: string, body: Uint8Array | undefined) => {
+    // Split `https://iad-1:7101/v1/apps` into the agent's advertised URL and the path `/v1/apps`. With a tunnel, the
+    // request then goes to, say, `https://localhost:9000/v1/apps`. A URL that matches no agent is left whole.
     const advertisedUrl = advertisedUrls.find((it) => url.startsWith(`${it}/`)) ?? "";
     const reachableUrl = reachableUrlOf(advertisedUrl);
     const path = url.slice(advertisedUrl.length);
     const signed = await sign?.({ method, path, body: body ?? new Uint8Array() });
     const socketPath = unixSocketPath(reachableUrl);
+    // A request over a Unix socket uses neither TLS nor this process's credential.
     if (socketPath !== undefined)
       return { pool: plaintextPool, targetUrl: `http://localhost${path}`, authorization: signed, socketPath };
     const authorization = signed ?? (await currentIdentity()?.authorize(reachableUrl));
     return { pool: connectionsTo(reachableUrl), targetUrl: reachableUrl + path, authorization, socketPath };
   };
+
   return async (url, init) => {
     const { method = "GET" } = init;
     const body = init.body as Uint8Array | undefined;
-    // An unreadable credential is a local error, so it must not make the client fail over to another agent.
+    // `ownError` marks an unreadable credential as a local error, so that the client does not try another agent.
     const { pool, targetUrl, authorization, socketPath } = await chooseTargetAndCredential(url, method, body).catch(
       (thrown: unknown) => Promise.reject(ownError(thrown)),
     );
@@ -77,7 +83,7 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     if (operation !== undefined) headers[OPERATION_HEADER] = operation;
     const request = { method, headers, body, signal: init.signal ?? undefined, socketPath };
     const answer: Pick<Response, "status" | "ok" | "text"> = await sendFollowingRedirects(pool, targetUrl, request);
-    return answer as Response; // The client library reads only the members that `LightResponse` has.
+    return answer as Response; // This is a lighter object than a `Response`, but has all that `PatinaClient` reads.
   };
 }
 

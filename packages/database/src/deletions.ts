@@ -42,14 +42,17 @@ export class Deletions {
     context.clock.observe(this.collector.horizon);
   }
 
-  /**
-   * Starts to purge the deletions in `receivedByAll`. The caller guarantees that every member has them, and also every
-   * older write that could bring one of their rows back. A tombstone is purged if it is older than `before`, or older
-   * than `beforeIfMany` when there are too many.
-   *
-   * `receivedHere` is what this replica itself has received. It is only saved, for `settled`.
-   */
-  noteStable(receivedByAll: Heads, before: Hlc, beforeIfMany: Hlc, receivedHere = receivedByAll): void {
+  /** Starts to purge the tombstones that no member needs any more. */
+  noteStable(
+    /** Every member has these transactions, and every older write that could bring one of their deleted rows back. */
+    receivedByAll: Heads,
+    /** The tombstones of those transactions are purged if they are older than this time. */
+    before: Hlc,
+    /** Replaces `before` when there are too many tombstones. */
+    beforeIfMany: Hlc,
+    /** What this replica itself has received. It is only saved, so that `settled` can report it to peers. */
+    receivedHere = receivedByAll,
+  ): void {
     const { origins, quarantine } = this.#context;
     // A quarantined change could not be applied yet, and a retry must not bring back a row that was deleted since.
     // Neither cutoff may therefore be later than the oldest such change.
@@ -78,8 +81,11 @@ export class Deletions {
     this.collector.pause();
   }
 
+  // `forgotten`, `horizon` and `settled` describe past purges. Suppose that version 9 of the writer `a` deleted
+  // a row at 10:00, and that this replica purged the tombstone when it had all of that writer's versions up to 40.
+
   /**
-   * Returns each origin's latest version with a purged tombstone, including those purged by peers whose rows this
+   * Each writer's latest version with a purged tombstone: `{a: 9}`. This includes the purges of peers whose rows this
    * replica has merged. The same map is returned until more is purged.
    *
    * Peers are told this before they are sent changes. A peer that has missed a purged deletion would keep the row for
@@ -98,13 +104,13 @@ export class Deletions {
     );
   }
 
-  /** The latest timestamp of any tombstone that was purged here, or by a peer whose rows this replica has merged. */
+  /** The timestamp of the latest purged tombstone: 10:00. This too includes the purges of merged peers. */
   get horizon(): Hlc {
     return this.#context.guard.read(() => this.collector.horizon);
   }
 
   /**
-   * Returns the transactions that this replica had received when it purged tombstones. If one of them wrote a row that
+   * The transactions that this replica had received when it purged: `{a: 40}`. If one of them wrote a row that
    * this replica now lacks, a peer can conclude that the row was deleted, rather than never received.
    */
   settled(): Heads {

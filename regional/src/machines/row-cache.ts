@@ -2,8 +2,8 @@
  * Caches the rows of large apps. If one of an app's 5000 machines changes, `note` remembers its key, and the next call
  * of `listed` reads only that row from SQLite.
  *
- * Routers hold copies of the rows that this agent serves, so very large apps share a budget of bytes. An app that does
- * not fit is "shortened": its rows are served without their long values.
+ * The class also limits the memory of the routers, which keep copies of the rows that this agent serves. Very large
+ * apps share a budget of bytes. An app that does not fit is "shortened": its rows are served without their long values.
  */
 import type { ChangedRow } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
@@ -15,8 +15,9 @@ import { RecentApps } from "./recent-apps.js";
 
 export class RowCache {
   readonly #database: ReplicatedDatabase;
+  /** The rows in this agent's memory. */
   readonly #cached: RecentApps;
-  /** An app that `#cached` evicts keeps its share of this budget, because routers still hold its rows. */
+  /** The bytes in the routers' memory. A local eviction frees none of them, so an evicted app stays charged here. */
   readonly #budget = new ExcessBudget();
   /** Apps that have lost their share of the budget, but whose subscribers still hold the full rows. */
   readonly #appsToShorten: string[] = [];
@@ -41,6 +42,7 @@ export class RowCache {
   #refreshOrRead(app: string, nowMs: number): CachedApp {
     const cached = this.#cached.get(app);
     const budgetBytes = this.#budget.availableTo(app);
+    // Try to reread only the changed rows. Otherwise read all rows, shortened if they exceed `budgetBytes`.
     if (cached?.tryRefresh(budgetBytes) === true) return cached;
     return new CachedApp(new AppRows(this.#database, app, budgetBytes), nowMs);
   }
@@ -59,12 +61,13 @@ export class RowCache {
   note(app: string, row: ChangedRow): void {
     const cached = this.#cached.get(app);
     const needsFullRead = cached === undefined || cached.isFasterToReadInFull;
-    // A full read charges the app afresh, so release its share even if its rows were evicted earlier.
+    // If the app is not cached, or over half of its rows have changed, the next `listed` reads and charges it afresh.
+    // `forget` matters for an uncached app too, because the budget may still hold its old charge.
     if (needsFullRead) this.forget(app);
     else cached.markOutdated(row);
   }
 
-  /** Drops the app's rows and its share of the budget. The next call of `listed` reads and charges it afresh. */
+  /** Unlike a plain eviction, this drops both the app's cached rows and its charge in the budget. */
   forget(app: string): void {
     this.#cached.evict(app);
     this.#budget.setExcess(app, 0);

@@ -24,7 +24,7 @@ const NEVER_REMOVED_MS = 0;
 interface Removal {
   readonly nodes: readonly string[];
   readonly rows: readonly WorkerRow[];
-  /** If the region is later restored from a backup, all rows that the worker had up to this time are deleted again. */
+  /** The removal's time. If a restore from a backup brings back the worker's older rows, it deletes them again. */
   readonly atMs: number;
   /** Further writes for the first transaction. */
   readonly extraWrites?: readonly RowWrite[];
@@ -105,26 +105,26 @@ export class LifeCycle {
   }
 
   /**
-   * Orders the host that holds the worker name to rewrite the former hosts' rows, which makes them its own. No other
-   * agent may write those rows. Returns that host's node if it can do so immediately. Throws `bad-request` while
-   * several hosts are running with the name.
+   * Asks the worker's current host to make the former hosts' rows its own. No other agent may write those rows, so this
+   * only leaves an order, which that host carries out in `tick`. If the host can do so now, its node id is returned, so
+   * that the caller can wait for it. Throws `bad-request` while several hosts are running with the name.
    */
   async adopt(worker: string): Promise<string | undefined> {
-    const [running, ...others] = this.#refreshAndListRunningNodes(worker);
-    if (others.length > 0) {
+    const [runningNode, ...otherRunningNodes] = this.#refreshAndListRunningNodes(worker);
+    if (otherRunningNodes.length > 0) {
       throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
         hint: "Stop all but one, or give them other names.",
       });
     }
     const hosts = this.#daemon.database.workerRows.hosts(worker);
-    // If no host is running, the order waits for the name's latest holder.
-    const holder = running ?? latestHolderNode(hosts);
+    // If no host is running, the order waits until the host that last had the name returns.
+    const adoptingNode = runningNode ?? latestHolderNode(hosts);
     const hasFormerHosts = hosts.length > 1;
-    if (holder === undefined || !hasFormerHosts) return undefined;
-    await this.order(worker, `adoption/${holder}`, undefined);
-    // The holder has taken over once no former host gets traffic any more. Until then, it has no rows to adopt.
-    const canAdoptNow = running !== undefined && this.#adoption.hasTakenOver(worker, holder);
-    return canAdoptNow ? holder : undefined;
+    if (adoptingNode === undefined || !hasFormerHosts) return undefined;
+    await this.order(worker, `adoption/${adoptingNode}`, undefined);
+    // The rows can be adopted only once the host has "taken over", which means that no former host gets traffic.
+    const canAdoptNow = runningNode !== undefined && this.#adoption.hasTakenOver(worker, adoptingNode);
+    return canAdoptNow ? adoptingNode : undefined;
   }
 
   /** Carries out an adoption order that is addressed to this host. Call it every second. */
@@ -146,7 +146,7 @@ export class LifeCycle {
       atMs: this.#daemon.now().wallMs,
       extraWrites: [
         ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#orderKindsWithPrefix(worker, "transfer")]),
-        // Delete the worker's leases.
+        // These writes delete the leases of the worker's `patina register` processes.
         ...database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source)),
       ],
     });
@@ -179,6 +179,7 @@ export class LifeCycle {
   /** Records the removal, evicts the nodes, and deletes the rows. */
   async #writeRemoval(worker: string, { nodes, rows, atMs, extraWrites = [] }: Removal): Promise<Removed> {
     const { orders, members } = this.#daemon.database;
+    // `eviction`, `deletionOf` and `ordering` only build row writes. Nothing is committed before `writeRows`.
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
     const [firstDeletions = [], ...laterBatches] = inTransactions(rows.map(deletionOf));
     const allRemovedNodes = new Set([...removedNodes(orders.of(worker)), ...nodes]);

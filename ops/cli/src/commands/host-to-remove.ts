@@ -66,15 +66,17 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
   }
   try {
     const worker = await lookUpWorker(fleet, name, flags);
-    return { ...worker, listed: entriesWithName(search, worker.cluster)[0] };
-  } catch (thrown) {
-    if (!NOT_FOUND_CODES.includes(asAppError(thrown).code)) throw thrown;
+    return { ...worker, listed: dirEntriesWithName(search, worker.cluster)[0] };
+  } catch (workerLookupError) {
+    if (!NOT_FOUND_CODES.includes(asAppError(workerLookupError).code)) throw workerLookupError;
+    // No worker was found, so try lookups 2 and 3. If they find nothing either, report the first lookup's error.
     const host = await findMemberOrEntry(search);
-    if (host === undefined) throw thrown;
+    if (host === undefined) throw workerLookupError;
     return host;
   }
 }
 
+/** Lookup 1: finds a worker by its name, or throws. */
 async function lookUpWorker(fleet: Fleet, name: string, flags: Flags): Promise<Omit<Host, "listed">> {
   const { client, region: cluster, agent: agentState, out: adminState } = await findWorker(fleet, name, flags);
   const { workers, details = [] } = await client.call(API.listWorkers, { query: { details: true } });
@@ -86,38 +88,39 @@ async function lookUpWorker(fleet: Fleet, name: string, flags: Flags): Promise<O
   return { name, cluster, nodes, client, isRunning, machines, wasRemoved: adminState === "removed" };
 }
 
-function entriesWithName({ directoryHosts, name }: Search, onlyCluster: string | undefined): readonly FleetHost[] {
+function dirEntriesWithName({ directoryHosts, name }: Search, onlyCluster: string | undefined): readonly FleetHost[] {
   const entries = directoryHosts.filter((it) => it.name === name);
   return onlyCluster === undefined ? entries : entries.filter((it) => it.cluster === onlyCluster);
 }
 
-/** Looks for a cluster member, and then for an entry in the fleet directory. */
+/** Lookups 2 and 3: asks the cluster for a member, and falls back on the host's entry in the fleet directory. */
 async function findMemberOrEntry(search: Search): Promise<Host | undefined> {
   const { fleet, dir, name, flags } = search;
   // `--former` applies only to worker names, so it has no fallback.
   if (flags.former === true) return undefined;
-  const [entry, ...otherEntries] = entriesWithName(search, flags.region);
+  const [entry, ...otherEntries] = dirEntriesWithName(search, flags.region);
   // Without --region, the cluster is known only if exactly one host in the directory has this name.
   const cluster = flags.region ?? (otherEntries.length === 0 ? entry?.cluster : undefined);
   if (cluster === undefined) return undefined;
 
-  const entryNode = entry && dir?.nodeOf(entry);
+  const nodeIdInDirectory = entry && dir?.nodeOf(entry);
   let member: Member;
   try {
-    member = await lookUpMember(fleet, cluster, entryNode ?? name);
+    member = await lookUpMember(fleet, cluster, nodeIdInDirectory ?? name);
   } catch (memberError) {
     if (entry === undefined) {
+      // All lookups have failed. A router gets this error, but in a region, the caller's from lookup 1 is more helpful.
       if (cluster === GLOBAL_CLUSTER) throw memberError;
-      return undefined; // In a region, the worker lookup's error is the more helpful one.
+      return undefined;
     }
-    // Stop if the cluster may be running, and is merely unreachable from this workstation.
+    // Only the directory knows the host. Stop if its cluster may be running, and is merely unreachable from here.
     if (flags.force !== true && isUnreachable(memberError)) await refuseIfOutOfReach(fleet, cluster, name);
-    return hostFromEntry(entry, entryNode);
+    return hostKnownOnlyToDirectory(entry, nodeIdInDirectory);
   }
   return hostFromMember(search, cluster, member);
 }
 
-function hostFromEntry(entry: FleetHost, node: string | undefined): Host {
+function hostKnownOnlyToDirectory(entry: FleetHost, node: string | undefined): Host {
   const { name, cluster } = entry;
   const nodes = node === undefined ? [] : [{ node, api: undefined }];
   return { name, cluster, ...NOT_A_WORKER, listed: entry, nodes, client: undefined, isRunning: false };
@@ -134,7 +137,7 @@ async function lookUpMember(fleet: Fleet, cluster: string, given: string): Promi
   return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]), worker };
 }
 
-/** A member that was given by address or node id may still be a worker, whose rows have to be deleted too. */
+/** If `10.0.0.3` turns out to be the worker `iad-3`, this repeats lookup 1 with that name, to delete its rows too. */
 async function hostFromMember(search: Search, cluster: string, member: Member): Promise<Host> {
   const { fleet, dir, directoryHosts, name, flags } = search;
   const { nodes, client, isRunning } = member;

@@ -2,9 +2,6 @@
  * Implements `patina workers remove`, which takes workers or routers out of the fleet. It evicts each host, so that its
  * cluster stops waiting for it, and deletes the worker's rows. With `--revoke`, it also permanently revokes the host's
  * certificate, and removes the host from the operator's fleet directory.
- *
- * Each name is first looked up as a `Host`. Only a worker has a count of `machines`. `listed` is the host's entry in
- * the fleet directory, and if only that directory knows the host, there is no `client` for its cluster.
  */
 import { printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -75,15 +72,20 @@ async function remove(names: readonly string[], flags: RemoveFlags): Promise<voi
 }
 
 async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Promise<void> {
-  const { name, cluster, nodes, client, listed } = host;
+  const { name, cluster, nodes, client, listed: directoryEntry } = host;
+  // `client` calls the host's cluster. There is none if the host was found only in the fleet directory.
   if (client !== undefined) {
     for (const { node, api } of nodes)
       note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, api)).trimEnd());
   }
-  if (dir !== undefined && listed !== undefined) {
-    // The directory may hold the certificate of a node that the cluster did not list, which still has to be revoked.
-    const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(listed));
-    await (await import("./fleet-remove.js")).removeFromDirectory(dir, listed, isRevoked ? "revoked" : "revoke");
+  if (dir !== undefined && directoryEntry !== undefined) {
+    // Unless the loop above has "revoked" the directory's certificate, `removeFromDirectory` must still "revoke" it.
+    const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(directoryEntry));
+    await (await import("./fleet-remove.js")).removeFromDirectory(
+      dir,
+      directoryEntry,
+      isRevoked ? "revoked" : "revoke",
+    );
   }
   if (client !== undefined && host.isRunning)
     await waitUntil(async () => !(await isAlive(client, nodes)), SHUT_OUT_WITHIN_MS);
@@ -91,7 +93,7 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
 
 /** Removes a worker together with its rows. Any other host, or a worker with `--keep-rows`, is only evicted. */
 async function removeOne({ name, cluster, nodes, client, machines }: Host, flags: RemoveFlags): Promise<Removed> {
-  const deletesRows = machines !== undefined && flags.keepRows !== true;
+  const deletesRows = machines !== undefined && flags.keepRows !== true; // Only a worker has a count of `machines`.
   if (client !== undefined && deletesRows) {
     const route = flags.former === true ? API.removeFormerHosts : API.removeWorker;
     return client.call(route, { path: { name }, timeoutMs: REMOVE_TIMEOUT_MS });
@@ -101,8 +103,8 @@ async function removeOne({ name, cluster, nodes, client, machines }: Host, flags
 }
 
 function resultText({ client, machines, wasRemoved }: Host, { rows }: Removed, flags: RemoveFlags): string {
-  if (client === undefined) return "is no longer listed";
-  if (machines === undefined || flags.keepRows === true) return "is evicted";
+  if (client === undefined) return "is no longer listed"; // Only the fleet directory knew the host.
+  if (machines === undefined || flags.keepRows === true) return "is evicted"; // No rows were deleted.
   if (flags.former === true) return `has its former hosts removed, with ${counted(rows, "row")}`;
   return wasRemoved && rows === 0 ? "was removed before, and has no rows" : `is removed, with ${counted(rows, "row")}`;
 }

@@ -3,7 +3,7 @@
  * are several if, for example, both sides of a network partition took checkpoints. The caller restores the first
  * branch, and this file restores each other branch into a temporary directory and merges its rows.
  *
- * `guard` keeps the checkpoints of revoked hosts out of the restore.
+ * `guard` has chosen the branches. It refuses those of untrusted hosts, such as a host that an operator has revoked.
  */
 import type { Branches } from "@patina/checkpoint";
 import { copyTokens, mergeImages, mergeOrigins } from "@patina/database";
@@ -33,25 +33,26 @@ export async function mergeBranches(
 }
 
 /**
- * Merges the writes that a rejected host has merely relayed. For example, if iad-1 is revoked, its branch may still
- * have the only copy of iad-2's last writes, and of iad-1's revocation. Both are merged, but iad-1's own writes are
- * not. Throws like `restoreAside`.
+ * Rescues trusted hosts' writes from the refused branches. For example, iad-1 is revoked, but its branch has the only
+ * copy of iad-2's last writes. Throws like `restoreAside`.
  */
 export async function mergeRelayed(
   databasePath: string,
   guard: GuardedSearch,
   restore: Omit<RestoreAside, "chain">,
 ): Promise<void> {
-  // If other members are running, gossip will deliver their writes. That is better than the rejected branch, in which
-  // the rejected host may have overwritten parts of their transactions.
+  // If other members are running (`hasMembers`), gossip will deliver their writes. That is better than the branch, in
+  // which iad-1 may have overwritten parts of their transactions.
   if (guard.hasMembers) return;
-  const rejectedBranches = guard.refused;
-  for (const chain of rejectedBranches) {
+  const refusedBranches = guard.refused;
+  for (const chain of refusedBranches) {
     const newWriter = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
     await restoreAside({ ...restore, chain }, (branchPath) => {
+      // Merge the rows that iad-2 wrote, but not those that iad-1 wrote. The tip is the branch's latest checkpoint.
       const isTrustedWriter = guard.admitsFrom(tipOf(chain));
       mergeOrigins(databasePath, branchPath, isTrustedWriter);
-      // That merge skips even a revocation if iad-1 wrote it. Write those rows of the token table again as `newWriter`.
+      // Revocations, which are rows of the token table, must survive even if iad-1 wrote them. The merge has skipped
+      // those, so add them as new writes, under a fresh node id.
       copyTokens(databasePath, branchPath, guard.revocations, newWriter);
     });
   }

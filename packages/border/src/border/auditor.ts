@@ -6,8 +6,6 @@
  * 1. `audit` asks a router for a checksum of each "part", a hash bucket of app names.
  * 2. `onSums` compares the checksums. Usually all match, and the audit is over.
  * 3. Otherwise, `audit` requests the differing parts' rows in rounds, and `onIndex` has the summary repair them.
- *
- * A request waits while another is in flight, or while there is a backlog of rows to publish.
  */
 import type { Now } from "@patina/base";
 import type { AuditRounds } from "./audit-rounds.js";
@@ -19,11 +17,14 @@ import type { SummaryKeeper } from "./summary-keeper.js";
 
 export class Auditor {
   readonly #config: BorderConfig;
-  /** Holds the summary, and the `indexAudit` that selects rows to repair. Without a summary, it has no `state`. */
+  /**
+   * Its `state` has the `summary`, and a filter (`indexAudit`) that decides which index rows the summary may repair
+   * now. `state` is undefined while this agent keeps no summary.
+   */
   readonly #keeper: SummaryKeeper;
   /** Queues the rows to publish, and chooses the router for the next request. */
   readonly #outbox: Outbox;
-  /** Builds the audit's requests, and remembers which one is in flight. */
+  /** Builds the audit's requests, and remembers the one in flight (`underWay`) and the rounds that remain. */
   readonly #rounds: AuditRounds;
   /** Collects requests and timers for the caller to perform. This class does no I/O. */
   readonly #effects: EffectQueue;
@@ -59,6 +60,7 @@ export class Auditor {
       return;
     }
     const { state } = this.#keeper;
+    // Wait while there is no summary, another request is in flight, or there is a backlog of rows to publish.
     if (state === undefined || this.#rounds.underWay !== undefined || this.#outbox.isBehind) {
       this.#isAuditWaiting = true;
       return;
@@ -71,6 +73,7 @@ export class Auditor {
     this.#effects.wakeAfter("audit", this.#config.auditMs, now);
   }
 
+  /** Step 2: compares the router's checksums with the summary's, and requests the rows of any parts that differ. */
   onSums(sums: IndexSums, now: Now): void {
     if (this.#rounds.underWay?.kind !== "read-sums") return;
     const { state } = this.#keeper;
@@ -79,24 +82,26 @@ export class Auditor {
     const differingParts = this.#rounds.onSums(sums, state.summary);
     // Without a result, the parts were too large to read, so start again with smaller ones.
     if (differingParts === undefined) return this.audit(now);
+    // The rows in all other parts are correct, so the filter can forget any repairs that it has postponed there.
     state.indexAudit.onDiffering(differingParts);
     const hasRowsToRead = differingParts.wanted.length > 0;
     if (hasRowsToRead) this.audit(now);
   }
 
+  /** Step 3: repairs the index rows that one round has read, and requests the next round. */
   onIndex(rows: readonly IndexedRow[], now: Now): void {
     const request = this.#rounds.underWay;
     if (request?.kind !== "read-index") return;
-    // This completes the round, which is obsolete if the publisher has changed since the request.
+    // `onRows` marks the round as done. It returns false if `reset` has abandoned the audit since the request.
     const isRoundCurrent = this.#rounds.onRows();
     if (!isRoundCurrent || this.#keeper.state === undefined) return;
     const { pending, summary, indexAudit } = this.#keeper.state;
     // The summary knows nothing of an app whose local rows could never be read, so its index row is left alone.
     const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
     const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
-    const comparedRows = indexAudit.compare(rows, neverReadableApps, now, round);
-    // The summary responds by putting its corrections into the outbox.
-    this.#keeper.stepSummary({ kind: "index", rows: comparedRows, parts: request.parts }, now);
+    const filteredRows = indexAudit.compare(rows, neverReadableApps, now, round);
+    // The summary checks these rows against its own apps, and queues a correction for each wrong or missing row.
+    this.#keeper.stepSummary({ kind: "index", rows: filteredRows, parts: request.parts }, now);
     if (!round.isLast) this.audit(now);
   }
 

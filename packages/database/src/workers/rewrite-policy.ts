@@ -1,7 +1,7 @@
 /**
  * Decides whether this host gets back a row that another member has deleted or overwritten. The host saved a copy of
  * the row when that change arrived. Most changes stand, such as a user's deletion. Only two side effects of removing a
- * host are undone, by writing the copy back. That write is skipped if the row has changed again (`unlessAfter`).
+ * host from the region are undone, by writing the copy back. Each has its own `#undo…` method.
  */
 import { holds, type RowWrite } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -39,6 +39,7 @@ export class RewritePolicy {
     this.#workerNames = names;
   }
 
+  /** `automaticRemovals` record when the region removed an unreachable host, and which rows it deleted then. */
   decide(saved: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
     const tableRows = this.#context.engine.rows.get(saved.table);
     const key = decodeKey(saved.key, saved.key.length);
@@ -58,16 +59,18 @@ export class RewritePolicy {
   #undoWriteOfRemovedHost(lost: LostRow, lastWrite: Clock | undefined): RowWrite | undefined {
     const { tableRows, saved, isFromThisHost } = lost;
     if (!isFromThisHost || lastWrite === undefined) return undefined;
+    // A write is "late" if its host had already been removed when we wrote the row, and so no longer owned the row.
     if (!isLateWriteOfRemovedHost(this.#context, this.#workerNames, { tableRows, saved, lastWrite })) return undefined;
-    // `claim` takes the row from its present owner.
+    // Take the row back from the removed host (`claim`), unless the row has changed again after that host's write.
     return { table: saved.table, values: savedValues(lost), claim: true, unlessAfter: lastWrite.hlc };
   }
 
   /** This host was unreachable for too long, so the region removed it and deleted its rows. But it is still running. */
   #undoDeletionByRemoval(lost: LostRow, automaticRemovals: readonly DropRecord[]): Decision {
     const { saved, tombstone } = lost;
+    // A removal has caused the deletion if its record lists the row's key, and matches the deletion's timestamp.
     if (wasDeletedByRemoval(lost, automaticRemovals, this.#context.owners.self.node)) {
-      // `asOwner` writes the row back without counting as a change of owner.
+      // Write the row back without a change of owner (`asOwner`), unless it has changed again after its deletion.
       return { table: saved.table, values: savedValues(lost), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     }
     // One transaction can arrive in several pieces, so the record of a removal may still follow the tombstone.

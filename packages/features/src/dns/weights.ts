@@ -1,8 +1,9 @@
 /**
- * Expresses a traffic split as SRV records, in a way that different proxies all follow. Caddy counts records and
- * ignores their weights, so each region gets a number of records in proportion to its capacity slots (`seats`). HAProxy
- * does read the weights, in steps of 256, so the weights are set to correct the rounding of those numbers. `answers.ts`
- * uses these functions to build SRV responses.
+ * Expresses a traffic split as SRV records for `answers.ts`, in a way that different proxies all follow. The split
+ * gives each region a number of `seats`, each of which is one machine's worth of traffic.
+ *
+ * Caddy counts records and ignores their weights, so each region gets records in proportion to its seats. HAProxy does
+ * read the weights, in steps of 256, so the weights are set to correct the rounding of the record counts.
  */
 
 export interface Weighted {
@@ -20,28 +21,29 @@ const STEPS_MAX = 255;
 export const FULL_SRV_WEIGHT = STEP * STEPS_MAX;
 
 /**
- * Divides `recordsMax` records between the regions: one per capacity slot if they all fit, and otherwise in proportion.
- * For example, 16 records for regions with 30 and 10 slots give `[12, 4]`. If there is room, each region gets at least
- * one record for each of its distinct machine weights, whose number is in `distinctWeights`.
+ * Divides `recordsMax` records between the regions: one per seat if they all fit, and otherwise in proportion. For
+ * example, 16 records for the seats `[30, 10]` give `[12, 4]`. Every array has one number per region, nearest first.
  */
 export function recordsBySeats(
   seats: readonly number[],
   recordsMax: number,
-  distinctWeights: readonly number[] = [],
+  /** A region needs one record for each different weight of its machines, for example 2 if it has a canary. */
+  wantedMinimums: readonly number[] = [],
 ): number[] {
-  const minimumCounts = sumOf(distinctWeights) <= recordsMax ? distinctWeights : [];
-  // Start each region that has slots at its minimum. With more regions than records, only the nearest get one.
-  const counts = seats.map((regionSeats, at) => (regionSeats > 0 && at < recordsMax ? (minimumCounts[at] ?? 1) : 0));
-  const wantedCounts = seats.map((regionSeats, at) => Math.max(regionSeats, counts[at] ?? 0));
-  const total = Math.min(recordsMax, sumOf(wantedCounts));
+  // If the wanted minimums do not all fit, they are ignored, and every minimum defaults to 1.
+  const minimums = sumOf(wantedMinimums) <= recordsMax ? wantedMinimums : [];
+  // Start each region that has seats at its minimum. With more regions than records, only the nearest get one.
+  const counts = seats.map((regionSeats, at) => (regionSeats > 0 && at < recordsMax ? (minimums[at] ?? 1) : 0));
+  const countsIfAllFit = seats.map((regionSeats, at) => Math.max(regionSeats, counts[at] ?? 0));
+  const total = Math.min(recordsMax, sumOf(countsIfAllFit));
   // Give each remaining record to the most under-represented region (the Sainte-Laguë method).
   for (let given = sumOf(counts); given < total; given++) {
-    const claims = seats.map((regionSeats, at) => {
+    const seatsPerRecord = seats.map((regionSeats, at) => {
       const count = counts[at] ?? 0;
       return count < regionSeats ? regionSeats / (count + 0.5) : 0;
     });
-    const next = claims.indexOf(Math.max(...claims));
-    counts[next] = (counts[next] ?? 0) + 1;
+    const neediestRegion = seatsPerRecord.indexOf(Math.max(...seatsPerRecord));
+    counts[neediestRegion] = (counts[neediestRegion] ?? 0) + 1;
   }
   return counts;
 }
@@ -55,6 +57,7 @@ export function recordsBySeats(
  * traffic, and two other machines 49.5 / 99.5 each.
  */
 export function pickRepresentatives<T extends Weighted>(
+  /** The region's machines, in a pseudo-random order that depends on the client. */
   ordered: readonly T[],
   count: number,
 ): { machine: T; fraction: number }[] {
@@ -66,21 +69,22 @@ export function pickRepresentatives<T extends Weighted>(
     groupsByWeight.set(it.weight, group);
   }
   const everyWeightFits = groupsByWeight.size <= count;
-  // If not every weight fits, only the heaviest group is guaranteed a record, and the rest follow the client's
-  // pseudo-random order. Otherwise the heaviest machines would get every client's traffic.
+  // Guarantee each group a record. If they do not all fit, guarantee only one, because filling the response by weight
+  // would send every client to the same heaviest machines.
   const heaviestFirst = [...groupsByWeight.values()].sort((a, b) => b.sum - a.sum);
   const guaranteedGroups = everyWeightFits ? heaviestFirst : heaviestFirst.slice(0, 1);
+  // Fill the remaining records in the client's order.
   const candidates = new Set([...guaranteedGroups.map(({ first }) => first), ...ordered.slice(0, count)]);
   const chosen = [...candidates].slice(0, count);
   // If every group is represented, its total weight is divided between its chosen machines. Otherwise, each machine
   // counts only for itself.
-  const loads = chosen.map(({ weight }) => {
+  const representedWeights = chosen.map(({ weight }) => {
     if (!everyWeightFits) return weight;
     const groupWeight = groupsByWeight.get(weight)?.sum ?? 0;
     return groupWeight / chosen.filter((it) => it.weight === weight).length;
   });
-  const total = sumOf(loads);
-  return chosen.map((machine, at) => ({ machine, fraction: (loads[at] ?? 0) / total }));
+  const total = sumOf(representedWeights);
+  return chosen.map((machine, at) => ({ machine, fraction: (representedWeights[at] ?? 0) / total }));
 }
 
 /** Scales traffic shares to SRV weights. A weight is never 0, which clients read as "only if nothing else is left". */

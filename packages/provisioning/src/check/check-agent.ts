@@ -18,28 +18,31 @@ import { checkAddress, checkOwnName, checkSeeds } from "./network.js";
 import { checkSecrets } from "./open-secrets.js";
 import { checkStoreAsAgent, type Purpose } from "./store-as-agent.js";
 
+/** The Zod validator of each section that all agents' configuration files have. */
 const { shape } = agentConfigSchema;
 
 /** Parses some sections of the file. Returns undefined if they are invalid, which the whole-file check reports. */
-type LoadSections = <T>(schema: z.ZodType<T>) => T | undefined;
+type LoadSections = <T>(validator: z.ZodType<T>) => T | undefined;
 
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
   purpose: Purpose = "check",
 ): Promise<readonly Finding[]> {
-  const loadSections: LoadSections = (schema) => {
+  const loadSections: LoadSections = (validator) => {
     try {
-      return loadConfig(file, env, schema);
+      return loadConfig(file, env, validator);
     } catch (thrown) {
       if (thrown instanceof AppError) return undefined;
       throw thrown;
     }
   };
+
+  // First validate the whole file. `attempt` turns a thrown error into findings, so that the later checks still run.
   const isRouter = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
-  const wholeSchema = isRouter ? globalConfigSchema : regionalConfigSchema;
+  const wholeFileValidator = isRouter ? globalConfigSchema : regionalConfigSchema;
   const checkWholeFile = async (): Promise<readonly Finding[]> => {
-    loadConfig<unknown>(file, env, wholeSchema);
+    loadConfig<unknown>(file, env, wholeFileValidator);
     return [];
   };
   const findings = [...(await attempt("configuration", checkWholeFile))];
@@ -47,10 +50,12 @@ export async function checkAgent(
     findings.push(...(await attempt(what, check)));
   };
 
-  const schema = loadSections(z.looseObject({ schema: shape.schema }));
-  if (schema !== undefined) await add("schema", async () => checkSchema(schema));
+  // Each block below parses only the sections that it needs, and is skipped if they are invalid.
+  const sqlSchemaConfig = loadSections(z.looseObject({ schema: shape.schema }));
+  if (sqlSchemaConfig !== undefined) await add("schema", async () => checkSchema(sqlSchemaConfig));
 
   const memberConfig = loadSections(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
+  // The certificate check reads the credentials, which the checks of the data directory and the store then reuse.
   let credentials: Credentials | undefined;
   if (memberConfig !== undefined) {
     const { gossip, api } = memberConfig;
@@ -61,19 +66,21 @@ export async function checkAgent(
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
     await add("addresses", async () => checkOwnName(memberConfig));
     await add("peers", async () => checkSeeds(memberConfig));
-    const { dir, key } = authoritiesSetting(memberConfig, loadSections, isRouter);
+    const { dir, key } = caDirectorySetting(memberConfig, loadSections, isRouter);
+    // Unless this agent is a router itself, the directory must contain the routers' CA.
     if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isRouter));
   }
 
   const apiConfig = loadSections(z.looseObject({ api: shape.api }));
   if (apiConfig !== undefined) await add("addresses", async () => checkAddress("api.address", apiConfig.api.address));
-  for (const [key, address] of featureAddresses(loadSections<object>(wholeSchema) ?? {}))
+  for (const [key, address] of featureAddresses(loadSections<object>(wholeFileValidator) ?? {}))
     await add("addresses", async () => checkAddress(key, address));
 
   const dataConfig = loadSections(z.looseObject({ node_dir: shape.node_dir }));
   if (dataConfig !== undefined) await add("data directory", async () => checkDataDir(dataConfig.node_dir, credentials));
 
   const storeConfig = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
+  // The purpose is `check` if an operator runs this directly, rather than through `patina join`.
   if (purpose === "check") findings.push(...checkSecrets(file, storeConfig?.checkpoint?.key_file));
   if (storeConfig === undefined) return findings;
   const setup = { memberConfig, dataConfig, credentials };
@@ -81,7 +88,7 @@ export async function checkAgent(
 }
 
 /** Finds the directory with other clusters' CA certificates ("authorities"), and the key that messages name. */
-function authoritiesSetting(
+function caDirectorySetting(
   { api }: MemberConfig,
   loadSections: LoadSections,
   isRouter: boolean,

@@ -17,7 +17,7 @@ import { hasHeardMajoritySince, isOurTurn, type RollCall, takeRollCall } from ".
 
 /** What this member sees of the others. */
 export interface MembersSeen {
-  /** The live members, each with the monotonic time at which it was last heard from. */
+  /** The live members, each with the monotonic time at which it was last heard from. All other members are down. */
   readonly heardOf: ReadonlyMap<NodeId, number>;
   /** Whether a node that is down is also out of the other members' reach. */
   readonly isGone: (node: NodeId) => boolean;
@@ -30,10 +30,11 @@ export interface MembersSeen {
   readonly isStale?: boolean;
 }
 
-/** The facts that one call of `due` uses for every absent node. */
+/** The facts that one call of `due` uses for every absent node. A node is absent while it is down or suspected. */
 interface Round {
   readonly seen: MembersSeen;
   readonly now: Now;
+  /** The member table compared with the live members: who is absent, and who counts towards a majority. */
   readonly rollCall: RollCall;
   /** False just after startup, when this member may not yet have heard from every live node. */
   readonly hasMetAllMembers: boolean;
@@ -42,7 +43,7 @@ interface Round {
 export class Eviction {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Times how long each member has been down, and how long it has been absent (down or suspected). */
+  /** Keeps two timers for each member. Being absent can lead to a departure, but only being down to an eviction. */
   readonly #absences: Absences;
   /** When `due` was first called, on the monotonic clock. */
   #begunMs: number | undefined;
@@ -70,15 +71,20 @@ export class Eviction {
 
   #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
     const { seen, now, rollCall } = round;
+    // The responding member with the lowest id writes the record. It may be too new to have met the node, so in a
+    // small cluster the others follow in the order of their ids, a few seconds apart.
     if (!isOurTurn(rollCall, now.monotonicMs - absentSinceMs, this.#config)) return undefined;
     const mayBeDownOnlyFromHere = !seen.heardOf.has(node) && !seen.isGone(node);
     if (mayBeDownOnlyFromHere) return undefined;
 
     const { members } = this.#database;
+    // A partition's victims are detected one by one, so count only the members heard from since the node went absent.
     const hasMajority = hasHeardMajoritySince(absentSinceMs, rollCall, seen.heardOf);
     const hasLowestId = rollCall.lowerIdCount === 0;
     if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return members.eviction(node);
 
+    // No eviction is due, but a departure may be: `left` if the node announced that it was stopping, or else `dead`.
+    // `dead` needs a majority. A small cluster records it on suspicion, whereas a large one waits to hear of the node.
     const departure = departureToRecord(
       {
         currentRecord: members.departure(node)?.how,
@@ -101,6 +107,7 @@ export class Eviction {
     return Math.max(downtimeMs, departureAgeMs) > this.#config.evictAfterMs;
   }
 
+  /** Whether this member would have heard from the node by now, if the node were running. */
   #hadTimeToBeHeard(node: NodeId, { hasMetAllMembers, now }: Round): boolean {
     const downtimeMs = this.goneForMs(node, now);
     return hasMetAllMembers && downtimeMs !== undefined && downtimeMs >= this.#timeToMeetAllMembersMs;

@@ -20,8 +20,10 @@ import { hasUnusedId, reasonToRenewAtStart } from "./startup-id-checks.js";
 export class StaleDiskCheck {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
+  /** Compares the versions that this database has issued with those that a peer knows of. */
   readonly #history: OwnHistory;
   #mayWrite: boolean;
+  /** Whether this database has caught up with at least one peer since the start. */
   #isCaughtUp = false;
   /** When `decide` was first called, on the monotonic clock. */
   #startedMs: number | undefined;
@@ -42,7 +44,7 @@ export class StaleDiskCheck {
     this.#confirmations = new PeerConfirmations(config);
     this.#history = new OwnHistory(database);
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
-    // A database that has issued no versions under its id needs no confirmation.
+    // A database that has issued no versions under its id does not wait. `replaceUnusedId` covers an old copy of one.
     this.#mayWrite = this.#history.wasEmptyAtStart || isAlone;
     this.#evictedAtStart = new Set(database.members.evicted());
   }
@@ -61,11 +63,18 @@ export class StaleDiskCheck {
 
   // Step 1: checks at startup, which need no peer. Both throw `store-failed`.
 
-  /** An id that looks unused gets no confirmation, yet another copy may have used it, so it is replaced silently. */
+  /**
+   * Silently replaces an id that an earlier run took but, according to this disk, never wrote under. The disk may have
+   * been copied just before the first write, and another new id costs the members nothing.
+   */
   replaceUnusedId(): void {
     if (hasUnusedId(this.#database)) this.#database.renew();
   }
 
+  /**
+   * Takes a new id if the database has moved to another address or directory, or is older than its own backups. If no
+   * member will check the database, it also does so when the backups are unreachable.
+   */
   renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
     const willMembersCheck = !this.#mayWrite;
     return this.#renewIfNeeded(reasonToRenewAtStart(this.#database, willMembersCheck), now);
@@ -122,13 +131,13 @@ export class StaleDiskCheck {
   }
 
   /**
-   * Handles a peer's report of the versions that it holds. The peer counts as having confirmed at once or, if we are
-   * fetching missing versions from it, in `onAnswered`.
+   * Handles a peer's report of the versions that it holds. Every report counts as a confirmation, because one that
+   * exposes an old copy makes us take a new id, after which confirmations no longer matter.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isFetchingFromPeer: boolean, now: Now): ReplicaEffect[] {
+    // If we are fetching missing versions from the peer, its confirmation takes effect only in `onAnswered`.
     if (isFetchingFromPeer) this.#confirmations.awaitResponse(peer);
     else this.#confirmations.confirm(peer, now);
-    // Confirming before this check is harmless: if the check fails, we take a new id, and confirmations are ignored.
     const ourLastVersionAtPeer = theirs.get(this.#database.origin)?.head ?? 0;
     return this.onOwnVersion(ourLastVersionAtPeer, now);
   }

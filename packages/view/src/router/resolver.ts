@@ -1,10 +1,9 @@
 /**
- * Resolves `/placement` requests on a router. Without `max_age`, it asks every region in the lookup's plan for the
- * app's current state, which for a subscribed app costs a few bytes each way. With `max_age`, it uses the cached state
- * if that is recent enough.
+ * Answers a router's `/placement` requests, which ask where an app's machines are. The global index supplies a plan of
+ * which regions to ask, and their answers are merged into a placement.
  *
- * A lookup's plan comes from the index. It lists the regions to ask first (`asks`), those to ask if the first have no
- * healthy machine (`fallback`), and those that are not asked (`unasked`). Their answers are merged into a placement.
+ * `resolve` asks the regions now, which for a subscribed app costs a few bytes each way. `fromCache` serves a request
+ * with `max_age` from their cached states, if those are recent enough.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import {
@@ -61,8 +60,9 @@ export class Resolver {
       stopWaiting();
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
-    this.#subscribeAndRead(plan);
-    // The third argument of `askAll` says whether an earlier round of this lookup has found the app.
+    this.#trySubscribe(plan);
+    // Ask the regions in `asks` first, and those in `fallback` only if the first have no healthy machine. The third
+    // argument says whether an earlier round has found the app, which a region reports with the outcome `here`.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
       if (!mustAskFallback(plan, answers)) return finish(answers);
       const progress = answers.some(({ outcome }) => outcome === "here") ? "found" : "not-found";
@@ -74,10 +74,11 @@ export class Resolver {
   fromCache(app: string, options: ResolveOptions): CachedPlacement | undefined {
     const { clock, source } = this.#options;
     const plan = source.plan(app, options);
-    // `keptMaxMs` is the greatest age that a cached state may have, and is 0 if the cache must not be used.
+    // The request must accept cached ("kept") states, and no region may be listed from the index alone (`unasked`).
     const mayUseCache = plan.keptMaxMs > 0 && plan.unasked.length === 0;
-    const snapshot = mayUseCache ? this.#subscribeAndRead(plan) : undefined;
+    const snapshot = mayUseCache ? this.#trySubscribe(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#asker.cachedAnswer(plan, ask) ?? []);
+    // There is no snapshot if the cache may not be used, or if the router could not subscribe to the app.
     if (snapshot === undefined || !areCachedAnswersEnough(plan, answers)) return undefined;
 
     const placement = mergeAnswers(plan, answers, clock.now());
@@ -86,18 +87,16 @@ export class Resolver {
     return isEntirelyFromCache ? { placement, agesAt } : undefined;
   }
 
-  /**
-   * Builds `agesAt`. A placement stays valid until the app changes, the router would choose or order its regions
-   * differently (`planVersion`), or a region's state gets too old in the cache of its link (`mirror`).
-   */
+  /** Builds `agesAt`, with which a later request checks whether it can reuse the placement. */
   #agesWhileValid(app: string, placement: Placement, snapshot: AppSnapshot, maxMs: number): CachedPlacement["agesAt"] {
     const { links } = this.#options;
     const { planVersion } = links;
     const cached = placement.regions.map(({ region }) => {
-      const { mirror } = links.to(region);
+      const { mirror } = links.to(region); // The connection to each region caches that region's apps in a `mirror`.
       return { mirror, entry: mirror.get(app) };
     });
     return (nowMs) => {
+      // The placement is outdated if the app has changed, or the router would now choose or order regions differently.
       if (!snapshot.isCurrent(nowMs) || links.planVersion !== planVersion) return undefined;
       const ages = cached.map(({ mirror, entry }) => (entry === undefined ? Infinity : mirror.ageMs(entry, nowMs)));
       return ages.every((ageMs) => ageMs <= maxMs) ? ages : undefined;
@@ -105,10 +104,10 @@ export class Resolver {
   }
 
   /**
-   * Reads the app from the `view`, the router's cache of apps. That also subscribes to it, so that its last known
-   * machines remain if a region becomes unreachable. If the view is full, the lookup works without a subscription.
+   * Subscribes to the app, so that its last known machines remain if a region becomes unreachable. Returns a snapshot
+   * that can later tell whether the app has changed. At the limit on subscriptions, the lookup works without one.
    */
-  #subscribeAndRead({ app, asks }: Plan): AppSnapshot | undefined {
+  #trySubscribe({ app, asks }: Plan): AppSnapshot | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
     try {
       return this.#options.view.peek(app);

@@ -1,12 +1,7 @@
 /**
- * Reduces a region's data to one row per app for the global index. A row changes only when the app appears, disappears,
- * or changes its class (serving or standby), so a thousand other updates send nothing. In the index, the row with the
- * later timestamp (`highWater`) wins.
- *
- * A superfluous row costs one request to the region, but a missing row makes a running app unfindable. A new app is
- * therefore published at once, whereas a removal is delayed, and is cancelled if the app returns.
- *
- * One agent of the region, the publisher, sends the rows. A few others run this silently, ready to take over.
+ * Decides what a region publishes to the global index: one row per app, with the app's class (`serving` if it has a
+ * started machine, or else `standby`). A row is sent only when the app appears, disappears or changes its class.
+ * In the index, the row with the later timestamp (`highWater`) wins.
  */
 import { type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
 import { checkSummaryConfig, type SummaryConfig } from "./config.js";
@@ -31,6 +26,7 @@ export class Summary {
   readonly #removals: PendingRemovals;
   readonly #remover: RowRemover;
   #effects: SummaryEffect[] = [];
+  /** Only one agent of the region publishes. A few others keep their rows up to date too, ready to take over. */
   #isPublishing = false;
   /** The number of published changes, apart from repairs of the index. */
   #transitions = 0;
@@ -49,10 +45,10 @@ export class Summary {
     this.#remover = new RowRemover(this.#removals, this.#slots);
   }
 
-  /** Handles one input. An observation without a change costs one lookup. */
+  /** Returns the actions for the caller to perform. An observation without a change costs one lookup. */
   handle(input: SummaryInput, now: Now): SummaryEffect[] {
     switch (input.kind) {
-      case "observed":
+      case "observed": // An app was read from the region's database. It has no class if it is gone.
         if (input.class === undefined) this.#onAppAbsent(input.app, input.highWater, input.deliberate === true, now);
         else this.#onAppPresent(input.app, input.class, input.highWater, now);
         break;
@@ -83,6 +79,8 @@ export class Summary {
       return;
     }
     row.highWater = later(row.highWater, changedAt);
+    // Unless the app was deleted on purpose, its removal is delayed in case it returns. A superfluous row only costs a
+    // request to the region, whereas a missing row makes a running app unfindable.
     this.#emit(isDeliberate ? this.#remover.onAppDeleted(row, now) : this.#remover.onAppVanished(row, now));
   }
 
@@ -92,6 +90,7 @@ export class Summary {
     const previousTimestamp = row.highWater;
     row.highWater = later(row.highWater, changedAt);
     if (!row.isObserved) {
+      // The app is back before its row was removed, so the removal is cancelled.
       this.#suppressed++;
       this.#emit(this.#remover.onAppReturned(row, now));
     }
@@ -102,15 +101,18 @@ export class Summary {
     this.#emit([publishEffect(row)]);
   }
 
-  /** Publishes missing or wrong rows again, and removes those that only the index has ("ghosts"). */
+  /** Makes the index match `#rows`. `bucketsRead` says which of the index's hash buckets `indexRows` cover. */
   #repairIndex(indexRows: readonly IndexRow[], bucketsRead: IndexParts | undefined, now: Now): void {
     const indexed = new Map(indexRows.map((row) => [row.app, row]));
     const wrongInIndex = rowsToRepublish(this.#rows.values(), indexed, bucketsRead);
     for (const row of wrongInIndex) {
+      // The caller has annotated each index row with the time of the app's last change in this agent's database.
       const latestLocalWrite = indexed.get(row.app)?.detailHighWater ?? 0n;
       row.highWater = later(row.highWater, latestLocalWrite);
-      this.#effects.push(publishEffect(row));
+      this.#effects.push(publishEffect(row)); // Bypasses `#emit`, so that it does not count as a transition.
     }
+
+    // A "ghost" is a row that only the index has. Copy it into `#rows`, so that it can be removed in the usual way.
     const ghosts = adoptGhosts(indexed.values(), this.#rows, this.#overflow, this.#config);
     for (const ghost of ghosts) this.#removals.makeDue(ghost);
 

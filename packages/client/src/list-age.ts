@@ -61,39 +61,34 @@ export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>,
  * the client's clock. If it arrives at 6300, it was in transit for at most 300 ms.
  */
 export class Transit {
-  /**
-   * The earliest time, on the client's clock, at which the agent can have received the request (when its `openMs` was
-   * 0).
-   */
-  #watchOpenedAtMs: number;
-  /** The time that the request and the first line spent in transit together. No line's delay is taken to be shorter. */
-  #roundTripMs: number | undefined;
+  /** When the client sent the request (1000 in the example), plus the corrections for clock drift so far. */
+  #startMs: number;
+  /** The delay of the first line, which is one round trip, measured before the clocks could drift apart. */
+  #firstDelayMs: number | undefined;
   /** The `openMs` of the previous line. */
   #previousOpenMs = 0;
 
   /** `askedMs` is when the client sent the request. */
   constructor(askedMs: number) {
-    this.#watchOpenedAtMs = askedMs;
+    this.#startMs = askedMs;
   }
 
   /** Returns an upper bound for the time in transit of a line that arrived at `nowMs`. */
   delayMs({ openMs }: AgeLine, nowMs: number): number {
-    // Had the line arrived instantly, the watch would have opened at this time (1300 in the example). The line's delay
-    // is the amount by which this exceeds `#watchOpenedAtMs` (1000).
-    const openedIfInstantMs = nowMs - openMs;
-    this.#roundTripMs ??= Math.max(0, openedIfInstantMs - this.#watchOpenedAtMs);
-    this.#correctForClockDrift(openMs, openedIfInstantMs - this.#roundTripMs);
-    return openedIfInstantMs - this.#watchOpenedAtMs;
+    const startPlusDelayMs = nowMs - openMs; // 6300 - 5000 = 1300
+    this.#firstDelayMs ??= Math.max(0, startPlusDelayMs - this.#startMs);
+    // The second argument limits the correction, so that no line seems faster than the first.
+    this.#correctForClockDrift(openMs, startPlusDelayMs - this.#firstDelayMs);
+    return startPlusDelayMs - this.#startMs; // 1300 - 1000 = 300
   }
 
   /**
    * If the agent's clock loses 1 ms per second, every line would seem 3.6 s late after an hour. To cancel that, this
-   * moves the opening time forward by the most that the clocks can have drifted since the previous line. It stops at
-   * `latestOpenedAtMs`, beyond which the current line's delay would be shorter than the first round trip.
+   * moves the start forward by the most that the clocks can have drifted since the previous line.
    */
-  #correctForClockDrift(openMs: number, latestOpenedAtMs: number): void {
+  #correctForClockDrift(openMs: number, latestStartMs: number): void {
     const possibleDriftMs = (openMs - this.#previousOpenMs) * DRIFT_MAX;
-    this.#watchOpenedAtMs = Math.min(this.#watchOpenedAtMs + possibleDriftMs, latestOpenedAtMs);
+    this.#startMs = Math.min(this.#startMs + possibleDriftMs, latestStartMs);
     this.#previousOpenMs = openMs;
   }
 }

@@ -1,11 +1,6 @@
 /**
- * Keeps the client's streams of JSON lines, which are watches and live queries, running across failures. `follow`
- * connects to an agent, yields its events until the connection ends, and then acts on the reason:
- *
- * - A watch has found a better agent: connect to that agent at once.
- * - The stream can fix its request, such as a live query that the agent has forgotten: ask the same agent again.
- * - The SQL statement is wrong, or the application has aborted: throw.
- * - Anything else: report the error, pause, and try the next agent. Throw once every agent has rejected the request.
+ * Keeps the client's long-lived requests running across failures: watches of an app's endpoints, and live SQL queries.
+ * Each pass of the loop in `follow` connects to one agent, and yields its events until the connection ends.
  */
 import type { Caller } from "./calls.js";
 import { isDenial, unanswered } from "./failure.js";
@@ -36,20 +31,20 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
   const isWatch = stream.scout !== undefined;
   const reconnects = new Reconnects(agents, onRetry);
   /** If set, the next attempt goes to this agent instead of the next one in order. */
-  let forcedUrl: string | undefined;
+  let nextUrlOverride: string | undefined;
   for (;;) {
     // A watch follows the user's order of preference, whereas a live query stays with the agent that last worked.
-    const url = reconnects.chooseAgent(isWatch ? agents.preference.urls : agents.urls, forcedUrl);
-    forcedUrl = undefined;
+    const url = reconnects.chooseAgent(isWatch ? agents.preference.urls : agents.urls, nextUrlOverride);
+    nextUrlOverride = undefined;
 
-    // Read until the connection ends. This error is reported unless a more specific one replaces it.
-    let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
+    // These two describe how this connection ended, for `noteFailure` at the bottom of the loop.
+    let endReason = new PatinaError("agent-unreachable", `${url} has ended the stream`);
     let isRejection = false; // True if retrying at this agent cannot help, as with an invalid token.
     const attempt = new LinkedController(signal);
     const attemptCaller = { ...follower, signal: attempt.signal };
     const switchToBetterAgent = (betterUrl: string): void => {
-      forcedUrl = betterUrl;
-      attempt.abort(); // Makes the read below throw.
+      nextUrlOverride = betterUrl;
+      attempt.abort(); // Makes the read below throw, which leads to case 2.
     };
     try {
       void stream.scout?.searchUntilAborted(attemptCaller, url, switchToBetterAgent);
@@ -58,31 +53,40 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
         const values = stream.read(events, url);
         reconnects.noteReceived();
         if (isWatch && values.length > 0) agents.preference.noteAnswer(url);
-        yield values; // The consumer throws if the events include a permanent error.
+        yield values;
+        // Only a temporary error gets this far, because our caller throws when it is given a permanent one.
         const closingError = parseErrorLine(events.at(-1));
         if (closingError !== undefined) {
-          error = closingError;
+          endReason = closingError;
           break;
         }
       }
     } catch (thrown) {
+      // 1. The application has aborted: stop.
       signal?.throwIfAborted();
+
+      // 2. `switchToBetterAgent` has aborted: connect to that agent at once.
       const hasFoundBetterAgent = attempt.signal.aborted;
       if (hasFoundBetterAgent) continue;
-      error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
-      if (stream.tryToFixRequest?.(error) === true) {
-        forcedUrl = url;
+
+      // 3. The request can be fixed, as when the agent has forgotten a live query: ask the same agent again.
+      endReason = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
+      if (stream.tryToFixRequest?.(endReason) === true) {
+        nextUrlOverride = url;
         continue;
       }
-      // A watch has no SQL statement that could be at fault, so any of its errors may be specific to one agent.
-      if (!isWatch && isStatementAtFault(error)) throw error;
-      isRejection = reconnects.isRejection(error, thrown);
+
+      // 4. A live query's SQL is wrong: stop, because no other agent would accept it.
+      if (!isWatch && isStatementAtFault(endReason)) throw endReason;
+
+      // 5. Anything else may be specific to this agent: go on to the next one.
+      isRejection = reconnects.isRejection(endReason, thrown);
     } finally {
       attempt.abort();
     }
 
-    // This throws, and so ends the loop, once every agent has rejected the request.
-    const pauseMs = reconnects.noteFailure(url, error, isRejection);
+    // Report the failure. This throws, and so ends the loop, once every agent has rejected the request.
+    const pauseMs = reconnects.noteFailure(url, endReason, isRejection);
     await pause(pauseMs, signal);
   }
 }

@@ -1,12 +1,6 @@
 /**
  * Repairs one row that may have been changed directly in the SQLite file, for `patina verify --scrub --repair`.
- *
- * Patina stores a `clock` with each row that it writes: the row's hash, and its timestamp (`stamp`), which names the
- * writer (`origin`) and the transaction (`version`). A row is sound if it still matches that hash. Otherwise:
- *
- * 1. If a peer has a usable copy, the damaged or missing row is restored from it.
- * 2. If not, a row without a clock is removed, because Patina never wrote it.
- * 3. Any other damaged row stays as it is, and is reported as `unresolved`.
+ * Such a change shows in the row's `clock`, the timestamp and hash that Patina stores with every row that it writes.
  */
 import { type ChangedRow, compareStamps, holds, must, type Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -26,7 +20,7 @@ export interface RepairContext {
   readonly log: ChangeLog;
 }
 
-/** `peerRow` is the peer's sound copy, if it has one. Returns the change that was made, or why there was none. */
+/** `peerRow` is the peer's intact copy, if it has one. Returns the change that was made, or why there was none. */
 export function repairRow(
   { db, origins, digest, log }: RepairContext,
   rows: TableRows,
@@ -36,36 +30,41 @@ export function repairRow(
   const { table } = rows;
   const key = decodeKey(keyBytes, keyBytes.length);
   const local = rows.read(key, keyBytes);
-  const stamp = local?.clock && { ...local.clock, origin: origins.originOf(local.clock.origin) };
-  if (local !== undefined && isSound(rows, keyBytes, local, stamp)) return "nothing-to-do";
+  // A stored clock names its writer (`origin`) by a local number. Hashes and peers use a stamp, which has the full id.
+  const localStamp = local?.clock && { ...local.clock, origin: origins.originOf(local.clock.origin) };
+
+  // 1. An intact row, or one that was properly deleted, needs no repair.
+  if (local !== undefined && isIntact(rows, keyBytes, local, localStamp)) return "nothing-to-do";
   const isDeletedHere = local === undefined && rows.tombstone(keyBytes) !== undefined;
   if (isDeletedHere) return "nothing-to-do";
   const appBefore = rows.appOf(key, local?.values);
 
-  if (peerRow?.stamp !== undefined && isUsableCopy(peerRow.stamp, stamp, origins)) {
+  // 2. The row is damaged or missing. If possible, store the peer's copy, with the peer's timestamp.
+  if (peerRow?.stamp !== undefined && isUsableCopy(peerRow.stamp, localStamp, origins)) {
     const { stamp: peerStamp, state } = peerRow;
-    const originIndex = must(origins.knownIndex(peerStamp.origin), "an origin that is held");
+    const writerNumber = must(origins.knownIndex(peerStamp.origin), "an origin that is held");
     const hash = rowHash(table.name, keyBytes, peerStamp, state);
-    const clock = { ...peerStamp, origin: originIndex, hash };
+    const clock = { ...peerStamp, origin: writerNumber, hash };
     const values = rows.putState(key, keyBytes, decodeState(table, state, state.length), clock, local);
-    // The change log's sweep may have removed the row's key while the row was missing, so the key is logged again.
-    log.appendMore(db, originIndex, peerStamp.version, [{ table: table.name, key: keyBytes }]);
-    // The digest still includes the hash of a row that vanished or lost its timestamp, so it needs no change then.
-    // Otherwise the new hash replaces the old one.
+
+    // List the row under its transaction (`version`) again, since the log may have dropped it while it was missing.
+    log.appendMore(db, writerNumber, peerStamp.version, [{ table: table.name, key: keyBytes }]);
+    // Swap the old hash for the new one. If the row or its clock had vanished, the sum still has its hash, so add 0.
     digest.add(table.name, keyBytes, local?.clock === undefined ? 0n : hash - local.clock.hash);
     return { table: table.name, key, kind: "upsert", appBefore, app: rows.appOf(key, values) };
   }
 
+  // 3. There is no usable copy.
   if (local === undefined) return "nothing-to-do"; // Replication has yet to deliver the row.
-  if (local.clock !== undefined) return "unresolved";
-  // A row without a timestamp was inserted directly into the file, so it is removed.
+  if (local.clock !== undefined) return "unresolved"; // The damaged row stays as it is.
+  // Patina never wrote a row without a clock, so remove it, along with any values for columns outside the schema.
   rows.delete(key);
   rows.clearUnknown(keyBytes);
   return { table: table.name, key, kind: "delete", appBefore, app: undefined };
 }
 
 /** Whether the row's values and timestamp still match its stored hash. */
-function isSound(
+function isIntact(
   rows: TableRows,
   key: Uint8Array,
   { values, unknownColumns, clock }: StoredRow,

@@ -1,16 +1,9 @@
 /**
- * Encodes and decodes the bodies of the three frames with which members measure replication lag, for `frame-codec.ts`.
+ * Encodes and decodes the three frames with which members measure replication lag ("Freshness" in PROTOCOL.md):
  *
- * 1. A member sends `mark-want` to a peer. Its `stamp` is the member's time, which the responses echo.
- * 2. The peer responds with a `mark` frame. Each mark in it says: "I have the transactions of this writer (`origin`) up
- *    to number `head`, which was its latest at most `ageMs` ago." The frame also lists the `heads` that have just
- *    advanced, and the peer's _lapses_: leases whose expiry it could not write, for example on a full disk.
- * 3. In a large cluster, a `lapses` frame follows, which passes on the lapses of other members.
- *
- * Leases are held by the programs that register machines at an agent: `patina register` (a registrar), or a user's own
- * scheduler. An expiry normally replicates as a database write, so these frames are the fallback if that write fails.
- *
- * See "Freshness" in PROTOCOL.md.
+ *   mark-want   the request: "What is your latest transaction, and that of these other nodes?"
+ *   mark        the response, with one entry (a mark) for each writer
+ *   lapses      follows the response in a large cluster, to pass on other members' expired leases
  */
 import {
   type ByteReader,
@@ -24,25 +17,26 @@ import type { Frame, FreshnessMark, ForwardedLapse } from "./frame.js";
 
 type MarkFrame = Extract<Frame, { kind: "mark-want" | "mark" | "lapses" }>;
 
-/**
- * The maximum number of other members, and of heads, in a `mark` frame, so that it fits into one packet on any path.
- */
+/** Limits the lists in a `mark` frame, so that it fits into one packet on any path. */
 export const MARKS_MAX = 8;
 /** The maximum number of entries in a `lapses` frame, which must also fit into one packet. */
 export const LAPSES_MAX = 48;
-// The bits of a `mark` frame's flags byte. Bits 0 to 2 are booleans, and bits 3 to 6 each stand for an expired lease.
-// For example, 0b0_0010_001 comes from a stale replica whose second lease has expired.
+
+// The bits of a `mark` frame's flags byte.
 /** The sender's whole replica may lack changes. */
 const STALE = 1;
 /** Replication has stalled, and the fault appears to be on the sender's side. */
 const STUCK = 2;
-/** The sender has just started, so its lapses may be incomplete. */
+/** The sender has just started, so it may not know all of its expired leases yet. */
 const PARTIAL = 4;
-/** One bit for each of the three registrars, and one for all schedulers together. */
+/**
+ * Programs that register machines hold a lease at their agent. If the agent cannot write a lease's expiry (a lapse) to
+ * its database, as on a full disk, it sets a bit here. Three are for `patina register`, and one is for all schedulers.
+ */
 const LEASES = { shift: 3, mask: 0b1111 } as const;
 
 export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter {
-  writer.varint(frame.stamp);
+  writer.varint(frame.stamp); // The time of the request, which the responses echo.
   if (frame.kind === "mark-want") {
     writer.varint(frame.nodes.length);
     for (const node of frame.nodes) writer.hex(node);
@@ -53,12 +47,14 @@ export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter
     for (const { node, leases, ageMs } of frame.lapses) writer.hex(node).u8(leases).varint(ageMs);
     return writer;
   }
+
   writer.u8(markFlags(frame)).varint(frame.marks.length);
+  // A mark says: "I have the transactions of the writer `origin` up to number `head`, its latest at most `ageMs` ago."
   for (const { origin, head, ageMs, isLate } of frame.marks) {
-    const lateByte = isLate ? 1 : 0;
+    const lateByte = isLate ? 1 : 0; // The sender has asked that writer again since, and is still waiting.
     writer.hex(origin).varint(head).varint(ageMs).u8(lateByte);
   }
-  writeHeads(writer, frame.heads);
+  writeHeads(writer, frame.heads); // The latest transaction numbers that have just advanced, by writer.
   return writer;
 }
 

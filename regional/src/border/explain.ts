@@ -45,20 +45,25 @@ export function explainApp(
 ): GivenAnswer<Api["explainInRegion"]> {
   const { database, nodeId, hasSynced } = daemon;
   const { name: region, generation } = database.cluster;
-  const { isPublishing, doubts } = border.counts;
-  const problem = border.problemOf(app);
-  const { machines, leftOut, ...details } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
-  const regionalState = { ...details, region, instances: machines };
+  // The border is the component that publishes the region's apps to the global index.
+  const { isPublishing, doubts: rowsReportedWrong } = border.counts;
+  const whyUnpublishable = border.problemOf(app);
+
+  // Read the app's machine rows, and find those that get no traffic.
+  const { machines: rows, leftOut, ...details } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
+  const regionalState = { ...details, region, instances: rows };
   // These machines are passed over because this agent may lack their workers' latest writes.
-  const demoted = demotedRows(regionalState, endpointRules);
+  const unconfirmed = demotedRows(regionalState, endpointRules);
   const machinesByRow = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
-  const unhealthy = machines.flatMap((row) => {
+  const unhealthy = rows.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
-    const why = demoted.has(row) ? REASON_TEXTS.unconfirmed : whyOut(regionalState, row, endpointRules);
+    const why = unconfirmed.has(row) ? REASON_TEXTS.unconfirmed : whyOut(regionalState, row, endpointRules);
     return why === undefined ? [] : [{ row, why }];
   });
+
+  // Describe the first of them. `why` is the reason in words, and `cause` is its code, such as `drained`.
   const unhealthyDetails = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
-    const cause = demoted.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
+    const cause = unconfirmed.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
     const worker = machinesByRow.get(row)?.worker;
     const address = row[endpointRules.addressColumn];
     return {
@@ -69,33 +74,37 @@ export function explainApp(
       address: typeof address === "string" ? address.slice(0, ADDRESS_CHARS_MAX) : undefined,
     };
   });
+
   // The column that holds the app's name is reported only if all tables use the same one.
   const [appColumn, ...otherColumns] = new Set(database.apps.tables().map((table) => database.apps.column(table)));
+  // Count the gaps in the transactions that this replica has received from each writer.
   let gaps = 0;
   for (const holding of database.holdings().values()) gaps += holding.gaps.size;
   return {
     region,
     generation,
     node: nodeId,
-    class: appReader.classOf(app) ?? null,
-    machines: machines.length + leftOut,
+    // The app in this agent's database.
+    class: appReader.classOf(app) ?? null, // `serving` if it has a started machine.
+    machines: rows.length + leftOut,
     not_passing: unhealthy.length,
     not_passing_machines: unhealthyDetails,
     leases: leasesOf([...machinesByRow.values()], availability),
     app_column: otherColumns.length === 0 ? appColumn : undefined,
     started_state: startedStateOf(endpointRules) ?? null,
-    high_water: String(appReader.highWater(app)),
+    high_water: String(appReader.highWater(app)), // The timestamp of its latest change.
+    // What is published to the global index.
     advertised: border.advertised(app) ?? null,
-    ...(problem === undefined ? {} : { problem }),
+    ...(whyUnpublishable === undefined ? {} : { problem: whyUnpublishable }),
     publishes: isPublishing,
-    // The number of index rows that routers have reported as wrong.
-    doubts,
+    doubts: rowsReportedWrong,
+    // How reliable this agent's replica is.
     synced: hasSynced,
     peers: daemon.reachable().length,
     gaps,
     quarantined: database.quarantinedCount(),
     quarantine_reasons: database.apps.quarantined(app),
-    hlc: String(database.highWater()),
+    hlc: String(database.highWater()), // The latest timestamp in the whole database.
   };
 }
 

@@ -1,10 +1,6 @@
 /**
  * Holds one app's machine rows in memory for `RowCache`, so that only the changed rows have to be read again after a
- * write.
- *
- * Memory is limited. Each app has a free allowance, and any bytes beyond it come out of a budget that all apps share.
- * If an app's rows do not fit, they are read again without their long values ("shortened"). Rows that still do not fit
- * are left out, and only counted.
+ * write. The rows must fit both the fixed limits for one app, and a memory budget that all apps share.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
 import { quoteName } from "@patina/database";
@@ -18,8 +14,8 @@ const APP_BYTES_MAX = 24 << 20;
 /** The free allowance, per app and per row. Only bytes beyond it are charged to the shared budget. */
 const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
 /**
- * Destroyed machines are listed only while the list is shorter than this. They are merely history, so omitted ones do
- * not count as left out.
+ * Destroyed machines are merely history. At most this many are cached, and they only fill a list up to this length.
+ * The omitted ones do not count as left out.
  */
 const WITH_DESTROYED_MAX = 1000;
 
@@ -55,7 +51,7 @@ export class AppRows {
   readonly #groups: readonly Group[];
   readonly #rowsById = new Map<string, CachedRow>();
   #destroyedCount = 0;
-  #listed: ListedRows | undefined;
+  #cachedList: ListedRows | undefined;
 
   /** Reads the app's rows. `budget` is how many bytes they may use beyond the free allowance. */
   constructor(database: RowSource, app: string, budget: number) {
@@ -67,6 +63,8 @@ export class AppRows {
 
     const couldLargerBudgetHelp = budget < APP_BYTES_MAX && this.#rowsById.size < ROWS_MAX;
     this.exceededBudget = couldLargerBudgetHelp ? budget : undefined;
+
+    // Start again without the long values. Rows that still do not fit are left out.
     this.#rowsById.clear();
     this.isShortened = true;
     this.bytes = 0;
@@ -85,10 +83,11 @@ export class AppRows {
 
   /** The rows as a list. The same objects are returned until a row changes. */
   get listed(): ListedRows {
-    if (this.#listed !== undefined) return this.#listed;
+    if (this.#cachedList !== undefined) return this.#cachedList;
     const started: Instance[] = [];
     const others: Instance[] = [];
     const notDestroyedCount = this.#rowsById.size - this.#destroyedCount;
+    // For example, an app with 900 other machines lists at most 100 destroyed ones.
     let roomForDestroyed = WITH_DESTROYED_MAX - notDestroyedCount;
     for (const { row } of this.#rowsById.values()) {
       if (row[STATE] === DESTROYED) {
@@ -99,8 +98,8 @@ export class AppRows {
       else others.push(row);
     }
     const leftOut = this.isPartial ? countNotDestroyed(this.#database, this.#groups, this.#app) - notDestroyedCount : 0;
-    this.#listed = { machines: started.concat(others), leftOut };
-    return this.#listed;
+    this.#cachedList = { machines: started.concat(others), leftOut };
+    return this.#cachedList;
   }
 
   /**
@@ -109,8 +108,8 @@ export class AppRows {
    */
   update(table: string, key: readonly SqlValue[], budget: number): boolean {
     const group = this.#groups.find((it) => it.table === table);
-    if (group === undefined) return true;
-    this.#listed = undefined;
+    if (group === undefined) return true; // The table holds no machines.
+    this.#cachedList = undefined;
     const byKey = group.key.map((name) => ` AND ${quoteName(name)} = ?`).join("");
     const sql = selectAppRows(this.#database, group, this.isShortened) + byKey;
     const [values] = this.#database.read(sql, [this.#app, ...key]);
@@ -133,13 +132,15 @@ export class AppRows {
   #tryReadGroup(group: Group, budget: number): boolean {
     const sql = `${selectAppRows(this.#database, group, this.isShortened)} AND ${group.where}`;
     const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
-    const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
+    const isAtDestroyedLimit = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
     for (const values of this.#database.rows(sql, [this.#app])) {
       if (!this.#tryAdd(group, values, budget)) return false;
-      if (hasEnoughDestroyed()) break;
+      if (isAtDestroyedLimit()) break;
     }
-    if (!hasEnoughDestroyed()) return true;
-    // Start the group again, and let SQLite skip its destroyed machines. A row that is read twice replaces itself.
+    if (!isAtDestroyedLimit()) return true; // The usual case: the loop has read the whole group.
+
+    // The loop stopped early, to avoid reading a long history. The remaining machines that are not destroyed are still
+    // needed, so query for just that kind. A row that is read twice replaces itself.
     for (const values of this.#database.rows(sql + AND_NOT_DESTROYED, [this.#app]))
       if (!this.#tryAdd(group, values, budget)) return false;
     return true;
@@ -154,6 +155,8 @@ export class AppRows {
     const isSurplusDestroyed = row[STATE] === DESTROYED && this.#destroyedCount >= WITH_DESTROYED_MAX;
     if (isSurplusDestroyed) this.#delete(id);
     else this.#set(id, { row, bytes: estimateRowBytes(values) });
+
+    // The totals now include the row. Take it out again if they are too high.
     const isWithinAppLimits = this.#rowsById.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX;
     if (isWithinAppLimits && this.excess <= budget) return true;
     this.#delete(id);

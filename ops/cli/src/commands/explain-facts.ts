@@ -3,7 +3,7 @@
  * app's recent history.
  *
  * Normally, one router (a global index server) collects the facts from all regions. Workers answer instead if the
- * routers are out of reach, or if the fleet is standalone and has none. A `ResolvingAgent` records whom to ask.
+ * routers are out of reach, or if the fleet is standalone and has none.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem, messageOf } from "@patina/base";
@@ -33,7 +33,8 @@ export const HISTORY_DAYS = 7;
 
 export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
   const resolving = await preferRouter(fleet, await resolvingAgent(fleet, app, near));
-  const { agent, kind, partialViewError } = resolving;
+  // `agent` is the client to ask, and `kind` says whether it is one of the `routers`, the `workers`, or `standalone`.
+  const { agent, kind, partialViewError: whyOnlyOneRegion } = resolving;
   const request = { path: { app }, timeoutMs: TIMEOUT_MS };
   // An invalid app name has no endpoint list. The regions' reports explain what is wrong with the name.
   const hasList = appNameProblem(app) === undefined;
@@ -43,8 +44,8 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
     hasList ? agent.call(API.getEndpoints, { ...request, query: { near, tag } }) : undefined,
     historyOf(fleet, resolving, app),
   ]);
-  if (partialViewError !== undefined)
-    note(`Only the machines of this worker's region are explained, because ${partialViewError.message}.`);
+  if (whyOnlyOneRegion !== undefined)
+    note(`Only the machines of this worker's region are explained, because ${whyOnlyOneRegion.message}.`);
   const answeredBy = kind === "routers" ? "router" : "worker";
   return { ...explanation, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
 }
@@ -54,8 +55,9 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
  * worker may still reach a router directly.
  */
 async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<ResolvingAgent> {
-  const { kind, workers: fallbackWorkers } = resolving;
-  const haveRoutersFailed = fallbackWorkers !== undefined;
+  const { kind, workers: fallbackByRegion } = resolving;
+  // A fallback worker is chosen for each region only after all routers have failed, so do not try the routers again.
+  const haveRoutersFailed = fallbackByRegion !== undefined;
   if (kind !== "workers" || haveRoutersFailed) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
@@ -63,20 +65,20 @@ async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<Re
 
 /** Never throws, because the rest of the explanation is useful without the history. */
 async function historyOf(fleet: Fleet, resolving: ResolvingAgent, app: string): Promise<History> {
-  const { agent, kind, workers: fallbackWorkers } = resolving;
+  const { agent, kind, workers: fallbackByRegion } = resolving;
   const query = { since: `${HISTORY_DAYS}d`, limit: String(HISTORY_PAGE.max) };
   const ask = async (client: PatinaClient): Promise<History> => client.history(app, query, TIMEOUT_MS);
   const missing = (region: string, thrown: unknown): History => {
     return { changes: [], regions: [], missing: [{ region, reason: messageOf(thrown) }], more: false };
   };
-  if (fallbackWorkers === undefined) {
-    // One agent returns the whole history. A standalone worker's history has gaps for the times when it was down, in
-    // which case `askJournals` tries other workers.
+  if (fallbackByRegion === undefined) {
+    // Normally, one agent returns the whole history. A standalone worker's history has gaps for the times when it was
+    // down, in which case `askJournals` tries other workers.
     const pendingHistory = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
     return pendingHistory.catch((thrown: unknown) => missing("the fleet", thrown));
   }
   // The routers are down, so each region is asked separately. An unreachable region has an error in place of a worker.
-  const parts = [...fallbackWorkers].map(async ([region, worker]) =>
+  const parts = [...fallbackByRegion].map(async ([region, worker]) =>
     worker instanceof AppError
       ? missing(region, worker)
       : ask(worker).catch((thrown: unknown) => missing(region, thrown)),

@@ -1,7 +1,8 @@
 /**
- * If a checkpoint has writes that only a restore can bring back, the agent that notices leaves a note under `lost/` in
- * the object store. The note informs the other members, and makes a restore consider that checkpoint however many
- * newer ones follow. This class reads and writes those notes.
+ * Suppose that a partitioned host backs up its writes in a checkpoint, and then dies. No running member has those
+ * writes, so only a restore can bring them back. The agent that notices leaves a note in the object store, under
+ * `lost/`. The note warns the other members, and makes a restore consider that checkpoint however many newer ones
+ * follow. This class reads and writes those notes.
  */
 import { type LostWrites, noteLostWrites, readLostWrites } from "@patina/checkpoint";
 import { holdsWrites } from "./held-writes.js";
@@ -17,9 +18,9 @@ const READ_NOTES_EVERY_MS = 3_600_000;
 
 export class LossNotes {
   readonly #options: LostWritesWatchOptions;
-  /** The series of checkpoints (branches) in which this agent found missing writes. A tip is the last of a series. */
+  /** The result of this agent's own check of the backup. Its `tips` are the checkpoints with writes missing here. */
   readonly #ownFindings: MissingBranches;
-  /** The notes whose writes this agent lacks. */
+  /** The notes in the store, from any member, whose writes are missing here. */
   #notes: readonly LostWrites[] = [];
   #readAtMs = 0;
 
@@ -37,8 +38,8 @@ export class LossNotes {
   }
 
   isReadDue(): boolean {
-    const { clock, takesTurns: checksPeriodically } = this.#options;
-    return checksPeriodically && Math.abs(clock.estimateMs() - this.#readAtMs) >= READ_NOTES_EVERY_MS;
+    const { clock, takesTurns: hasBackupSchedule } = this.#options;
+    return hasBackupSchedule && Math.abs(clock.estimateMs() - this.#readAtMs) >= READ_NOTES_EVERY_MS;
   }
 
   async readAndProtectTombstones(): Promise<void> {
@@ -53,11 +54,14 @@ export class LossNotes {
 
   async writeNewNotes(): Promise<void> {
     if (!this.#options.hasSynced()) return; // The running members may still supply the writes.
-    await this.#ownFindings.findIdleBranches(); // Rules out the branches whose writes changed no row.
-    for (const tip of this.#ownFindings.withStatus("lost")) {
-      if (this.#notes.some(({ id }) => id === tip.id)) continue;
-      await noteLostWrites(this.#options.objects, tip, "ahead"); // It is ahead of the members, rather than damaged.
-      this.#notes = [toLossNote(tip), ...this.#notes];
+    // A checkpoint counts as `lost` if its host can no longer supply the writes, and if they changed at least one row.
+    // This call finds out which ones changed none ("idle"), so it must come first.
+    await this.#ownFindings.findIdleBranches();
+    for (const checkpoint of this.#ownFindings.withStatus("lost")) {
+      if (this.#notes.some(({ id }) => id === checkpoint.id)) continue;
+      // The note gives the cause: the checkpoint is `ahead` of the running members, rather than damaged.
+      await noteLostWrites(this.#options.objects, checkpoint, "ahead");
+      this.#notes = [toLossNote(checkpoint), ...this.#notes];
     }
   }
 }

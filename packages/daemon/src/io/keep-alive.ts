@@ -2,10 +2,6 @@
  * Detects a broken _stream_, a TCP connection between two members. TCP alone would wait longer and longer between
  * retries, and would still be waiting after the network had recovered. `StreamPinger` therefore calls `tick` regularly,
  * and learns whether to ping the stream or to close it. One ping shows both ends that the stream works.
- *
- * With `silentUnits` and `unansweredMax` both 3, a silent stream is pinged at ticks 3, 6 and 9, and closed at tick 12.
- * Any received byte restarts the count, because on a slow link the reply to a ping can wait for minutes behind a large
- * frame. If the stream is _idle_, meaning that no response is expected, its first ping may be postponed.
  */
 import type { Socket } from "node:net";
 
@@ -31,8 +27,8 @@ export class KeepAlive {
   #ticksSinceWrite = 0;
   /** True if something was sent after the last byte was received. */
   #expectsResponse = false;
-  /** The ticks without a received byte that count towards closing. The count pauses while a ping is postponed. */
-  #overdueTicks = 0;
+  /** Triggers the pings and the close. It equals `#ticksSinceRead`, except that it pauses while a ping is postponed. */
+  #silenceTimer = 0;
 
   constructor(transport: Counts) {
     this.#transport = transport;
@@ -40,15 +36,16 @@ export class KeepAlive {
 
   /** Returns what to do with this stream now. Call it once per unit, with the agent's total number of streams. */
   tick(limits: KeepAliveLimits, streams: number): "ping" | "close" | undefined {
-    const { silentUnits, unansweredMax } = limits;
+    const { silentUnits: ticksPerPing, unansweredMax } = limits;
     this.#observeTraffic();
-    this.#overdueTicks = this.#nextOverdueTicks(limits, streams);
+    this.#silenceTimer = this.#nextTimerValue(limits, streams);
 
-    const closeAtTicks = silentUnits * (unansweredMax + 1);
-    if (this.#overdueTicks >= closeAtTicks) return "close";
-    const isPingDue = this.#overdueTicks > 0 && this.#overdueTicks % silentUnits === 0;
+    // If both limits are 3, a silent stream is pinged at ticks 3, 6 and 9, and closed at tick 12.
+    const closeAtTicks = ticksPerPing * (unansweredMax + 1);
+    if (this.#silenceTimer >= closeAtTicks) return "close";
+    const isPingDue = this.#silenceTimer > 0 && this.#silenceTimer % ticksPerPing === 0;
     // An end that only receives must ping too, because the sender would otherwise hear nothing and close the stream.
-    const isOnlyReading = this.#ticksSinceWrite >= silentUnits && this.#ticksSinceRead < silentUnits;
+    const isOnlyReading = this.#ticksSinceWrite >= ticksPerPing && this.#ticksSinceRead < ticksPerPing;
     return isPingDue || isOnlyReading ? "ping" : undefined;
   }
 
@@ -63,14 +60,17 @@ export class KeepAlive {
     else if (hasWritten) this.#expectsResponse = true;
   }
 
-  #nextOverdueTicks({ silentUnits, idlePingsPerUnit }: KeepAliveLimits, streams: number): number {
+  #nextTimerValue({ silentUnits: ticksPerPing, idlePingsPerUnit }: KeepAliveLimits, streams: number): number {
+    // Any received byte counts as a reply, because on a slow link the real one can wait minutes behind a large frame.
     if (this.#ticksSinceRead === 0) return 0;
-    // Idle streams share the rate of pings. Both ends of a stream may ping, so this agent covers half of its streams.
-    // With 40 streams and one ping per unit, an idle stream is pinged after 20 ticks.
+
+    // A stream that expects no response is idle, and must wait for its turn. Of 40 streams, the other ends ping half,
+    // so at one ping per tick, a stream's turn comes after 20 ticks.
     const idlePingAfterTicks = streams / 2 / idlePingsPerUnit;
     const isPingPostponed = !this.#expectsResponse && this.#ticksSinceRead < idlePingAfterTicks;
-    if (!isPingPostponed) return this.#overdueTicks + 1;
-    const lastTickBeforePing = silentUnits - 1;
-    return Math.min(this.#overdueTicks + 1, lastTickBeforePing);
+    if (!isPingPostponed) return this.#silenceTimer + 1;
+    // Until then, hold the count just short of the first ping: 1, 2, 2, 2 and so on.
+    const lastTickBeforePing = ticksPerPing - 1;
+    return Math.min(this.#silenceTimer + 1, lastTickBeforePing);
   }
 }

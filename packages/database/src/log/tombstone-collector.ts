@@ -1,15 +1,7 @@
 /**
- * Purges tombstones, the records of deleted rows, during the database's maintenance. `begin` starts a pass over all
- * tombstones, and each call of `sweep` handles one batch. Every tombstone is of one of three kinds:
- *
- * - Permanent: its row was handed from one host to another. A row counts its handovers (`epoch`), and the higher count
- *   always wins. A member that had purged the tombstone would recreate the row with a count of 0, and that write would
- *   lose at every member that still has the tombstone.
- * - Needed: it is very recent, or its version (transaction) is not stable yet, which means that some member lacks it.
- * - Unneeded: all others. These are still kept for replicas that start from a checkpoint, and are purged when they are
- *   old, or earlier if `TombstoneQuota` finds that there are too many.
- *
- * The base class records what has been purged, so that replicas that missed a deletion can be recognised.
+ * Purges tombstones, the records of deleted rows, once they are old and every member has received the deletion.
+ * `begin` starts a pass over all tombstones, and each call of `sweep` handles one batch. The base class records what
+ * has been purged, so that replicas that missed a deletion can be recognised.
  */
 import type { Heads, Hlc } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -20,7 +12,7 @@ import { dropTombstone } from "../rows/tombstones.js";
 import { PurgeHistory } from "./purge-history.js";
 import { TombstoneQuota } from "./tombstone-quota.js";
 
-/** The versions that the replica holds when a pass begins. */
+/** What this replica has received when a pass begins. Each writer (origin) numbers its transactions (versions). */
 export interface Held {
   /** For each writer, the number up to which all its transactions have arrived. It is recorded with each purge. */
   readonly heads: Heads;
@@ -42,9 +34,10 @@ export class TombstoneCollector extends PurgeHistory {
   readonly #db: Database;
   readonly #readBatch: PreparedStatement;
   readonly #readAtOffset: PreparedStatement;
+  /** Counts the tombstones that each pass keeps, and shortens their retention if there are too many. */
   readonly #quota: TombstoneQuota;
-  /** The latest stable version of each origin (writer), keyed by the origin's local index. Empty during a pause. */
-  #stableVersions: ReadonlyMap<number, number> = new Map();
+  /** By writer, the latest version that every member has received. It is empty during a pause. */
+  #versionsAtAllMembers: ReadonlyMap<number, number> = new Map();
   #held: Held = { heads: new Map(), unheld: new Set() };
   /** Unneeded tombstones from before this time are always purged. */
   #purgeBefore: Hlc = 0n;
@@ -58,8 +51,7 @@ export class TombstoneCollector extends PurgeHistory {
     super(db);
     this.#db = db;
     this.#quota = new TombstoneQuota(keptMax);
-    // The last column is `hasChangedOwner`. A row's mark is its ownership metadata, and has a timestamp (`hlc`) only if
-    // the row was handed over to another owner.
+    // The subquery computes `hasChangedOwner`: `_patina_marks` has the time (`hlc`) of a handover between hosts.
     this.#readBatch = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (
@@ -75,28 +67,26 @@ export class TombstoneCollector extends PurgeHistory {
 
   /** Whether a pass is running and is not paused. */
   get isDue(): boolean {
-    return this.#cursor !== undefined && this.#stableVersions.size > 0;
+    return this.#cursor !== undefined && this.#versionsAtAllMembers.size > 0;
   }
 
   /** Whether there are more than `keptMax / 2` tombstones, not counting those that are never purged. */
   get isHalfFull(): boolean {
+    // There are more than N tombstones if one is left after skipping N.
     return this.#readAtOffset.get(this.#quota.halfFullCount) !== undefined;
   }
 
   /** Suspends the current pass until the next call of `begin`. */
   pause(): void {
-    this.#stableVersions = new Map();
+    this.#versionsAtAllMembers = new Map();
   }
 
-  /**
-   * Starts a pass, or updates the limits of the running pass. Tombstones of `stable` versions are purged if they are
-   * older than `before`, or older than `beforeIfMany` when there are too many.
-   */
-  begin(stable: ReadonlyMap<number, number>, before: Hlc, beforeIfMany: Hlc, held: Held): void {
+  /** Starts a pass, or updates the limits of the running pass. */
+  begin(versionsAtAllMembers: ReadonlyMap<number, number>, purgeBefore: Hlc, alwaysKeepFrom: Hlc, held: Held): void {
     this.#held = held;
-    this.#stableVersions = stable;
-    this.#purgeBefore = before;
-    this.#alwaysKeepFrom = beforeIfMany;
+    this.#versionsAtAllMembers = versionsAtAllMembers;
+    this.#purgeBefore = purgeBefore;
+    this.#alwaysKeepFrom = alwaysKeepFrom;
     this.#cursor ??= ["", new Uint8Array()]; // Sorts before every tombstone.
   }
 
@@ -107,6 +97,8 @@ export class TombstoneCollector extends PurgeHistory {
     let latestPurged: Hlc = 0n;
     for (const row of rows) {
       const [tbl, key, hlc, origin, version, , hasChangedOwner] = row;
+      // A row that has changed owner keeps its tombstone forever. Writes with more handovers (`epoch`) always win, so
+      // a member that had forgotten the count would recreate the row at 0, and lose to the others' tombstones.
       if (hasChangedOwner !== 0n) this.#quota.countPermanent();
       else if (this.#isNeeded(tbl, key, hlc, origin, version)) this.#quota.countNeeded();
       else if (!this.#isOld(hlc)) this.#quota.countUnneeded(hlc);
@@ -115,6 +107,7 @@ export class TombstoneCollector extends PurgeHistory {
         if (hlc > latestPurged) latestPurged = hlc;
       }
     }
+    // Store the time of the latest purged deletion, and what this replica had received by now.
     if (latestPurged > 0n) this.raiseHorizon(latestPurged, this.#held.heads);
 
     const last = rows.at(-1);
@@ -128,15 +121,17 @@ export class TombstoneCollector extends PurgeHistory {
     }
   }
 
+  /** A tombstone is needed while it is very recent, or while some member lacks the deletion. */
   #isNeeded(tbl: string, key: Uint8Array, deletedAt: Hlc, origin: bigint, version: bigint): boolean {
     if (deletedAt >= this.#alwaysKeepFrom) return true;
     // A row that arrived ahead of its transaction keeps its tombstone, because `heads` does not show that it arrived.
     const { unheld: earlyRowIds } = this.#held;
     if (earlyRowIds.size > 0 && earlyRowIds.has(rowId(tbl, key))) return true;
-    const latestVersionAtAllMembers = this.#stableVersions.get(Number(origin)) ?? 0;
+    const latestVersionAtAllMembers = this.#versionsAtAllMembers.get(Number(origin)) ?? 0;
     return Number(version) > latestVersionAtAllMembers;
   }
 
+  /** Even an unneeded tombstone is kept until it is old, for replicas that start from a checkpoint. */
   #isOld(hlc: Hlc): boolean {
     return hlc < this.#purgeBefore || this.#quota.isPastRetention(hlc, this.#alwaysKeepFrom);
   }

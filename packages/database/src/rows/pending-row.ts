@@ -32,17 +32,15 @@ export interface PendingRow extends PendingOwnership {
   readonly hlc: Hlc | undefined;
   /** Set if the key has a tombstone, which must be removed when the row is recreated. */
   readonly hasTombstone: boolean;
-  /**
-   * What remains to be done in the table: set only the timestamp, insert or delete the row, or update these columns.
-   */
+  /** What remains to be done in the table: set only the timestamp, insert, delete, or update these columns. */
   readonly todo: "stamp" | "insert" | "delete" | { readonly update: readonly number[] };
 }
 
-/** A row can be owned by a worker, and is then written only through that worker's agent, unless the owner changes. */
+/** A row can be owned by one worker (a host). Other workers must take the row over before they may write it. */
 interface PendingOwnership {
   /** The row's owner before the write, if the row existed. */
   readonly ownerBefore: string | undefined;
-  /** Counts the changes of owner. It is compared before the time, so a new owner's writes beat the old owner's. */
+  /** Counts the changes of owner. The write with the higher count wins, so a new owner's writes beat the old one's. */
   readonly epoch: number;
   /** Set if this write has raised `epoch`. */
   readonly beginsEpoch?: true;
@@ -51,17 +49,13 @@ interface PendingOwnership {
   /** Set if Patina itself deletes or rewrites the row on its owner's behalf, which is not a change of owner. */
   readonly asOwner?: true;
   /**
-   * The last write that the owner had seen when it took the row, from which the former owner can tell that its later
-   * writes were lost. For a deleted row, it also names the last owner.
+   * Records the last takeover. If B took the row after seeing A's write of 10:00, the mark says "10:00", so A can tell
+   * that its write of 10:01 was lost. A deleted row has no owner column, so its mark also names the last owner.
    */
   readonly mark?: OwnershipMark;
 }
 
-/**
- * Returns the values that stay set aside after a local write. For example, a peer sent the number 5 for a column that
- * is TEXT here, so the 5 was set aside and the column shows its default. Once a local write gives that column another
- * value, the 5 is obsolete. The value of a column that this table lacks is always kept.
- */
+/** Computes a pending row's `unknownColumns`, by dropping those that the new `values` make obsolete. */
 export function unknownColumnsLeft(
   table: Table,
   values: readonly SqlValue[],
@@ -71,6 +65,8 @@ export function unknownColumnsLeft(
   return unknownColumns.filter(([name]) => {
     const index = table.values.findIndex((column) => column.name === name);
     const isColumnMissing = index === -1;
+    // If a peer sent the number 5 for a column that is TEXT here, the 5 was set aside and the column got its default.
+    // The 5 is kept until a local write gives that column another value.
     return isColumnMissing || isSameValue(values[index] ?? null, table.values[index]?.defaultValue ?? null);
   });
 }
@@ -95,6 +91,7 @@ export function isUnchanged(
   return rowHash(table.name, key, oldTimestamp, state) === before.hash;
 }
 
+/** Reduces a pending row to a report of which row and apps the write affects. */
 export function changedRow({ rows, key, state, values, appBefore }: PendingRow): ChangedRow {
   const kind = state === undefined ? "delete" : "upsert";
   return { table: rows.table.name, key, kind, appBefore, app: rows.appOf(key, values) };

@@ -54,30 +54,34 @@ export class ObjectWrites {
     const current = rows.read(key, keyBytes);
     checkConditions(target, current, this.#origins);
 
-    // A row that is not in its table may be deleted, or set aside because it does not fit this agent's schema.
+    // 1. Find the timestamp (`clock`) of the row's last change. A row that is not in its table may still have one: it
+    // may have been deleted, or set aside because it does not fit this agent's schema.
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
     const setAsideRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
-    const lastWrite = current?.clock ?? setAsideRow?.clock;
-    const lastWriteOrDeletion = lastWrite ?? tombstone;
-    if (lastWriteOrDeletion !== undefined && losesTo(write, lastWriteOrDeletion)) return undefined;
+    const writtenAt = current?.clock ?? setAsideRow?.clock;
+    const changedAt = writtenAt ?? tombstone;
 
-    const explicitTime = explicitTimeOf(write, lastWriteOrDeletion);
+    // 2. Skip a write that this change has already superseded.
+    if (changedAt !== undefined && losesTo(write, changedAt)) return undefined;
+
+    const explicitTime = explicitTimeOf(write, changedAt);
     // Advance the local clock, so that a later write without an explicit timestamp still wins against this one.
     if (explicitTime.hlc !== undefined) this.#clock.observe(explicitTime.hlc);
 
-    const after = this.#valuesAfter(target, current, lastWrite, explicitTime.isLaterThanRow);
+    // 3. Work out the new values, and describe the change for `LocalWriter`.
+    const after = this.#valuesAfter(target, current, writtenAt, explicitTime.isLaterThanRow);
     if (after === undefined) return undefined;
     return {
       rows,
       key,
       keyBytes,
-      before: lastWrite,
+      before: writtenAt,
       state: after.state,
       values: after.values,
       unknownColumns: after.unknownColumns,
       todo: after.todo,
       hlc: explicitTime.hlc,
-      epoch: write.stamp?.epoch ?? lastWriteOrDeletion?.epoch ?? 0, // The epoch counts the row's changes of owner.
+      epoch: write.stamp?.epoch ?? changedAt?.epoch ?? 0, // The epoch counts the row's changes of owner.
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: setAsideRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(setAsideRow),
@@ -92,28 +96,28 @@ export class ObjectWrites {
   #valuesAfter(
     target: Target,
     current: StoredRow | undefined,
-    lastWrite: HashedClock | undefined,
+    writtenAt: HashedClock | undefined,
     hasLaterTimestamp: boolean,
   ): NewValues | undefined {
     const { write, rows, key } = target;
     if (write.deleted === true) {
-      const exists = lastWrite !== undefined;
+      const exists = writtenAt !== undefined;
       return exists || hasLaterTimestamp ? stageDeletion(current) : undefined;
     }
     const evenIfUnchanged = hasLaterTimestamp || (current !== undefined && this.#needsStamp(rows, key, current));
-    return stageValues(this.#origins, target, current, lastWrite, evenIfUnchanged);
+    return stageValues(this.#origins, target, current, writtenAt, evenIfUnchanged);
   }
 }
 
-/** Returns the time (`hlc`) under which to store a write, which must not be older than the row. */
+/** `hlc` is the time under which to store the write. `isLaterThanRow` is about the time that the client sent. */
 function explicitTimeOf(
   write: RowWrite,
   rowTimestamp: Clock | undefined,
 ): { readonly hlc: Hlc | undefined; readonly isLaterThanRow: boolean } {
   if (write.stamp === undefined) return NO_EXPLICIT_TIME;
-  // A client can repair a row by sending other values under the row's present timestamp. One extra tick makes the
-  // repair win on every replica.
+  // If the row has time 10 and the client also sends 10, it is repairing the row. Storing 11 makes that win everywhere.
   if (isRepair(write, rowTimestamp)) return { hlc: write.stamp.hlc + 1n, isLaterThanRow: false };
+  // Any other time is later than the row's, because step 2 has skipped the earlier ones.
   return { hlc: write.stamp.hlc, isLaterThanRow: true };
 }
 

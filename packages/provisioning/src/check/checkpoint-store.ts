@@ -1,12 +1,6 @@
 /**
  * Checks the checkpoint store, the bucket or directory in which a whole cluster keeps its backups, before an agent
- * starts. `check-agent.ts` calls `checkStore`, and collects the problems and notes. The questions are, in order:
- *
- *   1. Can the store be listed?
- *   2. Does it belong to this fleet?
- *   3. On S3, may this host write, read and delete objects?
- *   4. Is it the store that the other agents use?
- *   5. For a directory, can the agent's Unix user write to it?
+ * starts. A fault that ends the check is thrown. Other problems, and notes, are returned as findings.
  */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -34,36 +28,39 @@ export type MemberConfig = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
 
 /**
  * Checks that the checkpoint store is usable, does not belong to another fleet, and is the one that the peers use.
- * `claimant` is the identity by which the store's ownership is checked. It and `members` are undefined if their
- * settings are invalid.
+ * If invalid settings leave `peerConfig` or `hostIdentity` undefined, the step that needs it is skipped.
  */
 export async function checkStore(
   { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
-  members: MemberConfig | undefined,
-  claimant: Claimant | undefined,
-  patience: Patience,
-  accessTest: () => AccessTest,
+  peerConfig: MemberConfig | undefined,
+  hostIdentity: Claimant | undefined,
+  retryPolicy: Patience,
+  getWriteTest: () => AccessTest,
 ): Promise<readonly Finding[]> {
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
   const { retention } = checkpoint;
-  const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
-  const objects = await openStore({ store, keyFile }, { patience, isForAgent: true });
-  const examine = async (): Promise<readonly Finding[]> => {
+  const { store: url, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: peerConfig?.gossip });
+  const objects = await openStore({ store: url, keyFile }, { patience: retryPolicy, isForAgent: true });
+
+  const runGeneralChecks = async (): Promise<readonly Finding[]> => {
     // This throws if the store is unreachable or denies access. The prefix has no objects, so the listing is quick.
     await objects.list(`v1/${cluster.name}/check/`);
-    const ownership = claimant && (await checkOwnership(objects, cluster.name, claimant));
+    const ownership = hostIdentity && (await checkOwnership(objects, cluster.name, hostIdentity));
     if (ownership === "foreign") throw foreignStore(objects, cluster.name);
+    // Write a test object only to a bucket that is known to be this fleet's.
     const permissionFindings =
-      ownership === "own" && store.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
-    const notes = notesAboutStore(store, objects);
-    const peerFindings = members === undefined ? [] : await checkPeersUseStore(objects, members);
+      ownership === "own" && url.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
+    const notes = notesAboutStore(url, objects);
+    const peerFindings = peerConfig === undefined ? [] : await checkPeersUseStore(objects, peerConfig);
     return [...notes, ...permissionFindings, ...peerFindings];
   };
-  if (!store.startsWith("file:")) return examine();
-  const directory = fileURLToPath(store);
-  if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, accessTest(), examine);
+  if (!url.startsWith("file:")) return runGeneralChecks();
+
+  // A directory gets the same checks, followed by a test of whether the agent's Unix user can write to it.
+  const directory = fileURLToPath(url);
+  if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
   const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
-  return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];
+  return [problem("checkpoint store", `checkpoint.store: ${url} does not exist`, hint)];
 }
 
 /**

@@ -1,14 +1,7 @@
 /**
- * Keeps track of the members whose replication lag `FreshnessMonitor` measures, and chooses whom each round asks.
- *
- * A member is asked for the number of its latest transaction. Once that transaction has arrived here, the response is a
- * proof that this replica is current with the member. The member's `Watermark` records its latest proof.
- *
- *   another member that       is counted   is askable   keeps its watermark
- *   is up, with a stream      yes          yes          yes
- *   is up, without a stream   yes          no           no      (a large cluster connects only some members)
- *   is down                   yes          no           yes
- *   has left the cluster      no           no           no
+ * To measure replication lag, an agent asks some members in each round for their latest transaction number. Once that
+ * transaction has arrived here, it is proof that this replica is current with the member. This file keeps the list of
+ * members, and chooses whom each round asks.
  */
 import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -33,12 +26,13 @@ export interface MeasuringAgent {
 }
 
 export class MeasuredMembers {
+  /** For each member, the time of its latest proof, and whether another is awaited. */
   readonly watermarks = new Map<NodeId, Watermark>();
   /** The members that the database still records as dead or stopped, but that have been seen running since. */
   readonly returned = new ReturnedMembers();
-  /** The members, apart from this agent, that count towards a majority of the cluster, as of the last round. */
+  /** All other members, whether up or down, that have not left the cluster. Majorities are counted among these. */
   counted: readonly NodeId[] = [];
-  /** The counted members that are up, and to which this agent keeps a stream. */
+  /** The counted members that are up and directly connected. A large cluster connects only some of its members. */
   askable: ReadonlySet<NodeId> = new Set();
   /** For a member that has given no proof yet, the replica is assumed to be current up to this time. */
   assumedCurrentAtMs = 0;
@@ -49,7 +43,7 @@ export class MeasuredMembers {
     this.#agent = agent;
   }
 
-  /** Recomputes the members at the start of a round. */
+  /** Recomputes the members at the start of a round. `freshness` is the latest result of the measurements. */
   update(freshness: Freshness, nowMs: number): void {
     const { node: self, peers, delivery } = this.#agent;
     const allMembers = this.#findAllMembers(freshness, nowMs);
@@ -61,6 +55,7 @@ export class MeasuredMembers {
   /** The database's list of members can be out of date, so this adds those that are known to be running. */
   #findAllMembers(freshness: Freshness, nowMs: number): Set<NodeId> {
     const { database, peers } = this.#agent;
+    // A member that is recorded as gone may have given a proof since, which shows that it has returned.
     const recordedAsGone = describeDepartedMembers(this.#agent, this.watermarks, freshness);
     this.returned.update(recordedAsGone, nowMs);
     const recordedAsPresent = database.members.voters();
@@ -103,6 +98,7 @@ export class MeasuredMembers {
   takeMembersToAsk(owingProof: readonly NodeId[], scope: "all" | "next-in-rotation"): Set<NodeId> {
     const { marksPerRound: membersPerRound } = this.#agent.config;
     const inScope = scope === "all" ? this.askable : this.#schedule.nextInRotation(this.askable, membersPerRound);
+    // A member that is down cannot receive the request. It is included so that its proof becomes overdue.
     const queuedOrDown = this.#schedule.takeOutOfTurn(this, (node) => this.#isDown(node));
     return new Set([...owingProof, ...inScope, ...queuedOrDown]);
   }

@@ -1,11 +1,7 @@
 /**
- * Builds the response to a peer's request for missing versions (transactions), which are numbered for each writer
- * (origin). Old versions are rebuilt from the current rows, which can take a while. `RequestResponder` therefore reads
- * a draft in short steps, so that the main thread stays responsive, and sends nothing until the last step is done.
- *
- * A rebuilt version lacks the rows that were overwritten since. If version 5 wrote two rows and version 9 overwrote one
- * of them, the rebuilt version 5 has only the other. The response then lists its dependencies, so that the peer knows
- * that it also needs version 9.
+ * Builds the response to a peer's request for missing transactions, such as "versions 5 to 9 of the writer (origin) A".
+ * Old versions are rebuilt from the current rows, which can take a while. To keep the main thread responsive, the
+ * caller repeats the short `readStep` until it returns true, and then sends all `frames` together.
  */
 import { type Change, type EmptyVersions, type Range, Ranges } from "@patina/base";
 import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
@@ -15,18 +11,19 @@ export class ResponseDraft {
   readonly wants: readonly OriginRanges[];
   readonly #database: DatabasePort;
   readonly #config: GossipConfig;
-  /** The database's record of purged tombstones when the draft began. A purge replaces that object. */
+  /** The database's record of purged tombstones when the draft began. It is kept only for `isOutdated`. */
   readonly #forgotten: unknown;
   /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
   readonly #frames: Frame[] = [];
   /** The versions whose rows have all been overwritten, so that only their numbers are sent. */
   readonly #empties: EmptyVersions[] = [];
+  /** When either of these two runs out, the response is sent as it is, even if it is incomplete. */
   #bytesLeft: number;
   #stepsLeft: number;
   /** Whether requested versions were left out, because they exceed the limit or are not held here. */
   #lacksVersions = false;
-  /** Whether all changes are exactly as they were committed, so that the response needs no list of dependencies. */
+  /** False once the response has a rebuilt version, which lacks any rows that were overwritten since. */
   #isExact = true;
 
   constructor(database: DatabasePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
@@ -36,6 +33,8 @@ export class ResponseDraft {
     this.#bytesLeft = config.repairBytesMax;
     this.#stepsLeft = steps;
     this.#forgotten = database.deletions.forgotten();
+
+    // Accept only the first `wantVersionsMax` of the requested versions.
     let versionsLeft = config.wantVersionsMax;
     for (const { origin, versions: wanted } of wants) {
       const versions = wanted.take(versionsLeft);
@@ -43,7 +42,7 @@ export class ResponseDraft {
       versionsLeft -= versions.size;
       if (!versions.isEmpty) this.#unread.push({ origin, versions });
     }
-    this.#unread.reverse();
+    this.#unread.reverse(); // `pop` now returns them in the requested order.
   }
 
   /**
@@ -51,7 +50,7 @@ export class ResponseDraft {
    * been deleted meanwhile, and without its tombstone it would permanently reappear at the peer.
    */
   get isOutdated(): boolean {
-    return this.#forgotten !== this.#database.deletions.forgotten();
+    return this.#forgotten !== this.#database.deletions.forgotten(); // Each purge creates a new object.
   }
 
   /** Performs one step, and returns true if the response is ready. Throws `store-failed`. */
@@ -65,22 +64,23 @@ export class ResponseDraft {
       const { origin, versions } = next;
       const { changes, empty } = this.#database.extract(origin, versions, this.#bytesLeft, lookups);
       this.#add(changes, { origin, versions: empty });
+
+      // `extract` omits versions either because the budget ran out, or because this replica does not have them.
       const withRows = Ranges.from(changes.map(({ version }): Range => [version, version]));
       const notReturned = versions.subtract(empty).subtract(withRows);
       if (notReturned.isEmpty) continue;
       const stoppedAtLimit = !hasBudgetLeft();
       if (stoppedAtLimit) this.#unread.push({ origin, versions: notReturned });
-      else this.#lacksVersions = true; // This replica does not hold them.
+      else this.#lacksVersions = true;
     }
     this.#stepsLeft--;
     return this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
   }
 
-  /**
-   * Returns the frames of the response. The dependencies are each writer's latest version that may have overwritten a
-   * row. Reading them once at the end is enough: `RequestResponder` allows several steps only if they cannot shrink.
-   */
   frames(): Frame[] {
+    // If version 9 overwrote a row of version 5, the rebuilt version 5 lacks that row. The dependencies tell the peer
+    // that it needs version 9 too. The current list also covers the earlier steps: if the database could drop an entry
+    // between steps, the caller allows only one step.
     const dependencyFrames: Frame[] = this.#isExact
       ? []
       : [{ kind: "repairing", dependencies: this.#database.dependencies() }];

@@ -1,6 +1,7 @@
 /**
- * Describes this replica to a peer that is reading a snapshot of its rows, piece by piece. From the description, the
- * peer learns which transactions (versions) the rows amount to, and which of its own rows it may delete.
+ * A peer can catch up by copying all of this replica's rows (a snapshot), one piece at a time. The rows alone do not
+ * tell it which transactions it has then received, so this file builds that information to go with the pieces.
+ * Each writer numbers its transactions 1, 2, 3 and so on, and these numbers are called versions.
  */
 import { holdingsWithin } from "@patina/base";
 import type { Frame, SnapshotPiece } from "@patina/gossip";
@@ -10,40 +11,40 @@ import { appliedIn, latestVersion, missingDependencies } from "./held.js";
 import { purgeFrames } from "./purge-announcements.js";
 
 interface SenderState {
-  /** The versions that this replica holds. */
+  /** By writer, the versions that the snapshot contains. Only the first piece lists them. */
   readonly holdings: SnapshotPiece["holdings"];
   /**
-   * The versions that the peer needs in order to be complete. If version 9 overwrote a row of version 5, the snapshot
-   * has only the rest of version 5, so the peer needs version 9 too.
+   * By writer, the version that the peer must reach before its data is consistent. If version 9 overwrites a row of
+   * version 5 during the copy, the peer gets only a part of version 5, so it needs version 9 too.
    */
   readonly dependencies: SnapshotPiece["dependencies"];
 }
 
-/** The state for the first piece. A peer accepts only `spansMax` gaps in each writer's versions. */
+/** The state for the first piece. The list of versions is cut to the `spansMax` gaps that a peer accepts. */
 export function fullState(database: DatabasePort, config: AgentConfig): SenderState {
   const holdings = holdingsWithin(appliedIn(database), config.gossip.spansMax);
   return { holdings, dependencies: database.dependencies() };
 }
 
-/**
- * The state for a later piece, which has only the dependencies that are new or are missing here. `revision` is the
- * database's change counter at the previous piece.
- */
+/** The state for a later piece. `revision` is the database's change counter at the previous piece. */
 export function stateSince(database: DatabasePort, revision: number): SenderState {
-  // Pieces are read from the live rows. A version that has arrived since may have overwritten some, so it counts too.
+  // Pieces are read from the live rows. The peer needs each version that has arrived since, which may overwrite some.
   const changedWriters = database.held.changedSince(revision);
   const newVersions = changedWriters.map((writer) => [writer, latestVersion(database, writer)] as const);
+  // If this replica is itself still waiting for versions to become consistent, the peer needs those as well.
   return { holdings: new Map(), dependencies: new Map([...newVersions, ...missingDependencies(database)]) };
 }
 
 /**
- * Once a tombstone is purged, the only sign of the deletion is that the snapshot lacks the row. These messages let the
- * peer delete such a row if this replica once had it, and if it is no newer than the newest purged tombstone.
+ * Tells the peer how far this replica has purged its tombstones, the records of deleted rows. If the peer has a row
+ * that the snapshot lacks, it must decide whether that row was deleted here, or has just never arrived here.
  */
 export function purgeAnnouncement({ deletions }: DatabasePort): Frame[] {
-  const purgedVersions = deletions.forgotten();
-  if (purgedVersions.size === 0) return [];
+  const lastPurgedVersions = deletions.forgotten();
+  if (lastPurgedVersions.size === 0) return [];
+  // The peer keeps a row that was written after this time, because every purged deletion is older.
   const newestPurgedTimestamp = deletions.horizon;
+  // It also keeps a row whose version is not among these, because that row had not arrived here.
   const versionsHeldAtPurge = deletions.settled();
-  return [...purgeFrames(purgedVersions, newestPurgedTimestamp), { kind: "settled", heads: versionsHeldAtPurge }];
+  return [...purgeFrames(lastPurgedVersions, newestPurgedTimestamp), { kind: "settled", heads: versionsHeldAtPurge }];
 }

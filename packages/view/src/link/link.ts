@@ -1,13 +1,9 @@
 /**
- * A link connects a router to a region, or a worker to the routers, and fails over between the agents ("peers") at the
- * other end. One peer, the primary, sends the subscribed apps, which the link caches in its `mirror`. `Part` is the
- * type of one app's state.
+ * A link connects a router to a region, or a worker to the routers. Callers use it to subscribe to an app (`follow`),
+ * or to fetch an app once (`ask`). `Part` is the type of one app's state.
  *
- *   no primary ──an agent responds──► primary ──closed, or unresponsive while another responds──► the next primary
- *        └──a request gets no response at all──► failed, until any agent responds
- *
- * For example, if the primary iad-1 freezes, the pings also go to iad-2. After `leaveAfterMs`, a response of iad-2
- * makes it the primary, and the mirror requests all apps from it again.
+ * Of the agents at the other end, one is the primary, which sends the subscribed apps. If it disconnects, or stays
+ * silent while another agent responds, the link fails over, and requests all apps again from the new primary.
  */
 import type { LinkRequest } from "../wire/messages.js";
 import { Failover } from "./failover.js";
@@ -24,9 +20,12 @@ import { Rounds } from "./rounds.js";
 
 /** This class wires the components together and takes requests. `LinkStatus` has the properties that report health. */
 export class Link<Part> extends LinkStatus<Part> {
+  /** The cache of the subscribed apps. */
   readonly mirror: Mirror<Part>;
   protected readonly options: LinkOptions<Part>;
+  /** The agents at the other end, and the connections to them. */
   protected readonly peers: Peers<Part>;
+  /** Records when and why no agent at all is responding. */
   protected readonly outages: Outages<Part>;
   /** The requests in progress. A "round" is one request, tried at one peer after another. */
   readonly #rounds: Rounds<Part>;
@@ -43,12 +42,15 @@ export class Link<Part> extends LinkStatus<Part> {
     // During a failover, the mirror's requests to unsubscribe go to both the former primary and the new one.
     const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
+
+    // Network events enter here. The callbacks run only later, so they can use components that are created below.
     this.peers = new Peers(options, {
       onReply: (peer, reply) => this.#replies.onReply(peer, reply),
       onActivity: (peer) => (peer.heardMs = this.options.clock.monotonicMs()),
       onClosed: (peer, reason) => this.#failover.failPeer(peer, reason),
     });
     this.#rounds = new Rounds(options, this.peers, this.mirror, (round) => this.#replies.onRoundExhausted(round));
+
     const components = { clock: options.clock, mirror: this.mirror, peers: this.peers, rounds: this.#rounds };
     this.#pinger = new Pinger({
       ...components,
@@ -62,12 +64,12 @@ export class Link<Part> extends LinkStatus<Part> {
       ...components,
       failover: this.#failover,
       outages: this.outages,
-      staleness: this.staleness,
+      staleness: this.staleness, // Inherited. It records the replication lag that the primary reports.
       onStatusChange: () => this.#notifyStatusChange(),
     });
   }
 
-  /** Calls the listener when `failure` comes or goes, `contact` or `staleness` changes, or all apps have arrived. */
+  /** Calls the listener when the other end's reachability or lag changes, or when all apps have arrived. */
   onStatusChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -77,12 +79,13 @@ export class Link<Part> extends LinkStatus<Part> {
     return this.peers.inOrder().map(({ api }) => api);
   }
 
-  /** Subscribes to the app, unless it is already subscribed in this format. `saved` comes from an earlier process. */
-  follow(app: string, wantsRows: boolean, saved?: SavedEntry<Part>): void {
-    if (this.mirror.follows(app, wantsRows)) return;
-    this.mirror.follow(app, wantsRows, this.options.clock.monotonicMs(), saved);
+  /** Subscribes to the app. `saved` is a cached state from before this process restarted, if there is one. */
+  follow(app: string, wantsAllColumns: boolean, saved?: SavedEntry<Part>): void {
+    if (this.mirror.follows(app, wantsAllColumns)) return;
+    this.mirror.follow(app, wantsAllColumns, this.options.clock.monotonicMs(), saved);
     this.wake();
-    // Retry a failed link at once: the agents may be back, and a refused connection takes no time.
+    // If there is nothing to serve and the agents have been refusing connections, ping them now: they may be back, and
+    // another refusal takes no time. Whatever the result, tell the cache's listeners to look at the app again.
     if (saved === undefined && this.outages.current?.kind === "refused")
       this.ask(undefined, () => this.mirror.notify(app));
   }
@@ -107,8 +110,8 @@ export class Link<Part> extends LinkStatus<Part> {
   }
 
   /**
-   * Gets the app's state as it is now. Without `app`, it only finds out which agent responds. `wait` names a write that
-   * the agent must have first, and gives the caller a request of its own. `done` is never called before this returns.
+   * Fetches the app's current state, or without `app`, just pings. `done` is never called before this returns.
+   * `wait` names a write that the agent must have received before it responds.
    */
   ask(app: string | undefined, done: Caller<Part>["done"], wait?: string): void {
     this.wake();

@@ -1,7 +1,7 @@
 /**
  * Decodes the parameter values that a PostgreSQL client binds to a statement, and converts them to values for SQLite. A
  * client may send each parameter as text or in PostgreSQL's binary format. The `oid` is PostgreSQL's id of the
- * parameter's type, or 0 if the type is unknown.
+ * parameter's type, or 0 if the type is unspecified.
  */
 import { isUtf8 } from "node:buffer";
 import type { SqlValue } from "@patina/base";
@@ -18,10 +18,13 @@ export function parameterOf(given: Uint8Array | null, oid: number, isBinary: boo
   const type = typeWithOid(oid);
   // Binary data of unspecified type is passed on as a blob.
   if (type === undefined && isBinary && oid === 0) return bytes;
+
+  // First, decode the bytes. This gives undefined if they are invalid, or are binary data of an unsupported type.
   const value = isBinary ? type && fromBinary(bytes, oid, type) : textOf(bytes);
   if (value === undefined)
     throw refusal("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
-  // A binary value is now fully decoded, whereas text still has to be parsed.
+
+  // Second, parse text such as "42" into a value of its type. A binary value is already finished.
   if (isBinary || typeof value !== "string") return value;
   return oid === 0 ? numberIfNumeric(value) : fromText(value, type ?? "text");
 }
@@ -42,7 +45,7 @@ function numberIfNumeric(text: string): Value {
 /** Returns undefined if the bytes are not a valid value of this type. */
 function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefined {
   const { length } = bytes;
-  if (itemOf(type) !== undefined) return binaryArray(bytes);
+  if (itemOf(type) !== undefined) return binaryArray(bytes); // Only an array type has an item type.
   if (type === "bytea") return bytes;
   if (oid === UUID) return bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   // Binary `jsonb` is a version byte followed by JSON text.
@@ -52,6 +55,8 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
     // An interval consists of microseconds (eight bytes), days (four) and months (four).
     return withoutMonths(bytes.readInt32BE(12), bytes.readBigInt64BE() + BigInt(bytes.readInt32BE(8)) * DAY);
   }
+
+  // Each remaining type is one fixed-width number. Dates count days, and timestamps microseconds, from the year 2000.
   if (![1, 2, 4, 8].includes(length)) return undefined;
   const integer = length === 8 ? bytes.readBigInt64BE() : BigInt(bytes.readIntBE(0, length));
   if (type === "int8") return integer;
@@ -66,7 +71,7 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
 
 /**
  * Decodes a binary numeric: the digit count, the first digit's weight, the sign and the scale, then digits in base
- * 10,000.
+ * 10,000. For example, 12345.6 has the digits 1, 2345 and 6000 with weight 1, and is read as `123456000e-4`.
  */
 function binaryNumeric(bytes: Buffer): Value | undefined {
   if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) return undefined;
@@ -82,13 +87,17 @@ function binaryNumeric(bytes: Buffer): Value | undefined {
 }
 
 /**
- * Decodes a binary array with at most one dimension. The format is the number of dimensions, a flag, the item type, the
- * dimension's length and lower bound, and then each item preceded by its length.
+ * Decodes a binary array with at most one dimension. Its fields are at these byte offsets:
+ *
+ *    0   the number of dimensions, and a flag
+ *    8   the items' type
+ *   12   the dimension's length and lower bound (an empty array ends before these)
+ *   20   the items, each preceded by its length
  */
 function binaryArray(bytes: Buffer): Value | undefined {
   if (bytes.length < 12 || bytes.readUInt32BE() > 1) return undefined;
   const oid = bytes.readUInt32BE(8);
-  // Reject items that are arrays themselves, or whose type is unknown.
+  // Reject items that are arrays themselves. An unknown type is treated as an array, so that it is rejected too.
   if (itemOf(typeWithOid(oid) ?? "any[]") !== undefined) return undefined;
   const items: SqlValue[] = [];
   for (let at = 20; at < bytes.length;) {

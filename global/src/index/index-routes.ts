@@ -1,13 +1,6 @@
 /**
- * The routes with which regions write to the global index, the routers' list of which apps run where. One agent of each
- * region, its publisher, sends a regular heartbeat, and a row for each app that appears, disappears or changes its
- * class (`serving` or `standby`). A row's `high_water` is the latest timestamp of the app's data. Each request also
- * names the region's `generation`, a number that rises when the region is restored from a backup. This lets the router
- * reject an agent that still has the data from before the restore.
- *
- * The router checks each request's signature, and the region, number and timestamps of its rows. If a check fails, the
- * whole request is rejected, and counted in the metrics under its error code. A single malformed row is only skipped
- * and returned as `refused`, so that it does not block other apps.
+ * The two routes with which regions write to the global index, the routers' list of which apps run where. One agent of
+ * each region, its publisher, calls them. Each route authenticates the sender, checks the request, and writes its rows.
  */
 import { bodyOf, serve } from "@patina/api";
 import { AppError, asAppError, type RowWrite, usableApi } from "@patina/base";
@@ -32,7 +25,7 @@ import { validateRows } from "./published-rows.js";
 
 export interface IndexParts {
   readonly daemon: Daemon;
-  /** The router's in-memory map of the index. */
+  /** The router's in-memory copy of the index: each region's state (`regions`), and each app's regions (`fib`). */
   readonly rib: Rib;
   /** Verifies a request's signature. In plaintext mode there is none, and the sender is undefined. */
   readonly borders: PublisherAuth;
@@ -46,11 +39,14 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   let rowsWritten = 0;
   serve(app, API.getIndex, () => ({ rows_written: rowsWritten }));
 
+  // A publisher sends a row for each app that appears, disappears or changes its class (`serving` or `standby`).
   serve(app, API.publish, (c) =>
     countingRejections(metrics, async () => {
       const sender = await publisherAuth.authenticate(c);
       const { region, generation, rows: sent } = await bodyOf(c, API.publish);
+      // A malformed row is only skipped and returned as `refused`, so that it does not block other apps.
       const { rows, refused } = validateRows(sent);
+      // `high_water` is the timestamp of the app's latest change.
       const stamps = rows.map(({ high_water }) => BigInt(high_water));
       assertAdmitted(parts, admission, sender?.region, { region, generation, stamps });
       const published = rows.map((row) => ({
@@ -65,13 +61,14 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
     }),
   );
 
+  // A publisher also sends regular heartbeats. Each one replaces the region's heartbeat row.
   serve(app, API.heartbeat, (c) =>
     countingRejections(metrics, async () => {
       const sender = await publisherAuth.authenticate(c);
       const region = regionIn(c);
       const beat = await bodyOf(c, API.heartbeat);
       const stamps = [BigInt(beat.high_water)];
-      const sentMs = sender?.sentMs;
+      const sentMs = sender?.sentMs; // The time in the request's signature.
       assertAdmitted(parts, admission, sender?.region, { region, generation: beat.generation, stamps, sentMs });
       // The signature's time was acceptable, so another host has confirmed this router's clock.
       if (sender !== undefined) daemon.confirmTime();
@@ -115,7 +112,10 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
     "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit --region REGION`.",
 };
 
-/** Throws if the admission rules reject the publication. `sender` is the region that signed it. */
+/**
+ * Rejects the whole request if its region, or the number or timestamps of its rows, are not acceptable. `sender` is the
+ * region that signed it.
+ */
 function assertAdmitted(
   { daemon, rib: memoryIndex }: IndexParts,
   admission: Admission,
@@ -128,6 +128,7 @@ function assertAdmitted(
   const isHeartbeat = sentMs !== undefined;
   const previousHeartbeatRow = isHeartbeat ? new IndexRows(daemon.database).regions(region)[0] : undefined;
   const heartbeat = previousHeartbeatRow && lastHeartbeat(previousHeartbeatRow);
+  // The generation rises when a region is restored from a backup, so a lower one reveals a sender with obsolete data.
   const generation = memoryIndex.regions.get(region)?.generation ?? 0;
   const appCount = memoryIndex.fib.appsIn(region);
   const refusal = admission.judge(sender, publication, { generation, rows: appCount, heartbeat }, systemNow());

@@ -113,6 +113,7 @@ export class ReplicatedDatabase {
   readonly #guard: WriteGuard;
   /** The replication state that all components share. */
   readonly #context: DatabaseContext;
+  /** Switches the file to a new schema, and holds the prepared statements for the current one. */
   readonly #activeSchema: ActiveSchema;
   readonly #housekeeping: Housekeeping;
   readonly #recentChanges: RecentChanges;
@@ -154,6 +155,7 @@ export class ReplicatedDatabase {
       this.registrars = new Registrars(plain);
       this.moves = new MoveNotes(plain);
 
+      // Load the state that the remaining components share, such as the clock, the held versions and the digests.
       const context = loadContext(options, schema, {
         sql,
         plain,
@@ -213,6 +215,7 @@ export class ReplicatedDatabase {
    * reopening the file shows whether the writes were committed.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
+    // `withRecords` affects only schema changes, to which it adds a row for each dropped name and added column.
     const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));
     for (const outcome of outcomes) {
       if (!outcome.ok || outcome.change === undefined) continue;
@@ -245,7 +248,7 @@ export class ReplicatedDatabase {
     const id = this.#newDbId();
     const rename = (db: Database): void => {
       nameDatabase(db, node, id);
-      this.lineage.notePlace(db);
+      this.lineage.notePlace(db); // Records this address and directory, so that a copy elsewhere can be recognised.
     };
     this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
     this.#context.self = originId(node, id);
@@ -269,7 +272,7 @@ export class ReplicatedDatabase {
     return [...this.#activeSchema.columns(table)];
   }
 
-  /** The object of `table` with this key, given by column name. Throws `table-unknown` and `bad-request`. */
+  /** Reads one row by its primary key, given by column name. Throws `table-unknown` and `bad-request`. */
   readObject(table: string, key: Readonly<Record<string, SqlValue>>): StoredObject | undefined {
     return readObject(tableNamed(table, this.#engine.rows), this.#context.origins, key);
   }
@@ -299,7 +302,7 @@ export class ReplicatedDatabase {
     return this.#finishApply(outcome);
   }
 
-  /** Merges a piece of a peer's snapshot and marks nothing as held. Throws like `commit`. */
+  /** Like `apply`, but for a piece of a peer's snapshot of all rows. It marks no version as held. */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
     const outcome = this.#guard.write(() => this.#engine.applier.join(changes, dependencies));
     return this.#finishApply(outcome);
@@ -323,6 +326,7 @@ export class ReplicatedDatabase {
 
   // Sending changes to peers.
 
+  /** The versions that this database holds of each origin. This is a live view, whereas `holdings` returns a copy. */
   get held(): HeldVersions {
     return this.#context.origins.held;
   }

@@ -12,32 +12,38 @@ import type { Settling } from "./settling.js";
 import { followingNote, stepAt, step } from "./steps.js";
 import type { Survey } from "./survey.js";
 
-/** The source's note must be the machine's latest. Returns undefined if there is nothing to do. */
+/**
+ * Returns the step to perform at the destination, a conflict (`occupied`), or undefined if there is nothing to do.
+ * `survey` has every region's response. The source's note must be the machine's latest.
+ */
 export function recoverArrival(survey: Survey, source: NotedAt): Settling | undefined {
   const { region, row: copy } = source.note;
   const destination = survey.at(region);
+  // The arrival is lost if the destination has responded, but has no note of this move or of a later one.
   if (destination === undefined || !survey.isArrivalLost(source)) return undefined;
   // A note expires a week after its move. It then matters only if the destination still shows a move as unfinished.
   const isNoteExpired = hasExpired(source);
   if (isNoteExpired && !hasUnfinishedNoteAbout(destination, source)) return undefined;
 
+  // The destination lacks the current row, so recreate it from the source's copy if possible.
   if (destination.row === undefined || hasOutdatedRow(destination, source)) {
     const hasUsableCopy = copy !== undefined && !isNoteExpired;
     return hasUsableCopy ? restoreRowAndNote(destination, source, copy) : restoreNoteOnly(destination, source);
   }
-  // The machine's worker has written the row again, which is newer than the copy.
+  // The destination has a row of the same app. The machine's worker has written it again, so it is newer than the copy.
   if (isSameApp(destination.app, appOfNote(source))) return restoreNoteOnly(destination, source);
   // Another app now uses the id, which is a conflict only if there is a copy to restore.
   return copy === undefined ? undefined : { kind: "occupied", region };
 }
 
+/** An `arrive` step writes both. `stepAt` makes a step conditional on the destination's row as it was read. */
 function restoreRowAndNote(destination: MachineAt, source: NotedAt, row: MachineRow): Settling {
   const copiedAtMs = destination.nowMs ?? 0;
   const note = { ...arrivalNote(source), copied: copiedAtMs };
   return step({ ...stepAt(destination, appOfNote(source)), kind: "arrive", row, note });
 }
 
-/** Leaves the row as it is. With its note back, the arrival no longer counts as lost. */
+/** A `stay` step leaves the row as it is. With its note back, the arrival no longer counts as lost. */
 function restoreNoteOnly(destination: MachineAt, source: NotedAt): Settling {
   return step({ ...stepAt(destination, appOfNote(source)), kind: "stay", note: arrivalNote(source) });
 }
@@ -48,9 +54,10 @@ function arrivalNote(source: NotedAt): MoveNote {
 }
 
 function hasOutdatedRow(destination: MachineAt, source: NotedAt): boolean {
+  // If the machine once ran in fra, left and came back, the restore may have brought back its row from that first stay.
   const isFromMachinesEarlierStay = isRowOf(destination, source);
   if (isFromMachinesEarlierStay) return true;
-  // The region had no row when the machine arrived, so one from before then has returned with the restore.
+  // fra had no row when the machine arrived, so a row that is older than iad's note has also returned with the restore.
   const predatesMove = (destination.writtenMs ?? Infinity) < (source.notedMs ?? 0);
   return predatesMove && isSameApp(destination.app, appOfNote(source));
 }

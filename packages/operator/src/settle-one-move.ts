@@ -40,20 +40,23 @@ export async function settleOne(
 
     const { step } = plan;
     const index = regions.findIndex(({ name }) => name === step.region);
-    const readFrom = must(regions[index], "the region of a step");
-    const writeTo = await connectionForStep(step, key, readFrom, states[index], connections);
-    // A lost row cannot be restored while its worker is down. Only `--abandon` may give the row up.
-    if (writeTo === "worker-down" && abandons !== true) return lostRowProblem(step, key);
+    const queriedAgent = must(regions[index], "the region of a step");
+    // The result is "worker-down" if the step would restore a lost row, and the only worker that may do so is down.
+    const ownerAgent = await connectionForStep(step, key, queriedAgent, states[index], connections);
+    // Only report the problem if the operator has not allowed giving that row up (`--abandon`), or any writes at all.
+    if (ownerAgent === "worker-down" && abandons !== true) return lostRowProblem(step, key);
     if (!mayWrite) return { problem: describeMissingStep(step), remedy: ADVICE_TO_SETTLE };
 
-    if (writeTo === "worker-down") {
+    if (ownerAgent === "worker-down") {
+      // With `--abandon`, the move continues without the lost row.
       const noteOnlyStep = abandoningRow(step);
       if (await performStep(noteOnlyStep, key, regions, states)) taken.push(noteOnlyStep);
-    } else if (writeTo.client.url === readFrom.client.url) {
+    } else if (ownerAgent.client.url === queriedAgent.client.url) {
+      // The usual case. If the state has changed meanwhile, nothing is written, and the next round plans again.
       if (await performStep(step, key, regions, states)) taken.push(step);
     } else {
       // A step must be based on the state at the agent that performs it, so the next round reads from that agent.
-      regions = regions.with(index, writeTo);
+      regions = regions.with(index, ownerAgent);
     }
   }
   return { problem: "it keeps changing", remedy: `Another client may be moving it. ${ADVICE_TO_SETTLE}` };

@@ -1,43 +1,46 @@
 /**
- * Goes through the regions in a lookup's plan, and lists those that have the app (`regions`), and those whose answer is
- * `missing`. An unreachable region can be in both lists, because it is shown as last known or as the index has it. An
- * `Ask` is the planned request to one region.
+ * Builds the result of a router's lookup from the regions' answers: the `regions` that have the app, and those whose
+ * answer is `missing`. An unreachable region can be in both lists, if a cache or the global index shows the app there.
  */
 import type { Now } from "@patina/base";
 import type { Ask, Plan } from "./lookup-plan.js";
 import type { PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
 
+/** A lookup asks regions in two rounds. `needsSecondRound` means that the first has found no healthy machine. */
 export function collectRegions(
   plan: Plan,
   answers: ReadonlyMap<string, RegionAnswer>,
-  isFallbackNeeded: boolean,
+  needsSecondRound: boolean,
   now: Now,
 ): Pick<Placement, "regions" | "missing"> {
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
-  const fromAsked = plan.asks.map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region), elapsedMs));
 
-  // The app may have started unnoticed in a fallback region. These regions are needed if no other has a healthy
-  // machine. Otherwise, only those count that have reported the app anyway.
-  const fromFallback = plan.fallback
-    .filter((ask) => isFallbackNeeded || answers.get(ask.region)?.outcome === "here")
+  // The first round's requests. Each gives a "contribution": at most one entry for each of the two lists.
+  const firstRound = plan.asks.map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region), elapsedMs));
+
+  // The second round goes to regions where the app may have started without the index knowing. If that round is not
+  // needed, such a region counts only if it has reported the app anyway.
+  const secondRound = plan.fallback
+    .filter((ask) => needsSecondRound || answers.get(ask.region)?.outcome === "here")
     .map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region) ?? notAsked(ask), elapsedMs));
-  const fallbackThatCannotBeAsked = isFallbackNeeded ? plan.unverified : [];
 
-  // The index lists these regions too, but they have no known address, or exceed the limit on requests.
+  // Some regions are skipped, because they have no known address or exceed the limit on requests. Those that belong in
+  // the second round are reported as missing, and those for which the index lists the app are shown from the index.
+  const skippedInSecondRound = needsSecondRound ? plan.unverified : [];
   const fromIndex = plan.unasked.map(({ ask, note: reason }) => contributionFromIndex(plan, ask, reason, elapsedMs));
 
-  // Each region contributes at most one entry to each list.
-  const contributions = [...fromAsked, ...fromFallback, ...fromIndex];
+  const contributions = [...firstRound, ...secondRound, ...fromIndex];
   const withApp = contributions.flatMap(({ placed }) => placed ?? []);
   const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
   return {
     regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
-    missing: [...unanswered, ...plan.missing, ...fallbackThatCannotBeAsked],
+    // `plan.missing` was known before any request, such as a region whose name the client has misspelt.
+    missing: [...unanswered, ...plan.missing, ...skippedInSecondRound],
   };
 }
 
-/** A fallback region counts as missing until it has been asked. */
+/** A region of the second round counts as missing until it has been asked. */
 function notAsked({ region, grade }: Ask): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }

@@ -21,16 +21,19 @@ export function findUnreportedRegion(
   { ownRegion }: Viewpoint,
 ): "none" | "known" | "possible" {
   const { missing: unansweredRegions, regions: regionsWithApp } = placement;
+  // Nothing is lacking if the client named its regions, and each has sent its machines, now or in a cached response.
   if (requestedRegions?.every((name) => hasReported(name, regionsWithApp)) === true) return "none";
 
-  const isAwaited = ({ region }: { readonly region: string }): boolean => {
+  // Not every unresponsive region owes a report: only the agent's own, and those for which the index lists the app.
+  const isRequestedAndOwesReport = ({ region }: { readonly region: string }): boolean => {
     const isRequested = requestedRegions?.includes(region) ?? true;
     return isRequested && owesReport(region, regionsWithApp, ownRegion);
   };
-  if (unansweredRegions.some(isAwaited)) return "known";
+  if (unansweredRegions.some(isRequestedAndOwesReport)) return "known";
 
-  // If the agent's map of apps to regions is incomplete, the app may run anywhere, so `none` is ruled out.
-  if (hasPartialMap === true) return regionsWithApp.some(isAwaited) ? "known" : "possible";
+  // If the agent's map of apps to regions is incomplete, the app may run anywhere, so `none` is ruled out. The
+  // gap is `known` if the map does list the app in a requested region, but that region's machines have not arrived.
+  if (hasPartialMap === true) return regionsWithApp.some(isRequestedAndOwesReport) ? "known" : "possible";
 
   // A name in parentheses is a placeholder for regions whose names the agent does not know.
   const lacksUnnamedRegions = unansweredRegions.some(({ region }) => region.startsWith("("));
@@ -55,5 +58,6 @@ export function findOmissions(
 
   const outdated = outdatedRegions(question.tooOld ?? []);
   if (endpoints.length > 0) return outdated;
+  // The list is empty, but the machines that a truncated response left out might have matched.
   return [...outdated, ...truncatedRegions(requestedRegions, regions, candidates)];
 }

@@ -37,13 +37,13 @@ export interface Verdict {
 
 export function verdictOn(evidence: Evidence): Verdict {
   // The source may run a check of its own, such as Docker's HEALTHCHECK. `failure` is its output if it has failed.
-  const { state: stateAtSource = "started", failure: failureAtSource } = evidence.service;
-  const isSimplyNotStarted = stateAtSource !== "started" && failureAtSource === undefined;
-  if (isSimplyNotStarted) return { state: stateAtSource };
+  const { state: stateAtSource = "started", failure: failedHealthcheckOutput } = evidence.service;
+  const isDownWithoutFailedCheck = stateAtSource !== "started" && failedHealthcheckOutput === undefined;
+  if (isDownWithoutFailedCheck) return { state: stateAtSource };
   if (evidence.maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${evidence.maintenance}`, output: "" } };
-  if (failureAtSource !== undefined)
-    return { state: stateAtSource, reason: { cause: "HEALTHCHECK fails", output: failureAtSource } };
+  if (failedHealthcheckOutput !== undefined)
+    return { state: stateAtSource, reason: { cause: "HEALTHCHECK fails", output: failedHealthcheckOutput } };
   return verdictOnChecks(evidence);
 }
 
@@ -80,10 +80,11 @@ export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredServi
   if (verdict.reason !== undefined) return isFailureCause(verdict.reason.cause);
   if (verdict.state !== "stopped") return false;
 
-  // The service is stopped without a reason. Its source may know whether it has failed, as for a pod that is not ready.
+  // The verdict gives no reason, so the source decides if it can. For example, a pod that is not ready has failed.
   const { isFailing: hasFailedAtSource, state: stateAtSource = "started" } = atSource;
   if (hasFailedAtSource !== undefined) return hasFailedAtSource;
-  // If it runs at its source, this is the `staysStopped` case above. Its row must keep the tag across the restart.
+  // A service that runs at its source is stopped here only while a restarted registrar awaits its first check results.
+  // It was already stopped before the restart, and its row must keep the tag meanwhile.
   return stateAtSource === "started";
 }
 

@@ -1,8 +1,6 @@
 /**
- * Builds an app's state in this region (a `RegionPart`): its machine rows, the reasons not to use some of them, and the
- * age of the data. Routers receive this state when they subscribe to the app, and the worker uses it for its own
- * lookups. The class also notifies its listeners whenever an app's state may have changed, for example after a write or
- * when a worker goes down.
+ * Reads an app's state in this region (a `RegionPart`) for routers and for the worker's own lookups: its machine rows,
+ * the reasons not to use some of them, and the age of the data. Listeners are told when they should read it again.
  */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -38,12 +36,14 @@ export class RegionParts {
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
   /** When each app will change without a write, because a record of a machine's move between regions gets too old. */
   readonly #moveDeadlines = new AgingNotes();
+  /** The rows of the apps that have been read, within a memory budget. */
   readonly #rowCache: RowCache;
   /** The running workers whose latest writes have not reached this agent. */
   readonly #lateWorkers: LateWorkers;
   readonly #workerAddresses: WorkerAddresses;
+  /** The apps that were too large to be read in full. They are recorded only for a health warning. */
   readonly #oversized = new OversizedApps();
-  /** Set by the first read. Most kinds of changes are tracked only from then on. */
+  /** Set by the first read. Until then, nobody has a state that could go out of date, so only writes are announced. */
   #isTracking = false;
   #hadSynced = false;
   #stopTicking: Stop | undefined;
@@ -72,9 +72,9 @@ export class RegionParts {
     const { daemon, appReader } = this.#inputs;
     const { database } = daemon;
     const { name, generation } = database.cluster;
-    this.#ensureTracking();
+    this.#startTrackingOnce();
     const { hasSynced } = daemon;
-    this.#moveDeadlines.watch(database, app);
+    this.#moveDeadlines.watch(database, app); // `#tick` announces the app again when such a deadline passes.
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
       this.#oversized.forget(app);
@@ -94,6 +94,7 @@ export class RegionParts {
     const { database } = daemon;
     // An oversized app loses the machines that do not fit into the cache, and then those beyond the list's limit.
     const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.listed(app);
+    // The reasons not to use some of the machines, such as a worker that is down or drained.
     const unavailable = availability.about(cachedMachines, workerColumns(database));
     const machines = truncateMachines(
       { instances: cachedMachines, ...unavailable },
@@ -126,7 +127,7 @@ export class RegionParts {
 
   #ageFields(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
     const { daemon } = this.#inputs;
-    this.#ensureTracking();
+    this.#startTrackingOnce();
     const behindMs = replicaLagMs(daemon);
     const late = this.#lateWorkers.of(machines, workerColumns(daemon.database));
     // `late_workers` limits the age to those workers' machines, so it is omitted if the whole replica is behind.
@@ -136,7 +137,7 @@ export class RegionParts {
 
   /** False while this agent may lack apps that its peers have. Like a read, it starts the tracking of changes. */
   hasSynced(): boolean {
-    this.#ensureTracking();
+    this.#startTrackingOnce();
     return this.#inputs.daemon.hasSynced;
   }
 
@@ -166,12 +167,12 @@ export class RegionParts {
     });
     daemon.onEvent((event) => {
       // Writes are always announced, because a router that switches to this agent asks which apps changed recently.
-      if (event.kind === "changed") this.#onRows(event.rows);
+      if (event.kind === "changed") this.#announceWrittenRows(event.rows);
       if (this.#isTracking) this.#notifyIfSyncChanged();
     });
   }
 
-  #ensureTracking(): void {
+  #startTrackingOnce(): void {
     if (this.#isTracking) return;
     this.#isTracking = true;
     this.#hadSynced = this.#inputs.daemon.hasSynced;
@@ -179,7 +180,7 @@ export class RegionParts {
     this.#stopTicking = everySeconds(1, () => this.#tick());
   }
 
-  #onRows(rows: readonly ChangedRow[]): void {
+  #announceWrittenRows(rows: readonly ChangedRow[]): void {
     const apps = new Set<string>();
     for (const row of rows) {
       for (const app of new Set([row.app, row.appBefore])) {
@@ -189,7 +190,7 @@ export class RegionParts {
       }
     }
     if (rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) {
-      // Clear the cache's flag, so that the next tick does not announce the same change again.
+      // A new schema can affect every app. Clear the cache's flag for it, or the next tick would announce it again.
       this.#rowCache.takeSchemaChange();
       this.#notify(ALL_APPS);
     } else {
@@ -210,6 +211,7 @@ export class RegionParts {
       this.#notify(app);
       this.#oversized.scheduleRecheck(app);
     }
+    // Now and then, oversized apps that may have changed are read again, only to keep the health warning current.
     this.#oversized.tick((app) => this.replyOf(app));
   }
 

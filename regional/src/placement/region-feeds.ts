@@ -1,8 +1,6 @@
 /**
- * Creates a worker's two feeds. A feed sends an app's state in this region (a `part`) to its subscribers whenever the
- * state changes. Routers always get the worker's own replica, with a status that says how reliable it is. Clients that
- * watch an app normally get the replica too. But if, say, this worker's gossip port is blocked, its replica goes stale,
- * and those clients get the data of another agent of the region, relayed by a router.
+ * Creates a worker's two feeds: one for routers, and one for clients that watch an app. A feed sends an app's state in
+ * this region (a `part`) to its subscribers whenever the state changes.
  */
 import type { Daemon } from "@patina/daemon";
 import { systemClock as clock } from "@patina/view-io";
@@ -22,6 +20,7 @@ interface RouterFeedInputs {
   readonly availability: MachineAvailability;
 }
 
+/** Routers always get the worker's own replica, with a status that says how reliable it is. */
 export function openRouterFeed(
   { daemon, appReader, workers, availability }: RouterFeedInputs,
   parts: RegionParts,
@@ -40,10 +39,11 @@ export function openRouterFeed(
         lag_ms: 0,
         // The workers that were most recently drained or removed.
         excluded: availability.excluded,
+        // This worker has not caught up with its region yet.
         ...(!daemon.hasSynced && { behind: true }),
         // This worker reaches less than half of its region.
         ...(workers.cutOffSinceMs !== undefined && { unreached: 1 }),
-        // Even so, it knows from the routers which hosts are running.
+        // Although it is cut off, this worker knows from the routers which hosts are running.
         ...(workers.hasRollCall && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs !== undefined && { stale_ms: staleMsOf(daemon) }),
         // Some member of the region lags in replication. If it is the one that tells the routers which apps the region
@@ -62,14 +62,17 @@ export function openRouterFeed(
   return feed;
 }
 
-/** `borrowed` holds the apps that a stale worker reads through a router. No reply is sent while one is on its way. */
+/**
+ * Watching clients normally get the worker's replica too. But if, say, its gossip port is blocked, the replica goes
+ * stale. `borrowed` then fetches the watched apps from another agent of the region, relayed by a router.
+ */
 export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
-    if (borrowed.isAwaited(app)) return undefined;
+    if (borrowed.isAwaited(app)) return undefined; // Send nothing until the relayed copy arrives.
     const fromReplica = parts.replyOf(app);
     const fromRouter = borrowed.replacementFor(app, fromReplica.part);
     if (fromRouter === undefined) return fromReplica;
-    // The relayed copy can be stale too. Report the higher of its staleness and the age that it arrived with.
+    // The relayed copy can be stale too. The age that clients see must then be at least `staleMs`.
     const { part, staleMs } = fromRouter;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
   };

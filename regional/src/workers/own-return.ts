@@ -1,11 +1,6 @@
 /**
- * While a host is away, for example behind a network partition, its region may remove it and delete its rows. When the
- * host returns, it receives those deletions, and the administrative records (`orders`) about it. It then takes three
- * steps:
- *
- * 1. If the removal was automatic, the host rescues its rows, by writing them again from local copies (`droppedRows`).
- * 2. If an operator has removed the host, the removal stands. The host also deletes the rows that it wrote meanwhile.
- * 3. The host clears the record of its absence, which cancels an automatic removal.
+ * While a host is away, for example behind a network partition, its region may remove it and delete its rows. This
+ * class runs on the returning host. It reverts an automatic removal, but completes one that an operator has made.
  */
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
@@ -51,7 +46,7 @@ export class OwnReturn {
     if (!this.#isCheckDue || this.#isChecking) return;
     this.#isCheckDue = false;
     this.#isChecking = true;
-    void this.#reconcile()
+    void this.#checkForRemoval()
       .catch((err: unknown) => {
         this.#isCheckDue = true;
         this.#daemon.log.debug({ err }, "cannot record this worker's return yet");
@@ -59,23 +54,26 @@ export class OwnReturn {
       .finally(() => (this.#isChecking = false));
   }
 
-  async #reconcile(): Promise<void> {
+  async #checkForRemoval(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
-    const writesToClear = (order: `clearing/${string}` | `absence/${string}`) => [
+    // An "order" is a replicated administrative record about a worker. `lifting` builds the write that cancels one.
+    const writesToCancel = (order: `clearing/${string}` | `absence/${string}`) => [
       database.orders.lifting(worker, order, this.#daemon.now().wallMs),
     ];
 
+    // Step 1. Bring back the rows that an automatic removal has deleted.
     await this.#rescueRows();
 
-    // Step 2. The agent that removed this host could not delete the rows that this host wrote during the partition. It
-    // has left a `clearing` order, which asks this host to delete them.
+    // Step 2. An operator's removal could not delete the rows that this host wrote during the partition. It has left a
+    // `clearing` order, which asks this host to delete them.
     if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
       // If the operator has undone the removal through an agent of 0.2.0, the order remains, but no row may be deleted.
       const isRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
+      // Other hosts may have used the same worker name, so select only this host's rows.
       const rows = database.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const batch of inTransactions(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
-      await writeRows(this.#daemon, writesToClear(`clearing/${nodeId}`));
+      await writeRows(this.#daemon, writesToCancel(`clearing/${nodeId}`));
       if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
         await events.done(
@@ -86,14 +84,15 @@ export class OwnReturn {
       }
     }
 
-    // Step 3. An automatic removal is a flag in the record of the absence, so it ends with that record.
+    // Step 3. Cancel the order that marks this host as absent. An automatic removal is a flag in it, so that ends too.
     const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
-    await writeRows(this.#daemon, writesToClear(`absence/${nodeId}`));
+    await writeRows(this.#daemon, writesToCancel(`absence/${nodeId}`));
     if (absence.isRemoved === true)
       await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
   }
 
+  /** Writes automatically deleted rows again, in batches, from the local copies that `droppedRows` has kept. */
   async #rescueRows(): Promise<void> {
     const { database, log } = this.#daemon;
     let rescuedCount = 0;

@@ -1,6 +1,6 @@
 /**
- * Narrows a starting agent's search for checkpoints to those that it can trust. It leaves out checkpoints from a
- * revoked host or a replaced CA, and those with timestamps in the future.
+ * Sets up a starting agent's search for a checkpoint (a backup) to restore. The search distrusts a checkpoint that is
+ * dated in the future, or comes from a revoked host or a replaced CA. This file collects the facts for those checks.
  */
 import { authoritiesOf, type ChainSearch, type GenerationRecord, type ObjectStore } from "@patina/checkpoint";
 import { GuardedSearch } from "./guarded-search.js";
@@ -22,9 +22,9 @@ export async function onlyTrusted(
     cluster,
     clock: { nowMs, behindMs: storeClockBehindMs },
     ended: replacedCas,
-    revoked: [], // Revocations are rows inside the checkpoints, so they become known only during the restore.
-    // Untrusted checkpoints are still used if there is no other source of data. Besides other checkpoints, there are
-    // two such sources: a running member, and the checkpoint that the operator restored.
+    revoked: [], // None are known yet. The search reads revocations from the checkpoints as they are restored.
+    // A distrusted checkpoint is better than an empty cluster, so it is skipped only if the data can come from
+    // elsewhere: another checkpoint, a running member, or the checkpoint that the operator restored.
     findMembers: async () => isAnyRunning(start.seeds ?? []),
     hasInitialCheckpoint: typeof operatorRestore?.manifestId === "string",
     say: (message) => start.say(message, {}),

@@ -1,10 +1,7 @@
 /**
- * Walks down to a folder, such as `v1/iad/m`, in an object store that is a directory, and creates any missing folders
- * on the way. `FileObjectStore` does this for each write. Several Unix users may use one store, so a new folder
- * inherits its parent's `Access`: its owner, its group, and whether it is "shared" with that group through setgid.
- *
- * Root needs special care, because another user could replace a folder with a symbolic link, and so make root write
- * outside the store. Root therefore opens one folder after the other without following symbolic links.
+ * Opens or creates a folder, such as `v1/iad/m`, for a write to an object store that is a directory. Several Unix users
+ * may use one store, so a new folder inherits its parent's `Access`: its owner, its group, and whether it is "shared"
+ * with that group through setgid.
  */
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, mkdir, open, rmdir, stat } from "node:fs/promises";
@@ -46,13 +43,18 @@ export async function inFolder<T>(
   work: (folder: Folder) => Promise<T>,
 ): Promise<T> {
   const isSuperuser = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
-  // Other users can address an existing folder by its path, whereas root must always walk down to it.
+  // An ordinary user simply uses the folder if it exists. Root must not, because another user could have replaced part
+  // of the path with a symbolic link, and so make root write outside the store.
   const existing = isSuperuser ? undefined : await unlessAbsent(folderAt(join(storeDir, ...segments)));
   if (existing !== undefined) return work(existing);
-  // A new store in a shared folder must be shared too, so start one level higher, and create it like any other folder.
+
+  // A new store in a shared folder must be shared too. To create `/mnt/store` like any folder inside a store, start
+  // again from `/mnt`, with `store` as the first segment.
   if (await isMissingFromSharedFolder(storeDir))
     return inFolder(dirname(storeDir), [basename(storeDir), ...segments], work);
   await makeDirectory(storeDir);
+
+  // An ordinary user walks down by path. Root walks from one open handle to the next, refusing other users' links.
   if (!isSuperuser) return walkDown(await folderAt(storeDir), segments, work);
   const top = await folderFromHandle(await open(storeDir, OPEN_FOLDER), storeDir);
   return walkDown(top, segments, work);
@@ -137,7 +139,7 @@ async function mkdirInThisProcess(parent: Folder, segment: string, access: Acces
     throw error;
   }
   if (access === undefined) return;
-  if (await tryGrantingFolder(path, access)) return;
+  if (await trySettingAccess(path, access)) return;
   // The folder could not be shared. Keeping it would lock the other hosts out permanently, whereas a failed write is
   // retried.
   await rmdir(path);
@@ -145,7 +147,7 @@ async function mkdirInThisProcess(parent: Folder, segment: string, access: Acces
 }
 
 /** Applies `access` to a new folder. Returns false if the folder should be shared, but still is not. */
-async function tryGrantingFolder(path: string, access: Access): Promise<boolean> {
+async function trySettingAccess(path: string, access: Access): Promise<boolean> {
   const handle = await open(path, OPEN_FOLDER | constants.O_NOFOLLOW);
   try {
     await grant(handle, access);

@@ -1,15 +1,9 @@
 /**
- * Loads and caches the secret key that signs or encrypts the backups in an object store. It is obtained in three steps:
+ * Loads and caches the secret key that signs or encrypts the backups in an object store. Callers get the key as a
+ * `Seal`, the pair of functions that protect and open objects.
  *
- * 1. The operator's _key file_ (a `KeyRing`) is read from this host's disk.
- * 2. The key file decrypts a _key record_, one of several small objects in the store. Each holds the _store's key_.
- * 3. The store's key is turned into a _seal_, the pair of functions that protect and open objects.
- *
- * A key rotation changes the key file and the records, but never the store's key.
- *
- * Suppose that someone empties the bucket while an agent runs. The records are gone, so no new process could read what
- * the agent seals with its cached key. Each write therefore first checks that the key's record still exists. If it does
- * not, the cache looks for another record, and failing that, writes the cached key back.
+ * The store itself holds copies of that key in small objects, the key records. To decrypt a record, a host needs the
+ * operator's key file (a `KeyRing`). A key rotation changes the key file and the records, but never the store's key.
  */
 import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -79,23 +73,25 @@ export class SealCache {
       const storeKey = await makeStoreKey(this.#store, await this.#rereadKeyFile(), this.#options.entropy);
       return this.#cacheAndMakeSeal(storeKey);
     }
+    // If someone has emptied the bucket, the records are gone, and no new process could read what this one writes.
     if (await this.#isRecordUnchanged(cached)) return cached.seal;
-    return this.#recoverFromLostRecord(cached);
+    return this.#findOtherRecordOrWriteOne(cached);
   }
 
-  async #recoverFromLostRecord(cached: CachedKey): Promise<Seal> {
+  async #findOtherRecordOrWriteOne(cached: CachedKey): Promise<Seal> {
     this.#options.onKeyChanged?.();
     const ring = await this.#rereadKeyFile();
     const { found, failed } = await searchStoreKey(this.#store, ring);
-    if (found !== undefined) return this.#cacheAndMakeSeal(found);
+    if (found !== undefined) return this.#cacheAndMakeSeal(found); // Another record opens with the key file.
     // An agent whose key file missed a rotation keeps its seal, since a rotation does not change the store's key.
     if (needsOtherKeyFile(failed)) return cached.seal;
+    // All records are gone or damaged.
     return this.#cacheAndMakeSeal(await this.#writeKeyBack(cached, ring, failed));
   }
 
   /**
    * Reloads the key if its record has changed. Call it when an object fails authentication, since the store may have a
-   * new key.
+   * new key. Unlike `forWriting`, this never writes to the store.
    */
   async reload(): Promise<Seal | undefined> {
     const cached = this.#cachedKey;
@@ -113,11 +109,13 @@ export class SealCache {
     await this.forReading(); // Fills the cache, unless the store is empty.
     const cached = this.#cachedKey;
     if (cached === undefined) return undefined;
+    // First make sure that one record opens with the key file, as it must for a new process.
     const ring = await this.#rereadKeyFile();
     const { found, failed } = await searchStoreKey(this.#store, ring);
     if (found === undefined && needsOtherKeyFile(failed)) throw noUsableRecordError(this.#store, failed, ring);
     const storeKey = found ?? (await this.#writeKeyBack(cached, ring, failed));
     this.#cacheAndMakeSeal(storeKey);
+    // Then bring the other records up to date.
     const kept = await keepKeyCopies(this.#store, ring, this.#options.entropy, storeKey.key);
     const isRepair = kept.isRepair || this.#hasUnreportedRepair;
     this.#hasUnreportedRepair = false;

@@ -20,8 +20,8 @@ export interface WorkerRow extends Pick<FoundRow, "table" | "key" | "keyValues" 
   /** The node ids, normally one, of the host that the row belongs to. Empty if no agent has ever had the name. */
   readonly nodes: readonly string[];
   /**
-   * The node ids of all hosts that the writer may have meant. A third host that writes at 10:05 may not have heard of
-   * the takeover, so this has both A and B, while `nodes` has only B. If A or B wrote the row, the two are equal.
+   * Like `nodes`, but with every host that the writer may have meant. A third host that writes at 10:05 may not have
+   * heard of the takeover, so its row belongs to B, but both A and B are claimants.
    */
   readonly claimants: readonly string[];
 }
@@ -76,8 +76,8 @@ export class WorkerRows {
   }
 
   /**
-   * Returns the write with which B takes over a row of A, unless the row has changed since it was read. The values stay
-   * the same, but a row that `isFromOtherHost` always gets a new writer and timestamp.
+   * Returns a write with which this host takes over a predecessor's row, or undefined if the row is gone. It writes the
+   * same values again, which makes this host the row's last writer. `unlessAfter` skips a row that has changed since.
    */
   rewriting({ table, keyValues, hlc }: WorkerRow): RowWrite | undefined {
     const tableRows = this.#context.engine.rows.get(table);
@@ -86,7 +86,10 @@ export class WorkerRows {
     return { table, values: writableOf(tableRows, keyValues, row.values), unlessAfter: hlc };
   }
 
-  /** Lets an agent that has restarted during a network partition recognise a row that it changed while isolated. */
+  /**
+   * Whether the row has changed after the latest write received from any other agent. In a network partition, that
+   * shows that this agent changed the row while it was isolated, even if it has restarted since.
+   */
   wasWrittenAlone(primaryKey: string): boolean {
     const exceptNode = this.#context.owners.self.node;
     const lastWriteByOthers = this.#context.origins.highWater(exceptNode);

@@ -30,6 +30,7 @@ interface HealthCount {
   /** `down` and `degraded` are both sorted by name. */
   readonly down: readonly string[];
   readonly degraded: readonly string[];
+  /** The apps that recently lost their last endpoint, apart from those that a region reports as unhealthy. */
   readonly emptied?: Emptied["apps"] | undefined;
 }
 
@@ -77,8 +78,8 @@ export class FleetApps {
   }
 
   /**
-   * Returns the latest count, and waits longer for it if there is no recent one. If counting has failed or not
-   * finished, every region is reported as uncounted.
+   * Starts a new count if one is due, and returns the latest. With a recent count to fall back on, it waits at most
+   * `patienceMs`. Otherwise, it waits up to `RECENT_MS` (ten seconds), which also serves as the longest wait.
    */
   async #recentCount(patienceMs: number): Promise<HealthCount> {
     const hasRecentCount = this.#latestCount.ageMs < RECENT_MS;
@@ -86,6 +87,7 @@ export class FleetApps {
     await this.#latestCount.refresh(waitMsMax);
     const { last, failure } = this.#latestCount;
     if (last !== undefined && failure === null) return last.value;
+    // Counting has failed or never finished, so report no unhealthy apps, and every region as uncounted.
     const none = new AppTally().apps;
     return {
       hurt: { down: none, degraded: none, uncounted: this.#source.indexedRegions() },
@@ -95,14 +97,15 @@ export class FleetApps {
     };
   }
 
-  /** Collects the regions' lists, indexes their causes by app, and classifies each listed app as down or degraded. */
   async #count(): Promise<HealthCount> {
+    // 1. Ask each region for its unhealthy apps.
     const [lists] = await Promise.all([this.#regionLists.fetchByRegion(), this.#source.emptied?.refresh()]);
     const uncounted = [...lists.keys()].filter((region) => {
       const isMissingOrTruncated = lists.get(region)?.isWhole !== true;
       return isMissingOrTruncated || !this.#source.index.isLoaded;
     });
 
+    // 2. A region lists its apps by cause. Invert that, in batches between which other work can run.
     const causes = new Map<string, Map<string, string>>();
     const names = new Set<string>();
     for (const [region, list] of lists) {
@@ -116,6 +119,7 @@ export class FleetApps {
       if (causeByApp.size > 0) causes.set(region, causeByApp);
     }
 
+    // 3. Classify each reported app. A tally summarises a group by its size, its causes and its first few names.
     const down = { tally: new AppTally(), names: [] as string[] };
     const degraded = { tally: new AppTally(), names: [] as string[] };
     await forEachInBatches([...names].sort(), (app) => {
@@ -127,6 +131,7 @@ export class FleetApps {
       group.names.push(app);
     });
 
+    // 4. Add the apps that have lost their last endpoint. `find` leaves out `names`, which are already reported.
     const emptied = await this.#source.emptied?.find(names);
     const hurt = {
       down: down.tally.apps,

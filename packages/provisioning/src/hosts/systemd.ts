@@ -1,10 +1,6 @@
 /**
- * Installs and starts Patina's systemd units for `patina join`:
- *
- *   1. Write a drop-in that opens the agent's sandbox to the directories in its configuration.
- *   2. Let the agent's user read its keys, create missing directories, and install the unit files.
- *   3. Enable and start the agent. An agent without data may have to wait for its checkpoint store.
- *   4. On a worker, enable and start the units that register its services and drain it at shutdown.
+ * Installs and starts Patina's systemd units for `patina join`. The agent's unit comes first. A worker also has units
+ * that register its services, and drain it at shutdown.
  */
 import { execFile, execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -51,13 +47,15 @@ export async function startService(
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
-  // `service` is the unit that an error message names: at first the agent's, and then the one that is being started.
-  let [{ service }] = unitsOf(cluster, changes);
-  const agentService = service;
-  // This is set if the agent is still waiting for its store, but is thrown only after the other units are queued.
+  // The first unit is the agent's. The loop below updates `currentService`, so that an error names the right unit.
+  let [{ service: currentService }] = unitsOf(cluster, changes);
+  const agentService = currentService;
+  // An agent without data waits for its backup store. If that takes too long, the other units are queued before this
+  // error is thrown.
   let storeWaitError: AppError | undefined;
   const writableDirs = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
+    // A drop-in opens the agent's sandbox to these directories. If it changes, `isNew` makes the agent restart.
     const programDirs = [dirname(process.execPath), resolve(home)];
     const hasNewPaths = installDropIn(agentService, dropInText(writableDirs, programDirs));
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
@@ -65,19 +63,22 @@ export async function startService(
     createMissingDirs(writableDirs, intendedUserOf(agentService));
     installUnitFiles(units);
     for (const unit of units) {
-      ({ service } = unit);
-      execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
+      ({ service: currentService } = unit);
+      execFileSync("systemctl", ["enable", currentService], { stdio: "ignore" });
       // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
       for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
-      if (service === agentService) storeWaitError = await startAgent(unit, join(data, cluster, "node"), waitOptions);
-      // The other units are ordered after the agent, so their start would wait with it.
+      // The other units are ordered after the agent. If it is still waiting, `--no-block` only queues their start.
+      if (currentService === agentService)
+        storeWaitError = await startAgent(unit, join(data, cluster, "node"), waitOptions);
       else execFileSync("systemctl", storeWaitError === undefined ? unit.start : ["--no-block", ...unit.start]);
     }
   } catch (cause) {
-    throw new AppError("config-invalid", `cannot start ${service}: ${messageOf(cause)}`, {
+    throw new AppError("config-invalid", `cannot start ${currentService}: ${messageOf(cause)}`, {
       cause,
       hint:
-        process.getuid?.() === 0 ? `\`journalctl -u ${service}\` on this host shows the cause.` : "Run this as root.",
+        process.getuid?.() === 0
+          ? `\`journalctl -u ${currentService}\` on this host shows the cause.`
+          : "Run this as root.",
     });
   }
   if (storeWaitError !== undefined) throw storeWaitError;

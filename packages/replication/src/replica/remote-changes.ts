@@ -1,13 +1,10 @@
 /**
- * Applies the changes that other members send, which `Replica` passes in. They first enter the `Inbox`, which puts each
- * writer's (origin's) changes in order. What happens next depends on the load:
+ * Applies the changes that other members send. They first enter the `Inbox`, which puts each writer's (origin's)
+ * numbered transactions (versions) in order. What happens next depends on the load:
  *
  *   quiet     changes are applied as soon as they arrive
  *   busy      changes are gathered for a few milliseconds, so that many frames share one transaction
  *   backlog   a timer applies one slice (a batch of limited size) at a time, so that the thread never blocks for long
- *
- * If a writer's transaction 8 arrives while 7 is missing, 8 stays (is parked) in the inbox, and 7 is requested from the
- * sender. Pieces of a peer's snapshot bypass the inbox, and go to `Merge`.
  */
 import { type Change, changeBytes, holds, type NodeId, type Now } from "@patina/base";
 import { BusyDetector, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
@@ -56,8 +53,8 @@ export class RemoteChanges {
   }
 
   /**
-   * Puts received changes in the inbox, applies or gathers them, and asks the sender for any versions missing before
-   * them.
+   * Applies or gathers received changes. If a writer's version 8 arrives while 7 is missing (a gap), 8 stays parked in
+   * the inbox, and 7 is requested from the sender.
    */
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
     const { database, config, inbox, reconciliation } = this.#shared;
@@ -71,7 +68,8 @@ export class RemoteChanges {
       const gaps = inbox.knownGaps(database.held, writers);
       return [...this.#gathering.waitForMore(config.gossip.gatherMs), ...reconciliation.want(from, gaps, now)];
     }
-    // One writer's backlog must not delay the others. The scope `fresh` takes only the writers that have no backlog.
+    // Apply the changes now. If one writer has a backlog, the scope `fresh` leaves that to its timer, and takes only
+    // the other writers' changes, so that they are not delayed.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
@@ -99,8 +97,10 @@ export class RemoteChanges {
   /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
   #applyNextSlice(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
     const { database, config, inbox, early, merge } = this.#shared;
-    if (merge.isSweeping) return []; // A change could bring back a deleted row that the sweep has already passed.
+    // Wait while a snapshot merge is removing deleted rows. A change could bring back a row that it has already passed.
+    if (merge.isSweeping) return [];
     this.#gathering.onApplied();
+    // Changes that are dated too far in the future are left out of the slice, and are listed in `tooEarly`.
     const latestTimestamp = early.latestAccepted(now, database.highWater());
     const { applyBytesMax } = config;
     const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, latestTimestamp, scope);
@@ -114,7 +114,7 @@ export class RemoteChanges {
       this.#isApplyingBacklog = true;
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
-    // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
+    // Schedule a retry of the future-dated changes. A `fresh` slice cannot, because it has not seen every writer's.
     return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
   }
 
@@ -130,7 +130,7 @@ export class RemoteChanges {
     return this.#gathering.hasChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
   }
 
-  /** Applies the next slice. While a merge is sweeping, it continues that work instead. */
+  /** Handles the timer `apply`, which serves both a backlog and a snapshot merge that is removing deleted rows. */
   onSliceDue(now: Now): ReplicaEffect[] {
     this.#isApplyingBacklog = false;
     const { merge } = this.#shared;
@@ -145,7 +145,7 @@ export class RemoteChanges {
     return this.#applyNextSlice(now);
   }
 
-  // Snapshots.
+  // Pieces of a peer's snapshot bypass the inbox, and go to `Merge`.
 
   /**
    * Merges one piece of a peer's snapshot. Its `dependencies` are the versions that this replica must also hold to be

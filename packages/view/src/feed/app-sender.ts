@@ -18,6 +18,7 @@ interface SenderContext {
   /** Writes text to the connection, and counts it for flow control. */
   readonly pacedOutput: PacedOutput;
   readonly subscriptions: Subscriptions;
+  /** The apps that are waiting to be sent, each with the time since when. */
   readonly queue: UpdateQueue;
   readonly transfers: Transfers;
   readonly onTransferStarted: () => void;
@@ -30,8 +31,11 @@ export class AppSender {
     this.#context = context;
   }
 
-  /** Takes the app out of the queue, and sends its update, or starts a transfer if the message is long. */
-  sendApp(app: string, changedDuringTransferMs?: number): void {
+  /**
+   * Takes the app out of the queue, and sends its update, or starts a transfer if the message is long. A change that
+   * had to wait for a transfer was never queued, so its time is passed as `heldBackSinceMs`.
+   */
+  sendApp(app: string, heldBackSinceMs?: number): void {
     const { clock, connection, queue, subscriptions, transfers } = this.#context;
     const nowMs = clock.monotonicMs();
     const queuedMs = queue.remove(app);
@@ -41,7 +45,8 @@ export class AppSender {
     const topic = subscriptions.joinTopic(app, subscription);
     if (topic === undefined) return; // The subscription was rejected, for example because there are too many.
     if (transfers.byApp.has(app)) return; // The app's previous message has to finish first.
-    const unsentSinceMs = changedDuringTransferMs ?? queuedMs ?? nowMs;
+    // While a transfer is running, the subscriber is told that the app has been out of date since this time.
+    const unsentSinceMs = heldBackSinceMs ?? queuedMs ?? nowMs;
     const isInSameProcess = connection.take !== undefined;
     if (isInSameProcess) this.#passAsObject(app, subscription, topic);
     else this.#sendAsText(app, subscription, topic, unsentSinceMs);
@@ -76,15 +81,17 @@ export class AppSender {
     const { subscriptions, transfers } = this.#context;
     const finished = transfers.sendNextPiece();
     if (finished === undefined) return;
-    const { app, version, isEarlier: wasOutdated, changedMs: changedDuringTransferMs } = finished;
+    const { app, version, isEarlier: reusedOldPieces, changedMs: heldBackSinceMs } = finished;
     const subscription = subscriptions.get(app);
-    if (subscription !== undefined && wasOutdated) {
-      // The pieces were cached before the last change, so the subscriber is still owed the current state.
+    if (subscription !== undefined && reusedOldPieces) {
+      // The transfer reused old pieces that were cached for another subscriber. This subscriber only stores them, and
+      // is still waiting for the patch that brings them up to date.
       subscription.deliveredVersion = version;
       subscription.mustSend = true;
     } else if (subscription !== undefined) {
       subscriptions.noteDelivered(app, subscription, version);
     }
-    if (changedDuringTransferMs !== undefined) this.sendApp(app, changedDuringTransferMs);
+    // The time is set whenever the pieces lack a change, whether it came before or during the transfer.
+    if (heldBackSinceMs !== undefined) this.sendApp(app, heldBackSinceMs);
   }
 }

@@ -1,12 +1,8 @@
 /**
  * Caches the apps that another agent (the primary) pushes to this one. One app's state is called a "part". `Link` owns
- * the connection, and calls the methods here, which come in three groups:
+ * the connection, and calls this class to subscribe to apps, to store replies, and to fail over to a new primary.
  *
- * 1. Subscribing, either to one app by name (`follow`) or to all apps (`followAll`).
- * 2. Storing what the primary sends (`take`).
- * 3. Failing over (`detach`, then `attach`). The parts stay cached, but are stale until the new primary sends them.
- *
- * The base class, `MirrorAges`, says how old the cached data may be.
+ * The base class tracks ages. When an app's updates stop, its `markStale` sets the entry's `staleSinceMs`.
  */
 import type { AppReply, LinkRequest } from "../wire/messages.js";
 import { AppRetries } from "./app-retries.js";
@@ -20,7 +16,7 @@ export interface MirrorEntry<Part> extends EntryAge {
   failure: string | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
-  /** False for an app that is here only because of a subscription to all apps. */
+  /** True if the app is subscribed by name (`follow`), and not only as one of all apps (`followAll`). */
   isFollowed: boolean;
   /** Since when whole rows have been wanted. Undefined while short records (only the endpoint columns) are enough. */
   rowsSinceMs: number | undefined;
@@ -54,7 +50,7 @@ export class Mirror<Part> extends MirrorAges {
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #sendToPrimary: ((request: LinkRequest) => void) | undefined;
-  /** Requests the subscribed apps from a new primary, in batches of `resumingMax`. */
+  /** After a failover, requests the subscribed apps again, `resumingMax` at a time. `finish` frees an app's slot. */
   protected readonly resumption: Resumption;
   readonly #retries = new AppRetries((app) => this.#sendFollow(app));
   #followsAllApps = false;
@@ -106,14 +102,15 @@ export class Mirror<Part> extends MirrorAges {
     const entry = this.entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
     entry.rowsSinceMs = wantsRows ? nowMs : undefined;
-    // A saved entry's times are copied directly, but its part goes through `#setPart`, which counts the machines.
+    // Start from what an earlier process saved. Its part is set separately, so that its machines are counted.
     if (saved !== undefined) {
       Object.assign(entry, { ...saved, part: undefined });
-      this.#setPart(entry, saved.part);
+      this.#setPartAndCount(entry, saved.part);
     }
     this.#sendFollow(app);
   }
 
+  /** Ends the subscription that `follow` began. */
   drop(app: string): void {
     const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return;
@@ -151,7 +148,7 @@ export class Mirror<Part> extends MirrorAges {
     if (entry.isFollowed) return;
     const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
     if (belongsInListOfAllApps) return;
-    this.#setPart(entry, undefined);
+    this.#setPartAndCount(entry, undefined);
     this.entries.delete(app);
   }
 
@@ -172,7 +169,7 @@ export class Mirror<Part> extends MirrorAges {
       this.markStale(entry);
       if (entry.isFollowed) this.#retries.add(app, nowMs);
     } else {
-      this.#storeArrived(entry, part, nowMs);
+      this.#mergeAndStore(entry, part, nowMs);
       entry.failure = undefined;
       entry.staleSinceMs = undefined;
       this.#retries.delete(app);
@@ -181,21 +178,21 @@ export class Mirror<Part> extends MirrorAges {
     this.notify(app);
   }
 
-  #storeArrived(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
+  #mergeAndStore(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
     let merged: Part | undefined;
     if (entry.part) {
       merged = this.#options.merge?.(part, {
         part: entry.part,
         ageMs: this.ageMs(entry, nowMs),
         heldMs: nowMs - entry.atMs,
-        isOfSameAgent: entry.staleSinceMs === undefined,
+        isOfSameAgent: entry.staleSinceMs === undefined, // A failover would have marked the entry as stale.
       });
     }
-    this.#setPart(entry, merged ?? part);
+    this.#setPartAndCount(entry, merged ?? part);
     entry.atMs = nowMs;
   }
 
-  #setPart(entry: MirrorEntry<Part>, part: Part | undefined): void {
+  #setPartAndCount(entry: MirrorEntry<Part>, part: Part | undefined): void {
     this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(entry.part) ?? 0);
     entry.part = part;
   }
@@ -213,7 +210,7 @@ export class Mirror<Part> extends MirrorAges {
 
   /** Call it when the link loses its primary. All parts are kept, and start to age. */
   detach(): void {
-    this.resumption.interrupt(this.currentAtMs);
+    this.resumption.interrupt(this.currentAtMs); // The lost primary had sent every change up to this time.
     this.#sendToPrimary = undefined;
     for (const entry of this.entries.values()) this.markStale(entry);
   }
@@ -252,8 +249,8 @@ export class Mirror<Part> extends MirrorAges {
     const entry = this.entries.get(app);
     if (part === undefined || entry?.isFollowed !== true) return;
     const isStale = entry.staleSinceMs !== undefined;
-    if (!isStale) return;
-    this.#storeArrived(entry, part, nowMs);
+    if (!isStale) return; // The new primary has already sent the app.
+    this.#mergeAndStore(entry, part, nowMs);
     this.notify(app);
   }
 
@@ -263,7 +260,7 @@ export class Mirror<Part> extends MirrorAges {
     this.isWhole = true;
     for (const [app, entry] of this.entries) {
       if (entry.isFollowed || !isAwaitingNewPrimary(entry)) continue;
-      this.#setPart(entry, undefined);
+      this.#setPartAndCount(entry, undefined);
       this.entries.delete(app);
       this.notify(app);
     }

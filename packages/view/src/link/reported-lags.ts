@@ -1,6 +1,6 @@
 /**
- * Tracks the apps and regions whose changes reach a cache (`Mirror`) more slowly than the rest. The agent that feeds
- * the cache lists them in each response to a ping, and each response replaces the previous lists.
+ * An agent caches apps that another agent pushes to it. In each response to a ping, the sender says up to which time it
+ * has pushed all changes, and lists the apps and regions that lag behind that time. This class keeps the latest lists.
  */
 import type { AgentStatus } from "../wire/messages.js";
 
@@ -13,17 +13,18 @@ export class ReportedLags {
   extraMsByRegion: ReadonlyMap<string, number> | undefined;
 
   /**
-   * The response measures a slow region from the time that it confirms, but the cache may be ahead of that time. If the
-   * response confirms 980, and the cache is current up to 990, a region reported as 100 ms behind is 110 ms behind.
+   * `slow` has pairs of a region and its lag behind the time that this response confirms. If an earlier response has
+   * already confirmed a later time, the cache is `cacheAheadMs` ahead, and each region is that much further behind it.
    */
   replaceSlowRegions(slow: AgentStatus["slow"], cacheAheadMs: number): void {
     this.extraMsByRegion = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + cacheAheadMs)]));
   }
 
-  /** Sets `lateSinceMs` for each late app, and clears it for the apps that are no longer late. */
+  /** Updates the cache's `entries`. `late` has pairs of an app and its lag, counted back from the time of the ping. */
   replaceLateApps(late: NonNullable<AgentStatus["late"]>, pingSentMs: number, entries: Entries): void {
     if (this.lateApps.length + late.length === 0) return;
     const lagMsByApp = new Map(late);
+    // The previous list is included, so that `lateSinceMs` is cleared for the apps that have caught up.
     for (const app of [...this.lateApps, ...lagMsByApp.keys()]) {
       const entry = entries.get(app);
       const lagMs = lagMsByApp.get(app);

@@ -19,9 +19,9 @@ export interface OtherRegions {
   readonly missing: readonly Missing[];
   /** A router's response is still on its way. */
   readonly isPending?: boolean;
-  /** It is certain that the app runs in no region beyond those in `regions` and `missing`. */
+  /** A connected router confirms that the app runs in no region beyond those in `regions` and `missing`. */
   readonly isWhole?: boolean;
-  /** Further regions are possible but not worth waiting for: the worker has a router's last list, or no routers. */
+  /** Weaker than `isWhole`: a router had confirmed it before its updates stopped, or the worker has no routers. */
   readonly expectsNoOtherRegion?: boolean;
   /** When the snapshot has to be rebuilt even if nothing changes. */
   readonly expiresAtMs: number;
@@ -37,6 +37,7 @@ interface CachedApp {
   readonly mirror: Link<FleetPart>["mirror"];
   readonly entry: Readonly<MirrorEntry<FleetPart>>;
   readonly appState: FleetPart;
+  /** `rows` if the caller needs every column of the machines, and not only those for endpoint lists. */
   readonly need: Need;
 }
 
@@ -51,6 +52,7 @@ export function otherRegions(
   const whyUpdatesStopped = link.whyStale(entry, nowMs);
   const waitMs = 2 * viewConfig.firstReplyMs;
   if (appState === undefined) {
+    // Nothing has arrived yet. Callers wait only if a response is expected: `NOT_AWAITED` is a deadline in the past.
     const { atMs: requestedAtMs } = entry;
     const deadlineMs = link.isAwaited(entry) ? requestedAtMs + waitMs : NOT_AWAITED;
     return pendingUntil(deadlineMs, whyUpdatesStopped ?? NO_ANSWER_YET, nowMs);
@@ -68,11 +70,13 @@ export function otherRegions(
 
 /** While a router is sending changes, the regions are served as it reports them. */
 function liveRegions({ mirror, entry, appState, need }: CachedApp, nowMs: number): OtherRegions {
+  // This drops the regions whose data has grown too old since the state arrived, at `entry.atMs`.
   const { regions, expiresAtMs } = servableRegions(appState, entry.atMs, need, nowMs);
   const liveAge = fleetAgeOf(mirror, entry);
   return { regions, missing: appState.missing, isWhole: routerKnewAllRegions(appState), expiresAtMs, liveAge };
 }
 
+/** After the router's updates have stopped, the cached regions are served for `keepMs`, and are marked as stale. */
 function lastKnownRegions(cached: CachedApp, reason: string, keepMs: number, nowMs: number): OtherRegions {
   const { mirror, entry, appState, need } = cached;
   const sinceConfirmedMs = mirror.ageMs(entry, nowMs);

@@ -1,9 +1,9 @@
 /**
- * Resolves the rare conflicts that keep a machine's move from finishing. Each region records its part of a move in a
- * numbered note, and lookups use the row in the region to which the highest number points.
+ * Resolves three rare conflicts that keep a machine's move between regions from finishing.
  *
- * The comments assume a move from iad to fra. A "place" is one region's row and note for the machine's id. `arrival` is
- * fra's place, and `survey` has the places of all regions that answered.
+ * The comments assume a move from iad to fra. Each region keeps a note beside its row for the machine, such as "move 3:
+ * here, from iad" in fra. Lookups follow the note with the highest number, so a conflict is settled by a newer note.
+ * The result (`Settling`) is either the step that writes that note, or a question for an operator.
  */
 import { homeOf, isOpenHere } from "@patina/endpoints";
 import { firstRegionOf } from "./gone-note.js";
@@ -21,21 +21,29 @@ import type { Settling } from "./settling.js";
 import { firstNote, keepMachineAt, step, stepAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
-/** fra's row has been deleted, so iad's old row may be the machine's only one, and must not be deleted too. */
-export function keepOldRow(survey: Survey, arrival: NotedAt, oldRowPlace: MachineAt): Settling {
+// Conflict 1: fra's new row was deleted before the move had deleted iad's old one.
+
+/**
+ * Keeps iad's row, which may now be the machine's only one. `arrival` is what was read from fra, `source` what was read
+ * from iad, and `survey` what was read from every region that answered.
+ */
+export function keepOldRow(survey: Survey, arrival: NotedAt, source: MachineAt): Settling {
   // In this step, iad notes "here, from fra" with a higher number, as if the machine had come back.
-  const revival = keepMachineAt(survey, arrival, oldRowPlace, arrival.region);
-  // The machine may have come to iad in an earlier move. If both are unfinished, lookups already return iad's row.
-  const areBothMovesUnfinished = isNoted(oldRowPlace) && isOpenHere(oldRowPlace) && isOpenHere(arrival);
+  const revival = keepMachineAt(survey, arrival, source, arrival.region);
+  // A note "here" stays open until its move has finished. If both regions have one, iad's is from an earlier move, and
+  // lookups already return iad's row. The step then needs no confirmation.
+  const areBothMovesUnfinished = isNoted(source) && isOpenHere(source) && isOpenHere(arrival);
   if (areBothMovesUnfinished) return revival;
   // Otherwise an operator must say whether the machine is still running.
-  return { kind: "orphaned", region: oldRowPlace.region, home: arrival.region, revival: revival.step };
+  return { kind: "orphaned", region: source.region, home: arrival.region, revival: revival.step };
 }
 
-/** Whether a concurrent move got the same number, and has taken the same machine to a region other than fra. */
+// Conflict 2: a concurrent move got the same number, and has taken the same machine to a third region.
+
+/** Whether another region's note records such a move. */
 export function isRivalMove(other: NotedAt, arrival: NotedAt): boolean {
   if (other.note.number !== arrival.note.number || !isSameMachine(other, arrival)) return false;
-  const hasArrived = other.note.state !== "leaving";
+  const hasArrived = other.note.state !== "leaving"; // The other states, "here" and "gone", follow an arrival.
   const rivalDestination = homeOf(other);
   return hasArrived && rivalDestination !== arrival.region;
 }
@@ -47,10 +55,10 @@ export function overruleRivalMove(survey: Survey, arrival: NotedAt): Settling {
   return keepMachineAt(survey, arrival, placeToKeep, sourceRegion);
 }
 
-/**
- * Whether the region in which the moved machine was created has reused its id. Unless the new machine has a note of its
- * own, lookups mistake it for the moved machine's old row, and leave it out.
- */
+// Conflict 3: the region where the machine was created has given its id to a new machine of the same app. Lookups
+// mistake the new row for a leftover of the move, and hide it.
+
+/** `place` is one region's row and note for the id. A row that has an unexpired note of its own is not mistaken. */
 export function hasHiddenNewMachine(place: MachineAt, arrival: NotedAt): boolean {
   const hasReusedId = place.row !== undefined && isSameApp(place.app, appOfNote(arrival));
   return place.region === firstRegionOf(arrival) && hasReusedId && !hasUnexpiredNotedRow(place);
@@ -58,7 +66,7 @@ export function hasHiddenNewMachine(place: MachineAt, arrival: NotedAt): boolean
 
 /** Gives the new machine a note of its own. If the moved machine still exists, an operator must choose between them. */
 export function revealNewMachine(survey: Survey, arrival: NotedAt, hidden: MachineAt): Settling {
-  const movedMachineExists = hasNotedRow(arrival);
+  const movedMachineExists = hasNotedRow(arrival); // fra still has the row that its note is about.
   if (movedMachineExists) return { kind: "ambiguous", regions: [hidden.region, arrival.region] };
   const fromRegion = hidden.region; // The new machine has never moved, so iad notes "here, from iad".
   const note = firstNote(hidden, survey.nextNumber, "here", fromRegion);

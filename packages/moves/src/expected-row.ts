@@ -1,15 +1,20 @@
 /**
- * A step of a machine's move is planned from a row that was read earlier, and works like a compare-and-swap. This file
- * decides what must still be true of the row when the step runs.
+ * A machine moves between regions in several steps. Each step is planned from the machine's row as it was read earlier,
+ * and works like a compare-and-swap. This file builds the condition that must still hold when the step runs:
+ *
+ *   null                 there is still no row
+ *   { app }              the row still belongs to this app, but may have been updated
+ *   { app, writtenMs }   in addition, the row has not been written since
  */
 import type { MachineAt, RowRead } from "./in-region.js";
 import { hasNotedRow } from "./lives.js";
 
-/** `asRead` is what the region had for the machine's id. A result of null means that there must still be no row. */
+/** `asRead` is what one region had for the machine: its row, and its record of the move (a note), if they existed. */
 export function expectedRow(asRead: MachineAt, toleratesUpdates: boolean | undefined): RowRead {
   if (asRead.row === undefined) return null;
   const app = asRead.app ?? "";
-  // Workers may update a moving machine, so by default, a row may change once its move is recorded in a note.
+  // A machine's worker may keep updating it during a move. Unless the caller has chosen, updates are therefore allowed
+  // if the region has a note about this very row (`hasNotedRow`), rather than about an earlier machine with its id.
   const mayBeUpdated = toleratesUpdates ?? hasNotedRow(asRead);
   return mayBeUpdated ? { app } : { app, writtenMs: asRead.writtenMs };
 }

@@ -63,24 +63,29 @@ export class WorkerAddress implements WorkerLocation {
   }
 
   async #refresh(): Promise<void> {
-    const host = await this.#askAgent();
-    const isChanged = host !== this.host;
+    const host = await this.#fetchHostAndPeers();
+    const isNewHost = host !== this.host;
+
+    // `found` is empty if the DNS lookup fails or times out. A slow lookup goes on, and stores its own result later.
     const found = await Promise.race([this.#lookUp(host), delay(FIRST_LOOKUP_WITHIN_MS, [], { ref: false })]);
-    // If the lookup fails or is slow, keep the previous addresses, unless they belong to a previous host.
-    const resolved = found.length > 0 || isChanged ? found : this.resolved;
-    // The interface's addresses are needed only if the advertised host does not lead straight to this computer.
-    const inner = isLoopback(host) || (await areOwn(resolved)) ? [] : await this.#ownAddresses.find();
+    // Without a result, keep the previous addresses, unless they are those of a name that is no longer advertised.
+    const resolved = found.length > 0 || isNewHost ? found : this.resolved;
+
+    // Behind NAT, `host` may resolve to 203.0.113.7 while the interface has 10.0.0.7, which checks then need as well.
+    // They need no such address if `host` already leads straight to this computer.
+    const inner = isLoopback(host) || (await areOnThisHost(resolved)) ? [] : await this.#ownAddresses.find();
+
     this.host = host;
     this.resolved = resolved;
     this.inner = inner.filter((ip) => !resolved.includes(ip));
-    if (isChanged) this.#events.emit("changed");
+    if (isNewHost) this.#events.emit("changed");
   }
 
   /**
    * Returns the worker's current host. If the agent does not respond, the host stays the same, and the `Registrar`
    * reports the outage.
    */
-  async #askAgent(): Promise<string> {
+  async #fetchHostAndPeers(): Promise<string> {
     const answer = await this.#client.call(API.listMembers).catch(() => undefined);
     if (answer === undefined) return this.host;
     this.#peers = answer.members.map(({ address }) => address);
@@ -103,7 +108,7 @@ export class WorkerAddress implements WorkerLocation {
 }
 
 /** Whether there are addresses, and all of them belong to this host's own interfaces, other than loopback. */
-async function areOwn(addresses: readonly string[]): Promise<boolean> {
+async function areOnThisHost(addresses: readonly string[]): Promise<boolean> {
   // An address belongs to this host if the kernel would use it as the source for reaching that same address.
   for (const ip of addresses) if (isLoopback(ip) || (await sourceTowards(ip)) !== ip) return false;
   return addresses.length > 0;

@@ -1,9 +1,7 @@
 /**
- * Finds the machines that were left behind when a new host took over a worker name. For example, if `iad-2` is replaced
- * by a new host with the same name, the old host's rows still say `iad-2`, but those machines are probably gone. Such
- * "waiting" machines get no traffic until the new host writes or adopts their rows.
- *
- * A host is identified by the node ids that its agent has had. A row's `nodes` are those of the host it came from.
+ * Finds the machines that an old host left behind when a new host took over its worker name. If `iad-2` is replaced,
+ * the old host's rows still say `iad-2`, but those machines are probably gone. They get no traffic while they are
+ * "waiting" for the new host to write their rows again, or for an operator to make it adopt them.
  */
 import type { WorkerRow } from "@patina/database";
 import { adoptableAmong, awaitsAutoDeletion } from "./former-host-rows.js";
@@ -23,6 +21,7 @@ type Inputs = Pick<HostAgent, "database" | "onEvent" | "hasSynced" | "now">;
 export class FormerHosts {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
+  /** A machine without an `id` is identified by its address, which is in this column. */
   readonly #addressColumn: string;
   readonly #cache = new WaitingCache<WaitingMachine>();
 
@@ -42,6 +41,7 @@ export class FormerHosts {
 
   /** The worker's waiting machines. There are none while the whole worker is down. */
   waiting(worker: string): readonly WaitingMachine[] {
+    // Unlike the worker name, a node id is never passed on to another host.
     const wasNameReused = this.#daemon.database.workers.nodesNamed(worker).length >= 2;
     if (!wasNameReused || this.#workers.down.has(worker)) return [];
     const nowMs = this.#daemon.now().monotonicMs;
@@ -52,7 +52,9 @@ export class FormerHosts {
     const { database, hasSynced: hasCaughtUpWithRegion } = this.#daemon;
     const found = this.#machinesAmong(this.#rowsWithoutTraffic(worker));
     const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: awaitsAutoDeletion(database, worker, row) }));
+    // While this agent is catching up, more of the old host's rows may arrive, so the result is not cached yet.
     if (hasCaughtUpWithRegion) this.#cache.set(worker, machines, nowMs);
+    // A change to one of these apps may mean that the new host has taken over a row.
     if (found.length > 0) this.#cache.forgetWhenAppsChange(worker, new Set(found.map(({ app }) => app)));
     return machines;
   }
@@ -68,13 +70,13 @@ export class FormerHosts {
    */
   idsFromOtherHosts(): string[] {
     const { database } = this.#daemon;
-    const { node, worker } = database.owners.self;
-    if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
-    const otherHostsRows = database.workerRows.of(worker).filter(({ nodes }) => !nodes.includes(node));
+    const { node: ownNode, worker: ownName } = database.owners.self;
+    if (database.workers.nodesNamed(ownName).every((node) => node === ownNode)) return [];
+    const otherHostsRows = database.workerRows.of(ownName).filter(({ nodes: rowHost }) => !rowHost.includes(ownNode));
     return this.#machinesAmong(otherHostsRows).map(({ id }) => id);
   }
 
-  /** The worker's rows that came from a host which gets no traffic. */
+  /** The worker's rows whose host gets no traffic. A row's `nodes` are all the node ids that its host has had. */
   #rowsWithoutTraffic(worker: string): WorkerRow[] {
     const workerRows = this.#daemon.database.workerRows.of(worker);
     return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));

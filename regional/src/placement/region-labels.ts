@@ -1,25 +1,31 @@
 /**
- * Labels a region's cached data for a `/placement` response. The `source` of cached data is `kept`. Its `grade` is
- * `fresh` while a router is still sending updates, and `stale` otherwise. Only uncached data is graded `live`.
+ * A worker's `/placement` response lists an app's machines by region, and says how current each region's data is. These
+ * functions label the data that comes from the worker's cache, which the API calls `source: "kept"`. The grades are:
+ *
+ *   live    not cached
+ *   fresh   cached, and a router (a global index server) is still sending updates
+ *   stale   cached, and the updates have stopped
  */
 import type { PlacedRegion } from "@patina/placement";
 import { aged, type AppSnapshot } from "@patina/view";
 
+/** Data that still gets updates is only as old as their delay. */
 export function asStillUpdated(region: PlacedRegion, updateLagMs: number): PlacedRegion {
   return { ...region, grade: "fresh", source: "kept", ageMs: updateLagMs };
 }
 
-/** A worker's own region counts as cached too, if the worker has read it through a router. */
+/** A worker whose replica lags reads even its own region through a router. That data is then `fresh` at best. */
 export function asReadThroughRouter(region: PlacedRegion, routerLagMs: number): PlacedRegion {
   const grade = region.grade === "live" ? "fresh" : region.grade;
   return { ...region, ageMs: Math.max(region.ageMs, routerLagMs), source: "kept", grade };
 }
 
-/** Labels a region of the cached `snapshot` after its updates have stopped. */
+/** Labels a region whose updates have stopped. `snapshot` is the app's cache entry, from which `region` was taken. */
 export function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number, reason: string): PlacedRegion {
-  const wasAlreadyOutdated = region.ageMs > 0;
-  if (wasAlreadyOutdated) return withPresentAge(region, snapshot, nowMs);
-  // The region was receiving updates when the snapshot was built, so its age is how far those may lag by now.
+  // Inside the cache, `region.ageMs` is the age when the entry was built, and is 0 if the region was current then.
+  const wasOutdatedWhenCached = region.ageMs > 0;
+  if (wasOutdatedWhenCached) return withPresentAge(region, snapshot, nowMs);
+  // The region stayed current until the updates stopped. `snapshot.ageMs` says how far behind they may be by now.
   return { ...region, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
 }
 

@@ -1,7 +1,9 @@
 /**
- * Defines the health warnings about workers that are gone, but whose machines still have rows. A worker is gone once it
- * is evicted, which only drops its agent from the region's members, or removed, which should also delete its rows.
- * One agent, the region's coordinator, reports these warnings.
+ * Defines two health warnings (findings) about workers that are gone, but whose machines still have rows. Only one
+ * agent, the region's coordinator, reports them. Both can apply to the same worker.
+ *
+ * - `abandoned-rows` asks for a clean-up: nothing will delete these rows unless an operator does.
+ * - `hidden-machines` warns of a possible outage: nobody took the worker out, so its machines may still be running.
  */
 import { MEMBERS_TABLE_NAME } from "@patina/database";
 import { absenceOf, WHOLE_REGION } from "@patina/endpoints";
@@ -31,6 +33,8 @@ export function watchAbandoned(
   const workersWithMachines = new WorkersWithMachines(daemon, availability);
   const needsOperator = (worker: string): boolean => {
     if (awaitsAutoDeletion(worker, daemon, workers, availability)) return false;
+    // An eviction only drops the agent from the region's members, and leaves its rows. A removal should have deleted
+    // the rows as well, so any that remain are leftovers.
     const whyNoTraffic = availability.exclusionOf(worker);
     return whyNoTraffic === "evicted" || whyNoTraffic === "removed";
   };
@@ -53,6 +57,7 @@ function awaitsAutoDeletion(
   const adminState = database.orders;
   const isAutoRemovalOn = adminState.of(WHOLE_REGION)["auto-remove"] !== undefined;
   if (!isAutoRemovalOn || !availability.isAutoRemoved(worker)) return false;
+  // Several hosts (nodes) may have had the worker's name. `droppedIn` is set for each once that step has run.
   const areRowsDeleted = (node: string): boolean => absenceOf(adminState.of(worker), node)?.droppedIn !== undefined;
   return !workers.nodesOf(worker).every(areRowsDeleted);
 }
@@ -70,18 +75,19 @@ export function watchHidden(
 ): void {
   const { members } = daemon.database;
   const workersWithMachines = new WorkersWithMachines(daemon, availability);
-  // The worker was neither removed nor drained, and its nodes were evicted after one had been dead for about a day.
-  const wasAutoEvicted = (worker: string): boolean => {
+  const hasVanished = (worker: string): boolean => {
+    // A removed worker is meant to be gone, whether an operator or the region's own setting removed it.
     if (availability.exclusionOf(worker) === "removed") return false;
-    const wasTakenOutOnPurpose = availability.requestedExclusionOf(worker) !== undefined;
-    if (wasTakenOutOnPurpose) return false;
+    const wasDrainedOrShutDown = availability.requestedExclusionOf(worker) !== undefined;
+    if (wasDrainedOrShutDown) return false;
+    // Every host with this name must be evicted, and at least one of them because it had been dead for a day.
     const nodes = workers.nodesOf(worker);
     if (!nodes.every((node) => members.isNodeEvicted(node))) return false;
     return nodes.some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > AUTO_EVICTION_MIN_MS);
   };
   daemon.watchFinding("hidden-machines", () => {
     if (!lifeCycle.isCoordinator) return undefined;
-    const names = workersWithMachines.among(() => [...workers.down.keys()].filter(wasAutoEvicted));
+    const names = workersWithMachines.among(() => [...workers.down.keys()].filter(hasVanished));
     return names.length === 0
       ? undefined
       : `these workers have not answered for a day, and their machines get no traffic: ${joinNames(names, ", ")}. Check their network. If the hosts are permanently gone, preview their removal with \`${removalPreviewCommand(names, daemon.database.cluster.name)}\``;

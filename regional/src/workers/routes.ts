@@ -6,7 +6,7 @@
  * A change is stored as an "order", a replicated record about a worker or `WHOLE_REGION`. To "lift" it is to clear it.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { bodyOf, leaseOf, serve } from "@patina/api";
+import { bodyOf, leaseOf as clientOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -45,18 +45,20 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     lifeCycle.assertKnown(worker);
     return worker;
   };
+  /** Runs `work` on the worker that the URL names, logs it as `action`, and returns the worker's new state. */
   const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
     const worker = requestedWorker(c);
-    // `leaseOf(c)` identifies the client for the event log, and is unrelated to the registrars' leases.
-    await events.during(leaseOf(c), { action, subject: worker }, async () => work(worker));
+    await events.during(clientOf(c), { action, subject: worker }, async () => work(worker));
     return workerState(parts, worker);
   };
+  /** Like `change`, but both the log and the response also say how many rows were deleted. */
   const remove = async (c: Context, subjectPrefix: string, work: (worker: string) => Promise<Removed>) => {
     const worker = requestedWorker(c);
     const operation = { action: "remove", subject: subjectPrefix + worker };
-    const removed = await events.during(leaseOf(c), operation, async () => work(worker), rowsText);
+    const removed = await events.during(clientOf(c), operation, async () => work(worker), deletedRowsText);
     return { ...removed, ...workerState(parts, worker) };
   };
+
   serve(app, API.listWorkers, (c) => workerList(parts, c.req.query("details") === "true"));
   serve(app, API.getWorker, (c) => {
     const worker = requestedWorker(c);
@@ -64,6 +66,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     return { ...workerState(parts, worker), ...apps };
   });
   serve(app, API.drainWorker, async (c) => drain(c, parts, requestedWorker(c), "drain", workerState));
+  // This announces a move to another region, so that the worker's machines stay listed after its agent has stopped.
   serve(app, API.awaitTransfer, async (c) => change(c, "transfer", async (worker) => lifeCycle.awaitTransfer(worker)));
   serve(app, API.resumeWorker, async (c) => change(c, "resume", async (worker) => lifeCycle.resume(worker)));
   serve(app, API.adoptMachines, async (c) => change(c, "adopt", async (worker) => adopt(parts, worker)));
@@ -93,7 +96,7 @@ function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void
     if (ownName.refusal !== undefined) throw ownName.refusal;
     const wasDrained = database.orders.of(self).shutdown !== undefined;
     await lifeCycle.lift(self, ["shutdown"]);
-    if (wasDrained) await events.done(leaseOf(c), { action: "boot", subject: self });
+    if (wasDrained) await events.done(clientOf(c), { action: "boot", subject: self });
     return workerState(parts, self);
   });
 }
@@ -121,6 +124,7 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
   const { events } = parts.daemon;
   serve(app, API.getRegion, () => {
+    // The response warns if this agent's view is unreliable, because it is in a minority or has not caught up yet.
     const isInMinority = parts.workers.workers.cutOffSinceMs !== undefined;
     const isCutOff = isInMinority || !parts.daemon.hasSynced;
     return { ...regionState(parts), cut_off: isCutOff };
@@ -128,13 +132,13 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {
     const operation = { action: "resume", subject: eventSubject(parts, WHOLE_REGION) };
-    await events.during(leaseOf(c), operation, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
+    await events.during(clientOf(c), operation, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
     return regionState(parts);
   });
   serve(app, API.setAutoRemove, async (c) => {
     const { after_seconds: seconds } = await bodyOf(c, API.setAutoRemove);
     const operation = { action: "auto-remove", subject: seconds === null ? "never" : `after ${seconds} s` };
-    await events.during(leaseOf(c), operation, async () =>
+    await events.during(clientOf(c), operation, async () =>
       seconds === null
         ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
         : lifeCycle.order(WHOLE_REGION, "auto-remove", seconds),
@@ -144,25 +148,27 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
 }
 
 /**
- * Drains a worker or the whole region. With `wait_ms`, it also waits until the other agents and the routers have
- * stopped listing the machines.
+ * Drains `worker`, which may be `WHOLE_REGION`, and responds with its new state. `kind` is `drain` for an operator's
+ * request, and `shutdown` for a host's own.
  */
 async function drain<State>(
   c: Context,
   parts: WorkerRouteParts,
   worker: string,
   kind: "drain" | "shutdown",
-  stateOf: (parts: WorkerRouteParts, worker: string) => State,
+  buildResponse: (parts: WorkerRouteParts, worker: string) => State,
 ): Promise<State | (State & DrainProgress)> {
   const { daemon, appReader, routers, workers } = parts;
   const withinMs = valid(waitMsSchema, c.req.query("wait_ms"), "wait_ms");
   // A shutdown names its node, so that a later host with the same worker name does not inherit it.
   const stoppingNode = kind === "shutdown" ? daemon.nodeId : undefined;
   const operation = { action: kind, subject: eventSubject(parts, worker) };
-  await daemon.events.during(leaseOf(c), operation, async () => workers.lifeCycle.order(worker, kind, stoppingNode));
+  await daemon.events.during(clientOf(c), operation, async () => workers.lifeCycle.order(worker, kind, stoppingNode));
   const isRegion = worker === WHOLE_REGION;
-  const state = stateOf(parts, worker);
+  const state = buildResponse(parts, worker);
   if (withinMs === undefined) return state;
+
+  // With `wait_ms`, also wait until the other agents and the routers have stopped listing the machines.
   const apps = isRegion ? await appNames(daemon, appReader) : appsOn(daemon.database, [worker]);
   const { signal } = c.req.raw;
   return {
@@ -175,7 +181,7 @@ function eventSubject({ daemon }: WorkerRouteParts, worker: string): string {
   return worker === WHOLE_REGION ? `region ${daemon.database.cluster.name}` : worker;
 }
 
-function rowsText({ rows }: Removed): string {
+function deletedRowsText({ rows }: Removed): string {
   return `${rows} rows deleted`;
 }
 

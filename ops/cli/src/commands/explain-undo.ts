@@ -34,21 +34,24 @@ export interface Disruption {
  */
 const RECENT_MS = 3_600_000;
 
+/** `report` is the region's own account of the app's current state, if there is one. */
 export function disruptionIn(
   { app, history }: Pick<Explained, "app" | "history">,
   { region, says: report }: Explained["regions"][number],
   nowMs: number,
 ): Disruption | undefined {
+  // 1. Find the run of changes.
   const startedState = stateThatGetsTraffic(report);
   const regionChanges = history.changes.filter((it) => it.region === region);
   const run = lastDisruption(regionChanges, startedState);
   const newest = run[0];
   const oldest = run.at(-1);
   if (newest === undefined || oldest === undefined) return undefined;
-  // A registrar stops a machine whose check fails. That is a fault of the service, which no undo repairs.
+  // If the machine was stopped because its health check fails, the service is at fault, and no undo would help.
   const unhealthy = report?.not_passing_machines ?? [];
   if (unhealthy.some(({ id, cause }) => id === newest.id && cause === "failed-check")) return undefined;
 
+  // 2. Describe how many endpoints it affected, and when.
   const counts = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, startedState)), NONE_CHANGED);
   const agoMs = nowMs - Date.parse(newest.at);
   // If the run reaches the end of a history that was cut off, it may have begun earlier.
@@ -57,9 +60,12 @@ export function disruptionIn(
   const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
   const text = `${isTruncated ? "at least " : ""}${changedText(counts)} in ${region} ${when}`;
 
+  // 3. Judge it. An address change is routine if it restores the old address, and a removal if there are replacements.
   const isRecent = agoMs <= RECENT_MS;
   const isRoutine =
-    counts.addressChanged > 0 ? isRevert(newest, regionChanges) : isReplaced(history.changes, run, startedState);
+    counts.addressChanged > 0
+      ? restoresAddress(newest, regionChanges)
+      : hasReplacements(history.changes, run, startedState);
   const undo = undoStep(
     { app, appColumn: report?.app_column, region, changes: regionChanges },
     { run, newest, oldest, text, isRecent, isTruncated },
@@ -71,11 +77,11 @@ export function disruptionIn(
 function stateThatGetsTraffic(report: Explained["regions"][number]["says"]): string | undefined {
   // Agents of 0.4.0 do not report the state, so the default is assumed.
   if (report?.started_state === undefined) return startedStateOf(defaultEndpointRules);
-  return report.started_state ?? undefined;
+  return report.started_state ?? undefined; // The region reports null for "any state".
 }
 
 /** Whether the change gave the machine back the address that it had before its recent changes, as an undo does. */
-function isRevert(change: HistoryChange, changes: readonly HistoryChange[]): boolean {
+function restoresAddress(change: HistoryChange, changes: readonly HistoryChange[]): boolean {
   const sinceMs = Date.parse(change.at) - RECENT_MS;
   const earliest = changes.findLast(
     ({ id, at, from }) => id === change.id && from !== null && Date.parse(at) >= sinceMs,
@@ -87,7 +93,7 @@ function isRevert(change: HistoryChange, changes: readonly HistoryChange[]): boo
  * Whether the removed machines were replaced at about the same time. A rolling deploy adds new machines to the region
  * before it removes the old ones, and a move adds the same machine to another region.
  */
-function isReplaced(
+function hasReplacements(
   allChanges: readonly HistoryChange[],
   run: readonly HistoryChange[],
   startedState: string | undefined,

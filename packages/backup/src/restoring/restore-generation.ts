@@ -30,7 +30,10 @@ interface Restore extends LossCheck {
   readonly fence: Manifest | undefined;
 }
 
-/** If the checkpoint `fence` is given, rows of the old database that were written after it are saved to a file. */
+/**
+ * `fence` does not affect what is restored. If it is given, the rows that the agent's old database received after that
+ * checkpoint are saved to a file.
+ */
 export async function restoreGeneration(
   start: StartOptions,
   objects: ObjectStore,
@@ -45,7 +48,8 @@ export async function restoreGeneration(
   const search = new ChainSearch(objects, start.cluster, newestFirst);
   await search.findVanished(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
 
-  // Until this generation has a checkpoint, a running seed may still be in the previous generation.
+  // The seeds are the members that this agent joins through. Copying their data is safe only once this generation has
+  // had a checkpoint, even a damaged one. Until then, they may still have the data from before the operator's restore.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
   const isConfiguredToCopy = !start.bootstrap;
   if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
@@ -54,7 +58,7 @@ export async function restoreGeneration(
   try {
     return await restoreFromStore(restore);
   } catch (thrown) {
-    // Nothing could be restored, so only the other members are left as a source.
+    // Source 3. If damage was the cause, and a seed is running and safe to copy, the agent can do without the backup.
     await rethrowUnlessSeedHasData(restore, thrown);
     return "start-empty";
   }
@@ -63,22 +67,28 @@ export async function restoreGeneration(
 /** Tries the newest chains, and then older ones. Throws `checkpoint-damaged` if damage prevents a restore. */
 async function restoreFromStore(restore: Restore): Promise<Outcome> {
   const { start, objects, operatorRestore, fence, search } = restore;
+  // Source 1. Avoid checkpoints from a revoked host or a replaced CA, and those whose rows have future timestamps.
   const trustedSearch = await onlyTrusted(search, restore, operatorRestore);
   // Each attempt has several chains if, for example, both sides of a network partition took checkpoints.
   for (let chains = await trustedSearch.next(); chains !== undefined; chains = await trustedSearch.next()) {
+    // This throws if a damaged checkpoint had writes that these chains lack, unless a running seed can supply them.
     await requireNoLossOrRunningSeed(restore, chains);
     try {
+      // The other chains are merged into the first. If the operator's checkpoint is among them, it must be that one,
+      // so that the database rejects the writes which the operator reverted.
+      const orderedChains = initialCheckpointFirst(chains, operatorRestore);
       // This builds the database. The guard throws if the rows reveal that a chain is from a revoked host.
-      const source = initialCheckpointFirst(chains, operatorRestore);
-      await beginFrom({ ...start, objects, ...source, fence, guard: trustedSearch });
+      await beginFrom({ ...start, objects, ...orderedChains, fence, guard: trustedSearch });
       return "restored";
     } catch (thrown) {
       trustedSearch.reject(chains, thrown); // The next attempt gets other chains.
     }
   }
 
-  // No chain is left, so fall back to the checkpoint that the operator restored, if there is one.
+  // No chain was restored (`[]`). This throws if that loses the writes of a damaged checkpoint.
   await requireNoLoss(restore, []);
+
+  // Source 2. `manifestId` names the checkpoint that the operator chose, if there is one.
   if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
   const options = { ...start, objects, opened: operatorRestore, fence, refused: trustedSearch.refusedIds };
   await beginFromInitialCheckpoint(options, operatorRestore.manifestId);

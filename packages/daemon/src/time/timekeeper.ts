@@ -45,7 +45,7 @@ export class Timekeeper {
   readonly #fallbackAddresses: readonly string[];
   readonly #stops: Stop[];
   readonly #schedule = new RoundSchedule();
-  #isAsking = false;
+  #isInRound = false;
 
   /** `addresses` are the gossip addresses of seeds and former members. */
   private constructor(addresses: readonly string[]) {
@@ -55,7 +55,7 @@ export class Timekeeper {
 
   static async open(addresses: readonly string[], credentials: Credentials | undefined): Promise<Timekeeper> {
     const keeper = new Timekeeper(addresses);
-    await keeper.#ask([], credentials, START_WITHIN_MS);
+    await keeper.#runRound([], credentials, START_WITHIN_MS);
     return keeper;
   }
 
@@ -67,7 +67,10 @@ export class Timekeeper {
     this.#clock.confirm();
   }
 
-  /** Call this before the first write. `certifiedMs` is when the host's certificate became valid. */
+  /**
+   * Caps timestamps just after the latest time that has certainly passed: the database's last write, or the start of
+   * the certificate's validity (`certifiedMs`). Call this before the first write.
+   */
   limitTimestamps(database: AgentDriver["database"], isJoining: boolean, certifiedMs: number): void {
     setInitialLimit(this.#clock, database, isJoining, certifiedMs);
   }
@@ -76,10 +79,12 @@ export class Timekeeper {
   run(parts: RunningParts): void {
     this.#checkClockOnClusterEvents(parts);
     this.#stops.push(everySeconds(1, () => this.#checkClock(parts)));
+    // After a long downtime, the cap on timestamps lies far in the past, so raise it to the object store's time.
     // Errors are ignored here, because another health warning (finding) reports a failing store.
     raiseLimitToStoreTime(this.#clock, parts.objects).catch(() => undefined);
   }
 
+  /** Brings the next round forward when the clock becomes suspect, or when there is a new member to ask. */
   #checkClockOnClusterEvents(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
@@ -118,11 +123,13 @@ export class Timekeeper {
   #checkClock(parts: RunningParts): void {
     const { driver, dataDir, onFatal } = parts;
     const host = hostNow();
-    // Each start is numbered with its time, and members reject a future number. A restart with the right time fixes it.
+    // An agent's start time serves as its "start number" in gossip. If it started with tomorrow's date, members reject
+    // that number even after the time is corrected. It must then exit, so that its next start gets a valid number.
     const mustRestart = isStartNumberAhead(dataDir, systemNow().wallMs) && this.#clock.isConfirmed;
     if (mustRestart) return onFatal(resetStartNumber(dataDir));
 
-    removeLimitIfOnlyMember(this.#clock, driver, host); // Nobody could ever confirm an only member's clock.
+    // Nobody could ever confirm an only member's clock, so its timestamps would otherwise stay capped for good.
+    removeLimitIfOnlyMember(this.#clock, driver, host);
     this.#startRoundIfDue(parts, host);
   }
 
@@ -131,15 +138,19 @@ export class Timekeeper {
     // this host, which may have been suspended.
     this.#schedule.noteFault(this.#clock.fault(host)?.kind);
     this.#schedule.noteIncarnation(driver.membership.self.incarnation);
-    if (this.#isAsking || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
+    if (this.#isInRound || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
     this.#schedule.onRoundStarted();
     const liveAddresses = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
-    this.#isAsking = true;
-    void this.#ask(liveAddresses, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
+    this.#isInRound = true;
+    void this.#runRound(liveAddresses, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isInRound = false));
   }
 
   /** Runs one round. It asks some live members for the time or, if there are none, some seeds and former members. */
-  async #ask(liveAddresses: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
+  async #runRound(
+    liveAddresses: readonly string[],
+    credentials: Credentials | undefined,
+    withinMs: number,
+  ): Promise<void> {
     const candidates = liveAddresses.length > 0 ? liveAddresses : this.#fallbackAddresses;
     const addresses = this.#rng.shuffle([...candidates]).slice(0, PEERS_ASKED_MAX);
     const tls = credentials && new MemberTls(credentials);

@@ -1,15 +1,9 @@
 /**
- * Implements the database's side of a full merge, in which a replica reads all rows of a peer. The replication code
- * calls it through `MergesPort`.
+ * Implements the database's side of a full merge, in which a replica catches up by reading all rows of a peer. The hard
+ * part is deletions: once the peer has purged a deletion's record (tombstone), the row's absence is the only sign of
+ * it. Such rows are found by mark and sweep. The replication code calls `reset`, `mark`, `sweep` and then `finish`.
  *
- * If the peer has purged tombstones (records of deletions) that this replica never received, the deleted rows are found
- * by mark and sweep. The calls come in this order:
- *
- * 1. `reset` forgets any previous merge.
- * 2. `mark` remembers the rows in each piece that the peer sends.
- * 3. `sweep` removes, in batches, each local row that the peer once had, but did not send. For example, if the peer has
- *    versions (transactions) 1-90 of some origin (writer) and did not send a row from version 7, that row was deleted.
- * 4. `finish` records that this replica now holds the peer's versions.
+ * Each row comes from a numbered transaction (a version) of one writer (an origin).
  */
 import {
   type Change,
@@ -35,9 +29,9 @@ export class Merges {
   readonly #context: DatabaseContext;
   readonly #tombstones: TombstoneCollector;
   readonly #onRemoved: (rows: readonly ChangedRow[]) => void;
-  #received = new ReceivedRows();
+  #rowsSentByPeer = new ReceivedRows();
   /** The versions whose changes could not be decoded. Their rows are unknown, so the sweep removes none of them. */
-  readonly #undecodable = new Set<string>();
+  readonly #undecodableVersions = new Set<string>();
   #sweep: RowSweep | undefined;
 
   constructor(
@@ -58,8 +52,8 @@ export class Merges {
 
   /** Discards the marks and the sweep's progress, so that a new merge can begin. */
   reset(): void {
-    this.#received = new ReceivedRows();
-    this.#undecodable.clear();
+    this.#rowsSentByPeer = new ReceivedRows();
+    this.#undecodableVersions.clear();
     this.#sweep = undefined;
   }
 
@@ -68,17 +62,17 @@ export class Merges {
     for (const { origin, version, body, hlc } of changes) {
       try {
         for (const { table, key } of decodeBody(body, hlc, this.#context.limits.transactionRowsMax))
-          this.#received.add(table, key, origin, version);
+          this.#rowsSentByPeer.add(table, key, origin, version);
       } catch (thrown) {
         if (!(thrown instanceof MalformedError)) throw thrown;
-        this.#undecodable.add(`${origin}:${version}`);
+        this.#undecodableVersions.add(`${origin}:${version}`);
       }
     }
   }
 
   /**
-   * Checks the next `rowsMax` local rows. A row is removed if the peer did not send it, although the row's version is
-   * among `versions` and its timestamp is not above `horizon`, the peer's latest purged tombstone.
+   * Checks the next `rowsMax` local rows, and removes those that the peer once had, but did not send. For example, if
+   * the peer's `versions` of a writer are 1-90, and it did not send a row from version 7, that row was deleted.
    */
   sweep(
     versions: ReadonlyMap<OriginId, Ranges>,
@@ -90,12 +84,13 @@ export class Merges {
     if (this.#sweep?.engine !== engine) this.#sweep = new RowSweep(this.#context);
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
-      // The peer cannot have purged the deletion of a row that is newer than its horizon, or that it never had.
+      // `horizon` is the time of the last deletion that the peer has purged. If the row's timestamp (`hlc`) is later,
+      // any deletion of it still has its tombstone.
       if (hlc > horizon) return false;
       const didPeerHaveRow = versions.get(origin)?.has(version) === true;
       if (!didPeerHaveRow) return false;
       const mayHaveBeenSent =
-        this.#received.has(table, key, origin, version) || this.#undecodable.has(`${origin}:${version}`);
+        this.#rowsSentByPeer.has(table, key, origin, version) || this.#undecodableVersions.has(`${origin}:${version}`);
       return !mayHaveBeenSent;
     });
     this.#onRemoved(rows);
@@ -111,7 +106,7 @@ export class Merges {
     this.#write("NORMAL", () => {
       for (const [origin, versions] of peerVersions) {
         const alreadyHeld = heldVersions(origins.holding(origin));
-        this.#holdWithoutChanges(origin, versions.subtract(alreadyHeld));
+        this.#countAsReceived(origin, versions.subtract(alreadyHeld));
       }
       if (purgeRecord === undefined) return;
       this.#adoptPurgeRecord(purgeRecord);
@@ -130,18 +125,19 @@ export class Merges {
   }
 
   /**
-   * Stops waiting for the missing versions of permanently lost origins. Returns whether rows of an unfinished merge
-   * remain: a merge stores rows as they arrive, but only `finish` records their versions as held.
+   * Stops waiting for the missing versions of writers that are permanently lost. This is not a step of a merge.
+   * Returns whether rows of an unfinished merge remain.
    */
   giveUp(lost: readonly OriginId[]): boolean {
     const { origins, engine } = this.#context;
     this.#write("FULL", () => {
       for (const origin of lost) {
         // With versions 1-3 and 6-9, count the gap 4-5 as received. Otherwise 6-9 could never be forwarded to peers.
-        this.#holdWithoutChanges(origin, origins.holding(origin).gaps);
-        origins.dropDependency(origin);
+        this.#countAsReceived(origin, origins.holding(origin).gaps);
+        origins.dropDependency(origin); // Also stop waiting for any versions after 9.
       }
     });
+    // A merge stores rows as they arrive, but their versions are "unheld" until `finish` records them.
     return engine.log.unheld().length > 0;
   }
 
@@ -160,13 +156,14 @@ export class Merges {
    * Records versions as held although their changes never arrived. Each change normally extends a running hash of its
    * origin's history (the "link"). That hash cannot be computed without the changes, so it becomes unknown.
    */
-  #holdWithoutChanges(origin: OriginId, versions: Ranges): void {
+  #countAsReceived(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;
     const { origins, plain } = this.#context;
     origins.hold(origin, versions, NO_TIMESTAMP, plain);
     origins.setLink(origin, undefined);
   }
 
+  /** Runs one transaction. `sync` is SQLite's `synchronous` setting, where `FULL` waits for the disk. */
   #write(sync: "NORMAL" | "FULL", work: () => void): void {
     this.#context.guard.write(() => this.#context.engine.transactions.run(sync, work));
   }

@@ -26,7 +26,7 @@ import { nextRound } from "./rotation.js";
 const filePath = z.string().regex(/^tls\/[\w-]+\/[\w-]+\.\w+$/);
 
 const bundleSchema = z.strictObject({
-  patina: z.literal("machine 1"),
+  patina: z.literal("machine 1"), // The file's format and version.
   cluster: z.string().regex(CLUSTER_NAME),
   name: z.string(),
   config: z.string(),
@@ -59,24 +59,26 @@ export async function joinBundleFor(
   const isRouter = cluster === GLOBAL_CLUSTER;
   const { cert, key } = memberPathsIn(fleet.memberDir(host));
   const authority = await fleet.authority(cluster);
+  // Hosts can also join ("enrol") with a token. A signer is a worker that gives them their certificates and keys.
   const isSigner = host.signer === true;
   await issueCertificateIfDue(fleet, host, authority, mustRenew);
 
   // Routers and workers authenticate each other, so each tier gets the other tier's CA certificates.
   const caPathOf = (other: string): string => `tls/${isRouter ? "regions" : "routers"}/${other}.crt`;
   const otherTierClusters = isRouter ? plan.regions : [GLOBAL_CLUSTER];
-  const storeKey = backupKeys && { name: keyFileNameOf(backupKeys), text: textOfKeyRing(backupKeys) };
+  const backupKeyFile = backupKeys && { name: keyFileNameOf(backupKeys), text: textOfKeyRing(backupKeys) };
+
+  // The host installs the files in the order of this list.
   const files = [
     { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },
     { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
     { path: `tls/${cluster}/member.key`, text: readFileSync(key, "utf8"), secret: true },
   ];
-  if (storeKey !== undefined)
-    files.push({ path: `tls/${cluster}/${storeKey.name}`, text: storeKey.text, secret: true });
-  // A signer is a worker that passes certificates and keys on to hosts that join with a token ("enrol"). Files are
-  // installed in this order, and the gossip keyring must follow the signer's files: once an enrolled host has the new
-  // keyring, `patina fleet rotate` assumes that it has received everything else too.
-  if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: storeKey?.text }, host)));
+  if (backupKeyFile !== undefined)
+    files.push({ path: `tls/${cluster}/${backupKeyFile.name}`, text: backupKeyFile.text, secret: true });
+  // A signer must get the gossip keyring after the other files that it passes on, because `patina fleet rotate` takes
+  // an enrolled host's new keyring as proof that the host has everything.
+  if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));
   files.push({ path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true });
   for (const other of otherTierClusters)
     files.push({ path: caPathOf(other), text: fleet.trusted(other), secret: false });
@@ -86,7 +88,7 @@ export async function joinBundleFor(
     patina: "machine 1",
     cluster,
     name,
-    config: stringify(agentConfig(plan, host, storeKey?.name)),
+    config: stringify(agentConfig(plan, host, backupKeyFile?.name)),
     files,
     removed,
     shares_host: host.shares_host,
@@ -105,7 +107,8 @@ async function issueCertificateIfDue(
   const { cluster, address, days = MEMBER_DAYS } = host;
   const dir = fleet.memberDir(host);
   const hasCertificate = existsSync(memberPathsIn(dir).cert);
-  if (hasCertificate && isNewCaPending(fleet, cluster)) return; // Some hosts would not trust a new certificate yet.
+  // While a new CA is still being distributed, some hosts would reject a certificate from it, so keep the old one.
+  if (hasCertificate && isDistributingNewCa(fleet, cluster)) return;
   const role = cluster === GLOBAL_CLUSTER ? "global" : "regional";
   const member = { role, days, hosts: [address], isSigner: host.signer === true } as const;
   if (hasCertificate && mustRenew) await renewMember(dir, authority, member);
@@ -119,15 +122,15 @@ async function signerFiles(
   host: FleetHost,
 ): Promise<JoinBundle["files"]> {
   const { cluster } = host;
-  const copy = join(fleet.memberDir(host), "signers.pem");
+  const signersCaPath = join(fleet.memberDir(host), "signers.pem");
   // As with its own certificate, a signer keeps the old CA until every host trusts the new one.
-  if (!existsSync(copy) || !isNewCaPending(fleet, cluster)) {
+  if (!existsSync(signersCaPath) || !isDistributingNewCa(fleet, cluster)) {
     const { certificate, key } = must(await signersAuthorityIn(fleet.authorityDir(cluster)), "the signers' authority");
-    writeSecret(copy, certificate + key);
+    writeSecret(signersCaPath, certificate + key);
   }
   const machines = plan.machines.map((each) => ({ ...each, api: apiOf(each) }));
   return [
-    { path: `tls/${cluster}/signers.pem`, text: readFileSync(copy, "utf8"), secret: true },
+    { path: `tls/${cluster}/signers.pem`, text: readFileSync(signersCaPath, "utf8"), secret: true },
     { path: `tls/${cluster}/fleet.json`, text: `${JSON.stringify({ ...plan, machines })}\n`, secret: true },
   ];
 }
@@ -147,10 +150,10 @@ export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, keyName: str
 }
 
 /**
- * Whether a rotation has created a new CA, which some hosts may not trust yet. Nothing is reissued from that CA until
- * the rotation's next round, `use`.
+ * `patina fleet rotate` first distributes a new CA, and issues certificates from it only in the following round, `use`.
+ * Until that round, some hosts may not trust the CA.
  */
-function isNewCaPending(fleet: FleetDir, cluster: string): boolean {
+function isDistributingNewCa(fleet: FleetDir, cluster: string): boolean {
   return nextRound(fleet, cluster) === "use";
 }
 

@@ -1,13 +1,10 @@
 /**
- * Measures replication lag, so that `Agent` can say how out of date its replica may be. Once a second (a round), it
- * asks some members for their latest version (transaction number).
+ * Measures how out of date this agent's replica may be. Once a second (a round), it asks some members for their latest
+ * transaction number (their "mark"). It does no I/O itself, and returns messages, timers and events as effects.
  *
- * For example, `b` is asked at 10 s, and responds with the mark "version 42". Once 42 is here, that is proof that this
- * replica has all that `b` wrote before 10 s, so the watermark of `b` advances to 10 s. A missing response thus counts
- * as lag just like a missing version, and no clocks need to be compared. `LagEvaluator` decides from the watermarks
- * which members are late, and whether the whole replica is stale.
- *
- * The reasons for this design are in ops/decisions/0062-measure-freshness-by-replication.md.
+ * For example, `b` is asked at 10 s, and responds "42". Once transaction 42 is here, this replica has all that `b`
+ * wrote before 10 s, so the "watermark" of `b` advances to 10 s. A missing response thus counts as lag too, and no
+ * clocks need to be compared. The reasons are in ops/decisions/0062-measure-freshness-by-replication.md.
  */
 import { hlcToMs, type NodeId, type Now } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -24,12 +21,14 @@ import { advanceWatermarks, discountPause, updateInitialWatermark } from "./wate
 
 export class FreshnessMonitor {
   /**
-   * An agent that cannot write to its database cannot record that a lease on its machines has expired (lapsed). It adds
-   * that news to its responses instead. The monitor only collects it here, and does not use it to measure lag.
+   * News of expired leases, which is unrelated to lag. It travels with the responses, because an agent that cannot
+   * write to its database cannot record it there.
    */
   readonly lapses = new Lapses();
   readonly #agent: MeasuringAgent;
+  /** Holds each member's watermark. */
   readonly #members: MeasuredMembers;
+  /** Decides from the watermarks which members are late, and whether the whole replica is stale. */
   readonly #evaluator: LagEvaluator;
   /** Responds to peers' requests. */
   readonly #responder: MarkResponder;
@@ -59,7 +58,7 @@ export class FreshnessMonitor {
     this.#evaluator.slowdown = factor;
   }
 
-  /** Schedules the first round. Until there are proofs, the replica counts as being as old as its newest change. */
+  /** Schedules the first round. Until members respond, the replica counts as being as old as its newest change. */
   start({ monotonicMs, wallMs }: Now): Effect[] {
     const { database, node: self } = this.#agent;
     const newestChangeMs = hlcToMs(database.highWater());
@@ -67,8 +66,8 @@ export class FreshnessMonitor {
     const ageMs = isEmpty ? 0 : Math.max(0, wallMs - newestChangeMs);
     this.#members.assumedCurrentAtMs = monotonicMs - ageMs;
     this.#lastRoundMs = monotonicMs;
-    // A replica that cannot write starts as stale, unless it is the only member. Its first comparison with a peer
-    // requests no changes, and so does not show that it has caught up.
+    // A replica normally catches up in its first sync with a peer. One that cannot write fetches nothing in that sync,
+    // so it starts as stale, unless there is no other member whose writes it could lack.
     const startsStale = database.refusesWrites === true && database.members.voters().some((node) => node !== self);
     if (!startsStale) return [this.#scheduleRound()];
     return [...this.#evaluator.publish({ ...FRESH, staleSinceMs: monotonicMs - ageMs }), this.#scheduleRound()];
@@ -84,20 +83,22 @@ export class FreshnessMonitor {
     // A round that runs this late shows that the whole process was paused.
     const wasPaused = nowMs - dueMs >= LATE_AFTER_ROUNDS * roundLengthMs;
 
-    // Take stock of what has arrived since the last round.
+    // 1. Update the list of members, and advance the watermarks of those whose announced transaction has arrived.
     this.#members.update(this.freshness, nowMs);
     this.#responses.expireReports(nowMs);
     advanceWatermarks(this.#agent, this.#members, this.freshness, nowMs);
+    // Our own pause must not count as time in which the members made no progress.
     if (wasPaused) discountPause(this.#members, nowMs - dueMs, nowMs);
 
-    // Ask again.
+    // 2. Ask for new marks.
     const round = { nowMs, dueMs, lastRoundMs: this.#lastRoundMs, wasPaused };
     const requests = sendRequests(this.#agent, this.#members, round);
     this.#lastRoundMs = nowMs;
     this.#responder.onRound();
 
-    // Publish which members are late.
+    // 3. Judge all members, and publish which are late.
     const events = this.#evaluator.evaluate("all", nowMs);
+    // While the replica is current, a member that joins starts with a watermark only a few rounds in the past.
     if (this.freshness.staleSinceMs === undefined) updateInitialWatermark(this.#members, nowMs, roundLengthMs);
     return [...requests, ...events, this.#scheduleRound()];
   }
@@ -114,13 +115,14 @@ export class FreshnessMonitor {
 
   /**
    * Whether this replica has caught up with a member at least once since that member joined or returned. With
-   * `untilMs`, it must have all the member's writes up to that time. In a large cluster, a member that this agent never
-   * asks counts as caught up, unless several peers have measured a greater lag for it.
+   * `untilMs`, it must have all the member's writes up to that time.
    */
   hasCaughtUpWith(node: NodeId, untilMs = -Infinity): boolean {
     const { delivery } = this.#agent;
     const currentAtMs = this.#members.watermarks.get(node)?.currentAtMs;
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
+    // In a large cluster, changes are relayed, and this agent asks only the members that it stays connected to. Any
+    // other member counts as caught up, unless several peers report too much lag for it.
     const isNeverAsked = delivery.isRelayed && !delivery.keepsStreamTo(node);
     const toleratedLagMs = this.#lastRoundMs - untilMs;
     return isNeverAsked && !this.#responses.lagReports.exceeds(node, toleratedLagMs);

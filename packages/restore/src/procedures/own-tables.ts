@@ -1,15 +1,7 @@
 /**
  * Preserves the user's own global tables, such as a table of feature flags, when an operator rebuilds the global index
- * of apps. The regions can publish the index again, but not those rows, so they are copied into the new database.
- *
- * There are two sources: the running routers (the agents that hold the global tables), and the latest checkpoint in
- * the object store. Each has a generation, a number that every restore increases, and that decides which is used:
- *
- *   the routers' is higher   only the routers
- *   both are equal           the routers, and also the checkpoint if it has writes that they lack
- *   the store's is higher    the checkpoint; the routers have missed a restore, and serve only if it is unusable
- *
- * A damaged checkpoint is reported, but does not prevent the rebuild.
+ * of apps. The regions can publish the index again, but not those rows. They are therefore merged into the new database
+ * from two sources: the latest backup (checkpoint), and the running routers, which hold the global tables.
  */
 import { PatinaClient } from "@patina/api/client";
 import { revokedSince } from "@patina/backup";
@@ -33,12 +25,16 @@ export async function createWithOwnTables(
 ): Promise<OwnTables> {
   const { cluster } = restore;
   const usable = await findUsableRouters(running, cluster);
+  // A generation is a number that every restore increases, so a source with a lower one has missed a restore.
   const storeGeneration = await newestGeneration(objects, cluster);
-  const target = new NewDatabase(path, cluster);
+  const target = new NewDatabase(path, cluster); // Its file exists only once a source has been copied into it.
+
+  // 1. Copy the checkpoint, unless its generation is lower than the routers', or they have all its writes. Damage is
+  // reported, but does not prevent the rebuild.
   const { checkpointTables, damage } = await addLatestCheckpoint(target, restore, objects, storeGeneration, usable);
 
-  // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
-  // source.
+  // 2. Copy the routers. If they have missed a restore, they still have the rows that it reverted, so they are then
+  // used only if the checkpoint was unusable.
   const haveMissedRestore = usable.routerGeneration < storeGeneration;
   const wasCheckpointCopied = target.exists;
   const skipsRouters = haveMissedRestore && wasCheckpointCopied;
@@ -47,6 +43,8 @@ export async function createWithOwnTables(
     const routerByDigest = new Map(usable.newestRouters.map((it) => [it.userDataDigest, it]));
     for (const router of routerByDigest.values()) await addRouter(target, router);
   }
+
+  // 3. If neither source was usable, the tables start empty.
   if (!target.exists) target.create(await schemaOfFirst(running));
   return summarize(path, checkpointTables, damage[0]);
 }
@@ -60,6 +58,7 @@ function summarize(path: string, checkpointTables: ReadonlySet<string>, damage: 
   return damage === undefined ? { kept, lost } : { kept, lost, damage };
 }
 
+/** Leaves out the routers whose certificate was revoked, and those in a lower generation than the others. */
 async function findUsableRouters(running: readonly RunningAgent[], cluster: string): Promise<UsableRouters> {
   const revoked = await revokedHostsOf(running, cluster);
   const revokedNodes = revokedSince(revoked);
@@ -74,17 +73,18 @@ async function findUsableRouters(running: readonly RunningAgent[], cluster: stri
  * dry run while no router is running.
  */
 async function schemaOfFirst([router]: readonly RunningAgent[]): Promise<string> {
-  return router === undefined ? "" : schemaAt(selectAt(router));
+  return router === undefined ? "" : schemaAt(sqlReaderFor(router));
 }
 
-function selectAt({ api }: RunningAgent): Select {
+/** Returns a function that runs SQL queries on this router. */
+function sqlReaderFor({ api }: RunningAgent): Select {
   const client = new PatinaClient(api);
   return async (...query) => select(client, ...query);
 }
 
 async function addRouter(target: NewDatabase, router: RunningAgent): Promise<void> {
   try {
-    await target.add(selectAt(router));
+    await target.add(sqlReaderFor(router));
   } catch (cause) {
     const { code, message } = asAppError(cause);
     throw new AppError(code, `cannot copy your own tables from ${router.name}: ${message}`, {

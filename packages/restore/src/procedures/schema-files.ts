@@ -14,6 +14,7 @@ import { type RunningAgent, namesOf } from "./running-agents.js";
 type Verdict = Omit<SchemaNote, "agents">;
 
 interface Restored {
+  /** The path of the checkpoint's database file. */
   readonly database: string;
   readonly schema: Schema;
   /**
@@ -32,11 +33,12 @@ export async function schemaNotes(
   running: readonly RunningAgent[],
 ): Promise<SchemaNote[]> {
   const restored = { database, schema: parseSchema(sql), isApplied: hasAppliedSchema(database) };
-  const verdictByFiles = new Map<string, Verdict | undefined>();
+  const verdictCache = new Map<string, Verdict | undefined>();
   const judge = (answer: Answer<typeof API.getSchema>): Verdict | undefined => {
+    // Agents with the same files share one comparison. An old agent reports no files, so its schema's hash is used.
     const key = JSON.stringify(answer.files ?? answer.hash);
-    if (!verdictByFiles.has(key)) verdictByFiles.set(key, verdictOf(answer, restored));
-    return verdictByFiles.get(key);
+    if (!verdictCache.has(key)) verdictCache.set(key, verdictOf(answer, restored));
+    return verdictCache.get(key);
   };
   const verdicts = await mapLimited(running, async ({ api }) =>
     new PatinaClient(api)
@@ -63,20 +65,26 @@ function groupByVerdict(running: readonly RunningAgent[], verdicts: readonly (Ve
 
 /** Compares one agent's schema files with the restored schema. Returns undefined if there is nothing to report. */
 function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
-  const { schema, isApplied, database } = restored;
+  const { schema, isApplied, database: databasePath } = restored;
+
+  // There is nothing to compare if the agent is too old to report its files, or cannot read them.
   if (files === undefined) return isApplied ? undefined : verdictForOldAgent(schema, parseSchema(inUse));
   // An agent without configured paths uses the built-in files, which an applied schema is expected to differ from.
   if (files.paths.length === 0 && isApplied) return undefined;
   if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);
+
   const difference = compareFiles(schema, parseSchema(files.sql));
   const details = differenceText(difference);
   if (details === "") return undefined;
   const cause = `the ${files.paths.length === 0 ? "built-in " : ""}schema files ${details}`;
+
+  // The files differ. They replace the restored schema only if they pass three tests.
+  // 1. They do not contradict its definitions.
   if (difference.conflicts.length > 0) return problem(cause);
-  // The agent adopts its files only if no schema was applied, and the files keep every table and column (`fits`).
+  // 2. No applied schema takes precedence, and they keep every table and column (`fits`).
   if (isApplied || !difference.fits) return warning(cause);
-  // The restored rows must also satisfy the files' constraints.
-  const refusal = trySchema(database, files.sql);
+  // 3. The restored rows satisfy their constraints.
+  const refusal = trySchema(databasePath, files.sql);
   if (refusal !== undefined) return problem(`${cause}, but ${refusal}`);
   return { severity: "note", text: `${cause}. The files replace the restored schema there, and no row is lost` };
 }

@@ -9,7 +9,14 @@ import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { MirrorEntry } from "../link/mirror.js";
 import { regionAgeOf } from "../sources/ages.js";
-import { agesOf, answerOf, keptUntilMs, partFor, type RegionLink, unreachable } from "../sources/region-answers.js";
+import {
+  agesOf as delaysOf,
+  answerOf as liveAnswer,
+  keptUntilMs,
+  partFor as flagIncompleteRows,
+  type RegionLink,
+  unreachable as unreachableAnswer,
+} from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
 import { availabilityOf } from "./region-availability.js";
 
@@ -43,7 +50,7 @@ export class CollectedRegions {
     this.#options = options;
   }
 
-  /** `ask` is the region's entry in the lookup's list of regions to ask. */
+  /** Adds the region that `ask` names, from what the connection to it has cached. */
   add(ask: Ask, link: RegionLink): void {
     const { clock, viewConfig } = this.#options;
     const entry = link.mirror.get(this.#app);
@@ -63,11 +70,12 @@ export class CollectedRegions {
 
   /** The region is sending its changes, so the cached state is its answer. */
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
-    const agentDelays = agesOf(link, entry, nowMs); // How far the responding agent is behind its own region.
-    const stateForCaller = partFor(this.#need, appState); // Flags incomplete rows if the caller needs whole ones.
-    const machinesWithAge = answerOf(region, stateForCaller, agentDelays);
+    // A write reaches us in two hops. The first, from its writer to the region's sending agent, gives the answer's age.
+    const agentDelays = delaysOf(link, entry, nowMs);
+    const stateForCaller = flagIncompleteRows(this.#need, appState); // Only if the caller needs whole rows.
+    const machinesWithAge = liveAnswer(region, stateForCaller, agentDelays);
     this.answers.push(machinesWithAge);
-    // How far this router is behind that agent keeps changing, so it is computed whenever the snapshot's age is read.
+    // The delay of the second hop, from that agent to this router, keeps changing, so it is computed on demand.
     const computeAge = regionAgeOf(link.mirror, entry, region);
     this.liveAges.push(computeAge);
   }
@@ -76,11 +84,11 @@ export class CollectedRegions {
   #addUnreachable(ask: Ask, link: RegionLink, reason: string, nowMs: number): void {
     const { config } = this.#options;
     const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
-    const answer = unreachable(ask, reason, link, retention);
+    const answer = unreachableAnswer(ask, reason, link, retention);
     this.answers.push(answer);
     const lastKnownMachines = answer.outcome === "unreachable" ? answer.last : undefined;
     if (lastKnownMachines === undefined) return;
-    const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1;
+    const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1; // The first millisecond without them.
     this.expireBy(machinesExpireAtMs);
   }
 

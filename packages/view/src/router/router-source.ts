@@ -23,7 +23,9 @@ export class RouterSource implements ViewSource {
   readonly #subscriptions: RegionalSubscriptions;
   /** Tracks the apps that are also looked for in regions that the index does not list. */
   readonly #fallback = new FallbackRegions();
+  /** Combines the regions' replies into one result for an app. */
   readonly #composer: RouterComposer;
+  /** Tells the `onChanged` listeners when such a result is outdated. */
   readonly #invalidator: AppInvalidator;
 
   constructor(options: RouterSourceOptions) {
@@ -56,6 +58,8 @@ export class RouterSource implements ViewSource {
   /** Decides from the index which regions to ask about the app. */
   plan(app: string, options: ResolveOptions, overrides: Partial<RouterConfig> = {}): Plan {
     const { clock, config, switches } = this.#options;
+    // In an emergency, an operator can turn off `probe`, which asks regions that the index does not list for the app,
+    // and `kept`, which lets a lookup use cached responses up to the age `keptMaxMs`.
     const { features: turnedOff } = switches();
     const mayProbeUnlistedRegions = !turnedOff.includes("probe");
     const probeLimit = mayProbeUnlistedRegions ? {} : { probesMax: 0 };
@@ -75,10 +79,14 @@ export class RouterSource implements ViewSource {
       const regions = this.#indexEntriesOf(app).map(({ region }) => region);
       this.#subscriptions.subscribeIn(app, regions);
     }
+    // A change to `Api.shop` also affects DNS lookups of the related names `api.shop` and `shop`.
     this.#invalidator.invalidateWithRelatedNames(app);
   }
 
-  /** For a worker with a stale replica: subscribes to the app in its region, whatever the index says. */
+  /**
+   * A worker whose replica is stale reads its own region through this router. This subscribes to the app in that region
+   * on the worker's behalf, even if the index does not list it there.
+   */
   relay(app: string, region: string): void {
     this.#subscriptions.relay(app, region);
   }
@@ -98,8 +106,9 @@ export class RouterSource implements ViewSource {
     return this.#subscriptions.regions(app).some((region) => {
       const link = links.find(region);
       const cached = link?.mirror.get(app); // A link's mirror holds the last state that the region sent.
-      if (link?.failure === undefined) return false; // The link has not failed.
-      if (!cached?.part?.class) return false; // The region has not reported that it has the app.
+      if (link?.failure === undefined) return false; // Only regions whose link has failed count.
+      if (!cached?.part?.class) return false; // That state has a class (serving or standby) only if the app was there.
+      // An unreachable region's machines stay listed for `silentKeepMs`.
       const isStillUsable = link.mirror.ageMs(cached, nowMs) <= config.silentKeepMs;
       return isStillUsable;
     });
@@ -122,6 +131,7 @@ export class RouterSource implements ViewSource {
     return this.#options.links.columns;
   }
 
+  /** The router's index of apps and regions. Despite its name, `links.view` is not the cache of apps. */
   get #index(): RegionLinks["view"] {
     return this.#options.links.view;
   }

@@ -1,14 +1,13 @@
 /**
- * Estimates how far an agent that has sent us an app's state is behind its own region. A write takes two hops to us:
- *
- *   a write in the region ──agentLagMs──► the responding agent ──linkMs──► our cache
+ * We cache an app's state as one agent of its region has sent it. That agent may itself lack some of the region's
+ * writes, and this file estimates how far behind it is.
  */
 import type { RegionPart } from "../wire/messages.js";
 
 export interface Delays {
   /** How long the agent's whole replica may have been missing changes, or 0 if it is current. */
   readonly staleMs: number;
-  /** How far we are behind the agent. It is 0 for a response given just now, or if this delay is counted elsewhere. */
+  /** How far we are behind the agent. It is no part of the agent's own lag, so callers add it to get the total age. */
   readonly linkMs: number;
   /** How long the app's state has been in our cache. */
   readonly heldMs: number;
@@ -16,8 +15,9 @@ export interface Delays {
 
 /** The greater of the lag of the agent's whole replica, and the lag that it has reported for this app. */
 export function agentLagMs(appState: RegionPart, { heldMs, staleMs }: Delays): number {
-  // An agent states `age_ms` only while it has not caught up. Otherwise the state does not age in the cache.
   const { age_ms: appLagOnArrivalMs = 0 } = appState;
+  // An agent that was current sends us each change, so its lag stays 0. An agent that was 2 s behind when the state
+  // arrived 3 s ago may have received nothing since, so it now counts as 5 s behind.
   const appLagMs = appLagOnArrivalMs === 0 ? 0 : Math.ceil(appLagOnArrivalMs + heldMs);
   return Math.max(staleMs, appLagMs);
 }

@@ -15,14 +15,17 @@
 import type { DownWorkers, Moves, Out } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";
 
+// What the subscriber sends.
+
 export type LinkRequest =
   /**
-   * The first request of a subscriber that accepts patches, pieces, and short records with these columns. Other
-   * subscribers get whole states.
+   * An optional first request, which names the columns of short records. It also lets the sender use patches, and split
+   * long replies into pieces. Without it, every state is sent whole.
    */
   | { readonly columns: readonly string[] }
   /** Send this app now, and after every change: as short records, or with `rows` as whole rows. */
   | { readonly follow: string; readonly rows?: boolean | undefined }
+  /** Unsubscribes from this app. */
   | { readonly drop: string }
   /** Starts or stops a subscription to the whole rows of every app. */
   | { readonly all: boolean }
@@ -33,7 +36,7 @@ export type LinkRequest =
    * current.
    */
   | { readonly only: string }
-  /** Acknowledges a `mark`. */
+  /** Flow control: everything up to the sender's `mark` with this number has arrived. */
   | { readonly got: number }
   | Question;
 
@@ -51,14 +54,16 @@ export interface Question {
   readonly recent?: boolean | undefined;
 }
 
-/** What a connection carries. */
+// What the sender replies. `Part` is an app's state: a `RegionPart` for one region, or a `FleetPart` for all of them.
+
+/** A reply as it is transmitted: either a complete `LinkReply`, or one of four messages that the transport handles. */
 export type WireReply<Part> =
   | LinkReply<Part>
   /** What has changed since the app's last state on this connection. */
   | { readonly app: string; readonly patch: PartPatch }
   /**
-   * One piece of a long reply about this app. The last piece has `end`, which is `base` if the state is outdated and
-   * serves only as the base of the next patch.
+   * A slice of a long reply's text. `piece` names the app. Only the last slice has `end`: `state` if the result can be
+   * used, or `base` if it is already outdated, and the next patch must be applied to it first.
    */
   | { readonly piece: string; readonly text: string; readonly end?: "state" | "base" }
   /** No further patch or piece of this app follows. */
@@ -89,8 +94,9 @@ export interface AgentStatus extends WorkerStatus, RouterStatus {
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
   /**
-   * A worker sends 1 if it can reach less than half of its region. A router sends the number of regions without current
-   * data: it cannot reach them, reaches only a stale agent there, or lacks their heartbeats in its own stale index.
+   * The number of regions from which the sender is cut off.
+   * - A worker counts only its own region, and does so if it can reach less than half of it.
+   * - A router counts a region if it reaches no current agent there, or if its own stale index lacks the heartbeats.
    */
   readonly unreached?: number;
   /** The age of the oldest change that the agent has not sent yet, apart from those of `late` apps. */
@@ -107,8 +113,9 @@ export interface AgentStatus extends WorkerStatus, RouterStatus {
   readonly excluded?: readonly string[] | undefined;
 }
 
+/** The status fields that describe a worker's replica of its region. */
 interface WorkerStatus {
-  /** The worker reaches under half of its region, but its lists are valid: the routers tell it which hosts run. */
+  /** The worker reaches under half of its region, but still knows which hosts are up, because the routers tell it. */
   readonly witnessed?: true;
   /** Set if the worker's whole replica may lack recent changes. It has all changes that are older than this. */
   readonly stale_ms?: number;
@@ -116,6 +123,7 @@ interface WorkerStatus {
   readonly uneven?: true;
 }
 
+/** The status fields that only routers send. */
 interface RouterStatus {
   /** Regions whose lag exceeds `lag_ms`, and by how much, so that one slow region does not make all look old. */
   readonly slow?: readonly (readonly [region: string, byMs: number])[];
@@ -125,6 +133,7 @@ interface RouterStatus {
   readonly regions?: readonly KnownPlace[];
 }
 
+/** The reply to a `Question`. */
 export interface Answer<Part> extends AgentStatus {
   /** The number (`ask`) of the question that this answers. */
   readonly answered: number;
@@ -143,6 +152,8 @@ export interface KnownPlace {
   readonly region: string;
   readonly location?: Location;
 }
+
+// An app's state, and patches to it.
 
 /** An app's state in one region, as an agent of that region sends it. */
 export interface RegionPart {
@@ -209,6 +220,8 @@ export interface RegionPatch extends FieldsPatch {
 export interface PartPatch extends RegionPatch {
   readonly regions?: readonly (readonly [region: string, patch?: RegionPatch])[];
 }
+
+// The subscriber's interface to the transport.
 
 /** One connection. It accepts requests even before it has opened. */
 export interface Channel {

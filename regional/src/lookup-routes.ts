@@ -33,9 +33,12 @@ export interface LookupParts {
 }
 
 /** Serves an app's placement: the regions in which it runs, with their machines. Returns the route's fast path. */
-export function addPlacementRoute(app: Hono, { daemon, worker, endpointRules, routers }: LookupParts): DirectRoute {
+export function addPlacementRoute(
+  server: Hono,
+  { daemon, worker: resolver, endpointRules, routers }: LookupParts,
+): DirectRoute {
   const { cluster } = daemon.database;
-  const { view, waiting: writeWaiter, parts: localApps, source: otherRegions } = worker;
+  const { view, waiting: writeWaiter, parts: localApps, source: otherRegions } = resolver;
   const onFailure = (): void => routers.noteFailure();
   const finder = new PlacementFinder({
     region: cluster.name,
@@ -43,14 +46,15 @@ export function addPlacementRoute(app: Hono, { daemon, worker, endpointRules, ro
     staleMs: () => staleMsOf(daemon),
     view,
     source: otherRegions,
-    isWholeFleet: () => routers.isWholeFleet,
+    isWholeFleet: () => routers.isWholeFleet, // True in a fleet that has only this region, and no routers.
     rules: endpointRules,
     onFailure,
   });
-  serve(app, API.getPlacement, async (c) => {
+  serve(server, API.getPlacement, async (c) => {
     const { waited: hasWaited = false } = await awaitRequestedWrite(c, writeWaiter);
     const query = new URL(c.req.url).searchParams;
-    if (hasWaited) query.delete("wait"); // The router need not wait for it too.
+    // The finder may forward the query to a router, which need not wait for the same write again.
+    if (hasWaited) query.delete("wait");
     const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
     const placement = await finder.find({ app: c.req.param("app"), isEverywhere, query });
     c.status(PLACEMENT_STATUS[placement.result]);
@@ -67,13 +71,13 @@ export function addPlacementRoute(app: Hono, { daemon, worker, endpointRules, ro
 }
 
 /** Serves one page of an app's machines in this region. */
-export function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker }: LookupParts): void {
-  const { waiting: writeWaiter, parts: localApps } = worker;
+export function addInstancesRoute(server: Hono, { daemon, appReader, workers, worker: resolver }: LookupParts): void {
+  const { waiting: writeWaiter, parts: localApps } = resolver;
   const { name: region, generation } = daemon.database.cluster;
-  serve(app, API.listInstances, async (c) => {
+  serve(server, API.listInstances, async (c) => {
     const name = c.req.param("app");
     const limit = limitOf(c);
-    const waited = await awaitRequestedWrite(c, writeWaiter);
+    const waitOutcome = await awaitRequestedWrite(c, writeWaiter);
     const appSummary = appReader.app(name);
     if (appSummary === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
       // The app cannot be called absent, because other agents of the region may have rows that this one lacks.
@@ -85,14 +89,15 @@ export function addInstancesRoute(app: Hono, { daemon, appReader, workers, worke
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
         region,
         generation,
-        ...waited,
+        ...waitOutcome,
       });
     }
     const options = { limit, after: c.req.query("after") };
     const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
     const paging = leftOut === 0 ? {} : { left_out: leftOut, next };
+    // The response may be as outdated as these machines' rows, or as this agent's replica as a whole.
     const ageMs = Math.max(localApps.ageMsOf(found.machines), staleMsOf(daemon));
-    return { region, generation, ...appSummary, age_ms: ageMs, ...waited, ...paging, ...found };
+    return { region, generation, ...appSummary, age_ms: ageMs, ...waitOutcome, ...paging, ...found };
   });
 }
 

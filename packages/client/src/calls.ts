@@ -63,7 +63,8 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
-  let bestError: PatinaError | undefined;
+  let clearestError: PatinaError | undefined;
+  // The agents that work, but have denied this request, for example because they reject its token.
   const denyingUrls: string[] = [];
   // Reads and writes of rows stay with the agent that works. Lookups of an app return to the preferred agents (those
   // that the user listed earlier) once they recover, because each agent sorts its results by distance from itself.
@@ -73,34 +74,38 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
     const hasTimeLeft = leftMs > 1; // Also false for a deadline that is NaN.
     if (!hasTimeLeft)
-      throw bestError ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
+      throw clearestError ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
-      // Agents that denied the request are demoted only now, so that a mistake which all reject does not reorder them.
+      // This success proves that the request was valid, so the agents that denied it were at fault.
       for (const denier of denyingUrls) agents.demote(denier);
       if (isLookup) probePreferredAgents(caller, url, request, outcome.value);
       return outcome.value;
     }
+
+    // 1. Classify the failure.
     const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true; // An aborted call says nothing about the agent.
     const isAgentFailing = error.retryable || error.status >= 500;
-    // This agent denies the request, for example by rejecting its token, but another agent may accept it.
     const isDenied = usesDefaultFailover(request) && isDenial(error);
 
-    // A write that may have run, as after a timeout, is never repeated, so that it cannot be applied twice.
+    // 2. Give up on a write that may have run, as after a timeout, so that it cannot be applied twice.
     if (request.isWrite === true && mayHaveRun) {
       if (!isAborted && (isAgentFailing || isDenied)) agents.demote(url);
       throw writeError(error);
     }
 
+    // 3. Demote a failing agent. A denial is only remembered, because it may be a mistake that all agents reject.
     if (!isAborted && isAgentFailing) agents.demote(url);
     else if (isDenied) denyingUrls.push(url);
     signal?.throwIfAborted();
+
+    // 4. Continue if another agent may do better.
     const triesNextAgent = request.goesOn?.(error) ?? (error.retryable || isDenied);
     if (!triesNextAgent) throw error; // The request itself is wrong, as with invalid SQL.
-    bestError = moreInformative(bestError, error);
+    clearestError = moreInformative(clearestError, error);
   }
-  throw bestError ?? noAgent();
+  throw clearestError ?? noAgent();
 }
 
 /** Asks one agent, and leaves the order of the agents as it is. */
@@ -154,9 +159,11 @@ async function askOne<T>(
 /** Returns the failure that a response stands for, or undefined if the response is a result. */
 function failureIn<T>(answer: Answer, url: string, request: Call<T>): Failure | undefined {
   if (answer.status < 300) {
+    // A web page comes from a proxy in front of the agent, so it is a failure despite its status.
     const isProxyPage = usesDefaultFailover(request) && isWebPage(answer.headers);
     return isProxyPage ? { error: webPageAt(url, answer.status), mayHaveRun: true } : undefined;
   }
+  // An error status is a failure, unless the request expects it through `isAnswer` or `accept`.
   if (request.isAnswer?.(answer) === true) return undefined;
   const error = errorIn(answer, answer.text);
   const isAgentUnreadyOrOverloaded = isRefusal(error);

@@ -1,6 +1,8 @@
 /**
- * Remembers which unreachable (`silent`) hosts are definitely down. An agent that loses contact with most of its region
- * assumes that the others may still be running. A host that died an hour earlier must not get traffic again that way.
+ * Remembers which unreachable (`silent`) hosts are definitely down.
+ *
+ * Say iad-3 dies at 9:00, and at 10:00 this agent loses contact with most of its region. The agent may itself be the
+ * isolated one, so it keeps sending traffic to the hosts that it cannot reach. It must still leave out iad-3.
  */
 import type { HostContact } from "./host-contact.js";
 import type { ObservedHost } from "./host-states.js";
@@ -11,7 +13,10 @@ import { type Roll, ROLL_CALL } from "./roll-call.js";
 export interface Isolation {
   /** Since when it has reached less than half of its region. Undefined while it reaches at least half. */
   readonly minoritySinceMs: number | undefined;
-  /** Isolated agents poll the routers (the global index servers), which respond with this list of recent callers. */
+  /**
+   * The agents that have recently called a router (a global index server), as every isolated agent does. A host on this
+   * list is running, even if this agent cannot reach it.
+   */
   readonly roll: Roll | undefined;
 }
 
@@ -36,8 +41,9 @@ export class DownHosts {
 
   update(host: ObservedHost, contact: HostContact, isolation: Isolation, nowMs: number): void {
     const { node, departure } = host.agent;
-    // Once the region's database records the host's departure, there is no need to remember it here.
+    // A departure is the region's own record that the host has died or left, which makes an entry here unnecessary.
     const isRecorded = departure !== undefined;
+    // The host is also forgotten if it is no longer silent, or if a router has heard from it.
     if (host.presence !== "silent" || isRecorded || isSeenOnlyByRouters(host, isolation.roll)) this.#nodes.delete(node);
     else if (isSilenceConclusive(contact, isolation, nowMs)) this.#nodes.add(node);
   }
@@ -51,8 +57,9 @@ export class DownHosts {
 }
 
 function isSilenceConclusive(contact: HostContact, { minoritySinceMs, roll }: Isolation, nowMs: number): boolean {
+  // This agent still reaches its region after a minute, so the fault lies with the host.
   if (minoritySinceMs === undefined) return contact.unreachableForMs(nowMs) >= SURE_AFTER_MS;
-  // A host that is running behind the network partition would have noticed it at about the same time, and would have
-  // contacted the routers by now. A roll is whole once its router has had time to hear from every such host.
+  // This agent is isolated, and the host is not on the router's list. That is conclusive once the router has listened
+  // for long enough (`isWhole`), and a running host has had time to notice the network partition and call.
   return roll?.isWhole === true && nowMs - minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
 }

@@ -1,17 +1,15 @@
 /**
- * Defines the notes that record a machine's move between regions. The two regions share no transaction, so
- * for a while both have a row for the machine. Each region keeps a note about the move beside its row, and changes the
- * two atomically:
+ * Defines the notes that record a machine's move between regions. Regions share no transaction, so for a while both
+ * have a row for the machine. Each keeps a note beside its row, and changes the two atomically. From iad to fra:
  *
- *   step     source                            destination
- *   leave    row, note `leaving`               –
- *   arrive   row, note `leaving`               row, note `here`, open
- *   depart   no row, note `gone` with a copy   row, note `here`, open
- *   close    no row, note `gone` with a copy   row, note `here`
+ *   step     iad                          fra
+ *   leave    row, "leaving for fra"       –
+ *   arrive   row, "leaving for fra"       row, "here, from iad", open
+ *   depart   no row, "gone to fra"        row, "here, from iad", open
+ *   close    no row, "gone to fra"        row, "here, from iad"
  *
- * A note applies to one "life" of a machine, from its creation to its deletion, and not to a later machine that reuses
- * the id. Among the notes of one life, the highest number says which region's row counts. A reader therefore finds the
- * machine exactly once, even if it combines an old response from one region with a new response from another.
+ * The machine's latest note says which region's row counts. A reader therefore finds the machine exactly once, even if
+ * it combines an old response from one region with a new response from another.
  */
 import type { MachineRow } from "./labels.js";
 import type { RegionMachines } from "./region-machines.js";
@@ -20,19 +18,19 @@ export interface MoveNote {
   /** Higher than that of every earlier move of this id. */
   readonly number: number;
   readonly state: "leaving" | "gone" | "here";
-  /** The destination, or for `here` the source. */
+  /** The other end of the move: fra in iad's note, and iad in fra's. */
   readonly region: string;
   /**
-   * A copy of the machine's row at the destination. It serves readers that have no response from that region yet, and
+   * In a `gone` note, a copy of the destination's row. It serves readers that have no response from there yet, and
    * restores the row if the destination loses it.
    */
   readonly row?: MachineRow;
   /**
-   * Identifies the life: the time at which its first move began, by the clock of `origin`. Notes of earlier releases
-   * lack it, and match every life.
+   * When the machine's first move began, by its first region's clock. This tells it from a later machine that reuses
+   * its id. Notes of earlier releases lack it, and match every machine with the id.
    */
   readonly life?: number;
-  /** The region in which the life began. In any other region, the row has arrived together with a note. */
+  /** The machine's first region. In any other region, the row has arrived together with a note. */
   readonly origin?: string;
   /** The move is unfinished: another region may still have an old row, so this note must not expire. */
   readonly open?: true;
@@ -53,7 +51,7 @@ export interface MoveNote {
 export type Moves = Readonly<Record<string, MoveNote>>;
 
 export interface RegionNote {
-  /** The region that has the note. */
+  /** The region that stores the note, whereas `note.region` is the other end of the move. */
   readonly region: string;
   readonly note: MoveNote;
 }
@@ -72,8 +70,8 @@ export function latestFirst(a: RegionNote, b: RegionNote): number {
 }
 
 /** The region whose row counts, if this is the latest note. */
-export function homeOf({ region, note }: RegionNote): string {
-  return note.state === "gone" ? note.region : region;
+export function homeOf({ region: storedIn, note }: RegionNote): string {
+  return note.state === "gone" ? note.region : storedIn;
 }
 
 /** Whether the machine has arrived in the note's region, and the move has not been closed yet. */
@@ -81,16 +79,17 @@ export function isOpenHere({ note }: RegionNote): boolean {
   return note.state === "here" && note.open === true;
 }
 
+/** Whether two notes with the same machine id are about the same machine. */
 export function isSameLife(a: MoveNote, b: MoveNote): boolean {
   return a.life === undefined || b.life === undefined || a.life === b.life;
 }
 
-/** The region in which the machine's life began. A note of an earlier release reveals it only for a first move. */
-export function originOf({ region, note }: RegionNote): string | undefined {
+/** The machine's first region. A note of an earlier release reveals it only for a first move. */
+export function originOf({ region: storedIn, note }: RegionNote): string | undefined {
   const isFirstMoveOfEarlierRelease = note.life === undefined && note.number <= 1;
   if (!isFirstMoveOfEarlierRelease) return note.origin;
-  // The life began at the source of that move, which is the other region if the note says `here`.
-  return note.state === "here" ? note.region : region;
+  // The machine started at the source of that move, which is the other region if the note says `here`.
+  return note.state === "here" ? note.region : storedIn;
 }
 
 /**

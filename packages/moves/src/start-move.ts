@@ -22,19 +22,21 @@ export function planLeaving(survey: Survey, from: MachineAt, to: MachineAt): Ste
   const reserved = [from, to].find((place) => survey.isReserved(place, from.app));
   if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
   const note = leavingNote(from, to.region, survey.nextNumber);
-  // The step stays valid even if the machine's worker updates the row before the step runs.
+  // A step is a compare-and-set on the row and note that were read. This one tolerates updates by the machine's worker.
   const atSource = stepAt(from, from.app, { toleratesUpdates: true });
   return step({ ...atSource, kind: "leave", note });
 }
 
 /**
- * Ids can be reused, so a note identifies its machine by the time of the machine's first move. `firstNote` sets that
- * time, and `followingNote` copies it from the existing note. `moveNumber` is above those of all earlier moves.
+ * Builds a note such as `{ number: 3, state: "leaving", region: "fra", life: … }` for the third move of an id. Ids can
+ * be reused, so `life` identifies the machine by the time of its first move.
  */
 function leavingNote(from: MachineAt, destination: string, moveNumber: number): MoveNote {
-  const hasMovedRecently = isNoted(from) && hasUnexpiredNotedRow(from);
-  const firstMoveMs = from.note?.life;
-  if (hasMovedRecently && firstMoveMs !== undefined) return followingNote(from, moveNumber, "leaving", destination);
+  // If iad still has a note from an earlier move of this same machine, the new note copies its `life`.
+  const hasNoteOfEarlierMove = isNoted(from) && hasUnexpiredNotedRow(from);
+  const firstMoveMs = from.note?.life; // Notes of earlier releases lack it.
+  if (hasNoteOfEarlierMove && firstMoveMs !== undefined) return followingNote(from, moveNumber, "leaving", destination);
+  // Otherwise, this counts as the machine's first move, and `life` is the current time.
   return firstNote(from, moveNumber, "leaving", destination);
 }
 

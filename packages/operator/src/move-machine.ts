@@ -36,11 +36,11 @@ import type { MoveMachine, MovedMachine } from "./move-request.js";
 const MOVED_AT_ONCE_MAX = 16;
 
 /**
- * Throws `row-absent`, `region-unreachable`, `bad-request` for a registered row, and `version-mismatch` if another move
- * or machine is in the way.
+ * Throws `row-absent`, `region-unreachable`, `bad-request` for a row that a registrar manages, and `version-mismatch`
+ * if another move or machine is in the way.
  */
 export async function moveMachine(move: MoveMachine): Promise<MovedMachine> {
-  return moveAmong(await openRegions(move), move);
+  return moveOverConnections(await openRegions(move), move);
 }
 
 /**
@@ -60,7 +60,7 @@ export async function moveMachines(
       failures.set(id, fatalError);
       return;
     }
-    const error = await moveAmong(regions, { ...move, id }).then(() => undefined, asAppError);
+    const error = await moveOverConnections(regions, { ...move, id }).then(() => undefined, asAppError);
     if (error === undefined) return onMoved(id);
     failures.set(id, error);
     // A rejection of one machine does not stop the other moves. Denied access or an outage would affect them all.
@@ -70,16 +70,20 @@ export async function moveMachines(
   return failures;
 }
 
-async function moveAmong(reachableRegions: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
+/** Moves one machine. Each `Region` is a connection to one agent of that region. */
+async function moveOverConnections(reachableRegions: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
   const target = findDestination(reachableRegions, move);
-  // Use the new worker's agent in the destination, and elsewhere the agent of the machine's owner if it is up.
+  // `target` connects to the new worker. In the other regions, switch to the agent of the machine's current worker if
+  // it is up, so that competing moves meet at one agent, which lets only one of them succeed.
   const regions = await Promise.all(
     reachableRegions.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
   );
   const initialStates = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
-  refuseRegistered(initialStates, move);
-  refuseFixedColumns(initialStates, move);
-  // `runSteps` updates this, so that an error can say whether the move was left open.
+  refuseRegistered(initialStates, move); // No registrar would maintain its row after the move.
+  refuseFixedColumns(initialStates, move); // `--set` must not change the id, the app or the worker.
+
+  // `runSteps` records here how far it got. If the destination rejects the row, `cancelOrExplain` tries to cancel the
+  // move. After other failures, it tells the user whether the move was left open.
   const progress: Progress = { isOpen: false };
   const finalStates = await runSteps(move, regions, target, initialStates, progress).catch(async (thrown: unknown) => {
     throw thrown instanceof AppError ? await cancelOrExplain(thrown, move, progress) : thrown;
@@ -102,12 +106,14 @@ async function runSteps(
   for (let steps = 0; steps < STEPS_MAX; steps++) {
     const states =
       steps === 0 ? initialStates : await Promise.all(regions.map(async (region) => readMoveState(region, move)));
+    // An earlier, interrupted run may already have opened the move.
     progress.isOpen = states.some(({ note }) => note !== null && isUnfinished(note));
     const plan = planMove(states.map(toMachineAt), { to: target.name, app: move.app, isWhole: hasAllRegions });
     if (plan.kind === "done") return states;
     if (plan.kind !== "step") throw impossibleMoveError(plan, move, hasAllRegions, states);
     // The values of `--set` are applied when the destination inserts the row.
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
+    // Do not begin a move that we lack the permission to finish.
     if (step.kind === "leave") await assertMayWrite(target);
 
     progress.sent = step; // If the request fails, the step stays recorded as sent but unconfirmed.

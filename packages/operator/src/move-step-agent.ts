@@ -1,13 +1,13 @@
 /**
- * Chooses the agent that performs a step of a machine's move. A row should be written by its owner: the agent on the
- * worker that runs the machine. A `Region` is a connection to one agent of a region.
+ * `patina move --settle` repairs a machine's interrupted move between regions, one step at a time. This file chooses
+ * the agent for each step. A row should be written by its owner: the agent on the worker that runs the machine.
  */
 import { WORKER_COLUMN } from "@patina/endpoints";
 import type { MoveStep } from "@patina/moves";
 import { atOwner, atWorker, type MoveState, type MachineKey, type Region } from "./move-regions.js";
 import type { RegionConnections } from "./region-connections.js";
 
-/** `current` is the connection to the step's region, and `state` is what was read through it. */
+/** A `Region` is a connection to one of a region's agents. The machine's `state` was read through `current`. */
 export async function connectionForStep(
   step: MoveStep,
   key: MachineKey,
@@ -15,13 +15,14 @@ export async function connectionForStep(
   state: MoveState | undefined,
   { failed: failedUrls }: RegionConnections,
 ): Promise<Region | "worker-down"> {
-  // Only `arrive` restores a row. The other steps delete the row, or record the progress of its move.
   if (step.kind !== "arrive") {
-    // Prefer the row's owner, unless it has already failed in this run.
+    // The step deletes the row or records progress, which any agent can do. Look up the row's owner, and prefer it
+    // unless it is down or has already failed in this run.
     const ownerConnection = await atOwner(current, key);
     return failedUrls.has(ownerConnection.client.url) ? current : ownerConnection;
   }
-  // Only its owner may restore a row, but any agent may restore one that names no worker.
+  // An `arrive` step inserts a row that the region has lost, from the copy in `step.row`. Only the worker that the copy
+  // names may do that. If it names none, any agent may.
   const worker = step.row[state?.worker_column ?? WORKER_COLUMN];
   if (typeof worker !== "string" || worker === "") return current;
   const workerConnection = atWorker(current, worker);

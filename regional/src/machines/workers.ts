@@ -34,7 +34,9 @@ export class Workers {
   readonly #health: WorkerHealth;
   /** A region remembers every worker that it ever had, so a refresh covers only those that are in use or changed. */
   readonly #scope: RefreshScope;
+  /** Calls `refresh` soon after gossip or the records change, and while a state may time out. */
   readonly #schedule: RefreshSchedule;
+  /** Keeps each worker's latest result, including those of the workers that a refresh skips. */
   readonly #results: WorkerResults;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #cutOffListeners = new Set<() => void>();
@@ -65,21 +67,25 @@ export class Workers {
   refresh(): void {
     const { monotonicMs: nowMs, wallMs } = this.#daemon.now();
     this.#schedule.cancelTimer();
+
+    // 1. Choose the workers to look at, and gather the facts about their agents.
     const selection = this.#scope.beginRefresh();
     const { agents, isSelfReplaced, memberCount } = gatherAgentFacts(this.#daemon, selection, wallMs);
     this.#isReplaced = isSelfReplaced;
-    this.#schedule.memberCount = memberCount;
+    this.#schedule.memberCount = memberCount; // A large region batches its refreshes.
 
+    // 2. Decide which of them are down.
     const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
     const down = this.#findDownWorkers(agents, nowMs);
     const changed = this.#results.store(selection.workers, agents, down, wallMs);
 
+    // 3. Report what has changed.
     if (changed.length > 0) {
       const workers = changed.slice(0, LOGGED_MAX);
       this.#daemon.log.info({ workers, down: this.down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    // This agent itself may have lost or regained contact with most of its region.
+    // This agent itself may have lost or regained most of its region, or the routers' list of running agents.
     if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
       for (const listener of this.#cutOffListeners) listener();
   }
@@ -105,7 +111,7 @@ export class Workers {
     return this.#results.down;
   }
 
-  /** The worker names that have at least one host which is not up. */
+  /** The worker names with at least one host that is not up. The worker itself may still be up on another host. */
   get withAbsentHosts(): Iterable<string> {
     return this.#results.withAbsentHosts;
   }

@@ -1,10 +1,7 @@
 /**
- * Keeps a worker's list of routers up to date, so that all routers can be replaced without changing `global.apis`. The
- * worker asks the routers that it knows for their members, or asks a peer while no router responds. It saves the list
- * in `routers.json` for its next start. A standalone worker, whose fleet has had no routers so far, learns of its first
- * routers in the same ways. The log calls the routers "global agents".
- *
- * The list has the `configured` URLs, the `learned` ones, and as `silent` those that failed in the last round.
+ * Keeps a worker's list of routers ("global agents" in the log) up to date, so that all routers can be replaced without
+ * changing the setting `global.apis`. The worker asks the routers that it knows for their members, or asks a peer while
+ * no router responds. It saves the list in `routers.json` for its next start.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -34,8 +31,10 @@ export class Routers {
   readonly #stopped = new AbortController();
   readonly #rng = new Rng(newSeed());
   readonly #wholeFleetListeners: (() => void)[] = [];
+  /** `global.standalone` declares a fleet without routers. The setting becomes outdated if routers are added later. */
   readonly #isConfiguredStandalone: boolean;
   #isWholeFleet = false;
+  /** The `configured` URLs, the `learned` ones, and as `silent` those that failed in the last round of requests. */
   #list: RouterList;
   #nextRoundMs = AS_SOON_AS_POSSIBLE;
 
@@ -53,14 +52,14 @@ export class Routers {
     this.#listeners.push(listener);
   }
 
-  /** The configuration says that the fleet has no routers, and this worker knows of none. */
+  /** This worker believes that the fleet has no routers: its settings say so, and it has heard of none. */
   get isStandalone(): boolean {
     return this.#isConfiguredStandalone && this.#list.configured.length + this.#list.learned.length === 0;
   }
 
   /**
-   * True if the worker is standalone, its replica is current, and its peers know no router either. Only then may it
-   * report an app as absent by itself.
+   * That belief is confirmed: the worker's replica is current, and its peers know no router either. Its region is then
+   * the whole fleet, so the worker may report an app as absent by itself.
    */
   get isWholeFleet(): boolean {
     return this.#isWholeFleet;
@@ -72,10 +71,12 @@ export class Routers {
 
   /** Loads the saved list, and keeps it up to date until the agent stops. */
   start(agent: Agent): void {
-    if (!this.#learnsRouters) return;
+    if (!this.#belongsToFleet) return;
     const path = join(agent.config.node_dir, "routers.json");
     const saved = readSavedList(path);
     this.#setList(listAtStart(this.#list, saved, agent.apiUrl));
+
+    // Save the list after each change, and also now if there are routers but no file yet.
     const file = new BackgroundFile(path, (err) => {
       if (err !== undefined)
         agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
@@ -85,6 +86,7 @@ export class Routers {
       file.write(JSON.stringify(this.#list));
     });
     if (saved === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
+
     if (this.#isConfiguredStandalone) this.#startStandaloneChecks(agent);
     agent.onStop(async () => {
       this.#stopped.abort();
@@ -94,7 +96,7 @@ export class Routers {
   }
 
   /** Without `global.apis` or `global.standalone`, a region may be a plain replicated database, and joins no fleet. */
-  get #learnsRouters(): boolean {
+  get #belongsToFleet(): boolean {
     return this.#isConfiguredStandalone || this.#list.configured.length > 0;
   }
 
@@ -142,7 +144,7 @@ export class Routers {
     const { configured, learned, silent } = this.#list;
     this.#nextRoundMs = AS_SOON_AS_POSSIBLE;
     const reachesNoRouter = [...configured, ...learned].every((api) => silent.includes(api));
-    if (this.#learnsRouters && reachesNoRouter) this.#setList(withRouters(this.#list, apis));
+    if (this.#belongsToFleet && reachesNoRouter) this.#setList(withRouters(this.#list, apis));
   }
 
   #setList(list: RouterList): void {

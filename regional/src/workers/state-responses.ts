@@ -1,9 +1,6 @@
 /**
  * Builds the responses that describe a region and its workers, for the routes behind `patina workers`. A worker is a
  * name such as `iad-2`. Several hosts may have used it, and each host's agent is a node with its own id.
- *
- * The facts come from three sources. `workers` knows which agents are up or down. `database.orders` holds the
- * replicated administrative state, such as drains. `availability` combines both to decide which workers get traffic.
  */
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -13,32 +10,35 @@ import { machineCounts } from "./worker-rows.js";
 
 interface StateSources {
   readonly daemon: Daemon;
+  /** Has two trackers: `workers` for liveness (who is up), and `availability` for who gets traffic. */
   readonly workers: WorkerParts;
 }
 
 export type WorkerState = GivenAnswer<typeof API.getWorker>;
 
 export function regionState({ daemon: { database }, workers }: StateSources): GivenAnswer<typeof API.getRegion> {
+  // Orders are the replicated administrative settings of a worker or of the region.
   const seconds = database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
   const drained = workers.availability.isRegionDrained;
   return { region: database.cluster.name, drained, auto_remove_seconds: seconds ?? null };
 }
 
 export function workerState(
-  { daemon: { database }, workers: { workers, availability } }: StateSources,
+  { daemon: { database }, workers: { workers: liveness, availability } }: StateSources,
   worker: string,
 ): WorkerState {
-  const downReason = workers.down.has(worker) ? "down" : null;
+  const downReason = liveness.down.has(worker) ? "down" : null;
   // A drain, a shutdown and a removal all count, whether an operator or the host itself has asked for it.
   const isExcludedOnRequest = availability.requestedExclusionOf(worker) !== undefined;
   return {
     region: database.cluster.name,
     worker,
-    agent: agentState(workers, worker),
-    hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
+    agent: agentState(liveness, worker),
+    hosts: liveness.nodesOf(worker).map((node) => ({ node, state: liveness.stateOf(node) })),
     drained: isExcludedOnRequest || availability.isAutoRemoved(worker),
-    // `out` says why the worker gets no traffic, and `avoided` why other workers are merely preferred.
+    // Why it gets no traffic. Its own exclusion, such as a drain, comes first, then the region's drain, then an outage.
     out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
+    // Why other workers are merely preferred to it, such as `flapping`.
     avoided: availability.unconfirmed.get(worker),
     // The processes that register this worker's machines, by name. One is `silent` if its lease has expired.
     registrars: Object.fromEntries(
@@ -49,11 +49,11 @@ export function workerState(
   };
 }
 
-function agentState(workers: WorkerParts["workers"], worker: string): WorkerState["agent"] {
-  const agents = workers.agentsOf(worker);
+function agentState(liveness: WorkerParts["workers"], worker: string): WorkerState["agent"] {
+  const agents = liveness.agentsOf(worker);
   if (agents.length === 0) return "none";
-  if (workers.reachableNodesOf(worker).length > 0) return "running";
-  const absence = workers.down.get(worker);
+  if (liveness.reachableNodesOf(worker).length > 0) return "running";
+  const absence = liveness.down.get(worker);
   if (absence !== undefined) return absence.state;
   // A worker that does not count as down yet has either just stopped, or has had no contact with this agent.
   return agents.some(({ state }) => state === "left") ? "left" : "unheard";
@@ -62,7 +62,7 @@ function agentState(workers: WorkerParts["workers"], worker: string): WorkerStat
 /** The response's `workers` has an entry for each agent. Its `details` has one for each name, even without an agent. */
 export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
   const { daemon } = parts;
-  const { workers } = parts.workers;
+  const { workers: liveness } = parts.workers;
   const { database, nodeId, apiUrl } = daemon;
   const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
   const agents = [...database.workers.all()].map(([node, worker]) => {
@@ -70,12 +70,12 @@ export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswe
       worker,
       node,
       api: apis.get(node) ?? null,
-      state: workers.down.get(worker)?.state ?? ("up" as const),
+      state: liveness.down.get(worker)?.state ?? ("up" as const),
     };
   });
   const list = { ...regionState(parts), self: database.owners.self.worker, workers: agents };
   if (!isDetailed) return list;
   const counts = machineCounts(database);
-  const names = [...new Set([...workers.names(), ...counts.keys()])].sort();
+  const names = [...new Set([...liveness.names(), ...counts.keys()])].sort();
   return { ...list, details: names.map((it) => ({ ...workerState(parts, it), machines: counts.get(it) ?? 0 })) };
 }

@@ -21,23 +21,24 @@ export class WorkerLeases {
   constructor(daemon: HostAgent, queue: WriteQueue) {
     this.#daemon = daemon;
     this.#queue = queue;
-    this.inMemory = new RegistrarLeases(bootId() ?? "", this.#stored());
+    this.inMemory = new RegistrarLeases(bootId() ?? "", this.#savedLeases());
     this.#schedulerRules = new SchedulerLeases(daemon, this.inMemory);
   }
 
   async renew(source: string, report: RegistrarReport): Promise<void> {
-    // The queued task below does the real renewal. This early one keeps the lease from expiring behind a slow write.
-    // A scheduler's new lease gets none, because it must first pass the limit.
+    // Renew in memory at once, so that the lease cannot expire while this call waits in the write queue. The exception
+    // is a scheduler's first request (`isNew`), which has yet to be checked against the limit.
     if (!this.#schedulerRules.isNew(source)) this.inMemory.renew(source, report);
 
     return this.#queue.run(async () => {
+      // Check and renew again, because earlier tasks in the queue may have created or released this lease.
       const isNewSchedulerLease = this.#schedulerRules.isNew(source);
       if (isNewSchedulerLease) await this.#schedulerRules.makeRoom(); // Throws if there is none.
       this.inMemory.renew(source, report);
       // Write only this lease, so that another lease's pending write cannot make the renewal fail.
-      const changes = this.#changes().filter((lease) => lease.source === source);
+      const changes = this.#unsavedLeases().filter((lease) => lease.source === source);
       await writeRows(this.#daemon, this.#toWrites(changes)).catch((thrown: unknown) => {
-        if (isNewSchedulerLease) this.inMemory.forget(source);
+        if (isNewSchedulerLease) this.inMemory.forget(source); // It was never stored, so it is not granted.
         throw thrown;
       });
     });
@@ -49,18 +50,18 @@ export class WorkerLeases {
 
   /** The writes that bring the table up to date with the leases in memory. */
   dueWrites(): RowWrite[] {
-    return this.#toWrites(this.#changes());
+    return this.#toWrites(this.#unsavedLeases());
   }
 
   unwrittenExpiries(): ReturnType<RegistrarLeases["unwritten"]> {
-    return this.inMemory.unwritten(this.#stored());
+    return this.inMemory.unwritten(this.#savedLeases());
   }
 
-  #changes(): readonly RegistrarState[] {
-    return this.inMemory.due(this.#stored());
+  #unsavedLeases(): readonly RegistrarState[] {
+    return this.inMemory.due(this.#savedLeases());
   }
 
-  #stored(): RegistrarState[] {
+  #savedLeases(): RegistrarState[] {
     const { registrars, owners } = this.#daemon.database;
     return registrars.of(owners.self.worker);
   }

@@ -5,9 +5,6 @@
  * 1. `readNewManifests`, to read what has appeared since the previous scan,
  * 2. `withMissingWrites`, to select the checkpoints that matter,
  * 3. `markScanned`, once everything has succeeded. After a failure, the next scan thus covers the same checkpoints.
- *
- * A member announces each checkpoint that it takes by writing a note to the replicated database. The watch calls
- * `skipAnnounced` every few seconds, so that later scans need not read those checkpoints' manifests.
  */
 import { authoritiesOf, includes, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
@@ -28,7 +25,7 @@ export class CheckpointScan {
   readonly #options: LostWritesWatchOptions;
   /** The ids of checkpoints that need not be read, because they were read before or a member has announced them. */
   readonly #skippedIds = new Set<string>();
-  /** The database's digest and its checkpoint announcements when the agent started. */
+  /** The database's state at startup. `notes` are the replicated rows in which members announce their checkpoints. */
   readonly #atStart: { readonly digest: string; readonly notes: ReturnType<ReplicatedDatabase["checkpoints"]["list"]> };
   #times: { readonly firstMs: number; readonly lastMs: number } | undefined;
 
@@ -69,9 +66,11 @@ export class CheckpointScan {
     const { objects, database } = this.#options;
     const aheadOfAgent = manifests.filter((manifest) => !holdsWrites(database, manifest));
     if (aheadOfAgent.length === 0) return [];
+
+    // A restore rejects a checkpoint if its host was revoked, its CA was replaced, or its timestamps lie in the future.
     const revokedHosts = revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name);
     const replacedCas = (await authoritiesOf(objects, database.cluster.name)).ended;
-    // With these settings, a checkpoint may contain any timestamp up to `nowMs`.
+    // The future begins after `nowMs`, without an allowance for a slow clock or the stricter limit for running members.
     const noFutureTimestamps = { clock: { nowMs, behindMs: 0 }, hasMembers: false };
     const whyRejected = rejectionCheck({ ...noFutureTimestamps, revoked: revokedHosts, ended: replacedCas });
     const trusted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
@@ -96,7 +95,7 @@ export class CheckpointScan {
     this.#times = { firstMs: this.#times?.firstMs ?? nowMs, lastMs: nowMs };
   }
 
-  /** After the first scan, saves requests by skipping the checkpoints that members have announced to this agent. */
+  /** Is called every few seconds. After the first scan, it saves requests by skipping announced checkpoints. */
   skipAnnounced(): void {
     if (this.hasScanned) this.#addSkippedIds(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
   }

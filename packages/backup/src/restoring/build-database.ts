@@ -1,6 +1,6 @@
 /**
- * Turns downloaded checkpoints into the database from which a restored agent starts. A branch is a full checkpoint with
- * its deltas. There can be several, such as one from each side of a network partition.
+ * Turns downloaded checkpoints (backups) into the database from which a restored agent starts. Some checkpoints may
+ * have been refused as untrusted, such as those of a revoked host. They are not restored, but their rows are rescued.
  */
 import type { Branches, FetchedDelta, GenerationRecord, ObjectStore } from "@patina/checkpoint";
 import { adoptChain } from "./adopt-chain.js";
@@ -11,12 +11,13 @@ import type { StartOptions } from "./start-options.js";
 
 export interface ChosenCheckpoints extends Pick<StartOptions, "say"> {
   readonly objects: ObjectStore;
+  /** A branch is a full checkpoint with its deltas. A network partition can leave one branch for each side. */
   readonly branches: Branches;
-  /** The record of an operator's restore, which starts a new generation. Without it, the checkpoint's own is kept. */
+  /** Set if an operator has ordered the restore. The database then gets this generation instead of the checkpoint's. */
   readonly opened?: GenerationRecord;
-  /** The search that chose the branches. It may have refused some checkpoints, such as a revoked host's. */
+  /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
   readonly guard?: GuardedSearch;
-  /** Overrides the ids of the checkpoints that `guard` refused. */
+  /** If the search has left no branch and the operator's checkpoint is used, this replaces the search's refused ids. */
   readonly refused?: readonly string[];
 }
 
@@ -26,13 +27,16 @@ export async function buildDatabase(
   image: string,
   deltas: readonly FetchedDelta[],
 ): Promise<void> {
-  const { objects, branches, opened, guard, say } = chosen;
-  adoptChain(image, branches[0], deltas, opened); // Applies the deltas to the full checkpoint, and verifies the result.
+  const { objects, branches, opened: operatorRestore, guard: search, say } = chosen;
+  // 1. Apply the first branch's deltas to its full checkpoint, and verify the result.
+  adoptChain(image, branches[0], deltas, operatorRestore);
+  // 2. Restore the other branches to temporary files, and merge them.
   const temporaryRestore = { objects, prefix: `${image}.branch-` };
-  await mergeBranches(image, branches, temporaryRestore, guard);
-  // A refused checkpoint may also have other members' writes. Merge those, and save its remaining rows to files.
-  if (guard !== undefined) await mergeRelayed(image, guard, temporaryRestore);
-  const refusedByThisAgent = chosen.refused ?? guard?.refusedIds ?? [];
-  const refusedByRestoreCommand = opened?.refused ?? [];
+  await mergeBranches(image, branches, temporaryRestore, search);
+  // 3. If iad-1 is revoked, its checkpoint may still have the only copy of iad-2's last writes. Merge only such writes.
+  if (search !== undefined) await mergeRelayed(image, search, temporaryRestore);
+  // 4. Save the remaining rows of all refused checkpoints to files beside the database.
+  const refusedByThisAgent = chosen.refused ?? search?.refusedIds ?? [];
+  const refusedByRestoreCommand = operatorRestore?.refused ?? [];
   await salvageRefused(objects, image, [...refusedByThisAgent, ...refusedByRestoreCommand], say);
 }

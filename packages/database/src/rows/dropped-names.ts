@@ -1,6 +1,11 @@
 /**
  * Keeps data that `patina schema drop` has erased from returning through a local write or a delayed replicated change.
- * A dropped table or column may be added again under the same name, so the time of a write decides what happens to it.
+ * A dropped table or column may be added again under the same name, so the time of a write decides what happens to it:
+ *
+ *   a column's value was written          it is               so it is
+ *   before the drop                       dropped and stale   erased
+ *   before the column was added again     stale               hidden: stored, but never shown
+ *   after that                            current             shown
  */
 import type { Hlc } from "@patina/base";
 import type { RowChange } from "./body-codec.js";
@@ -51,10 +56,7 @@ export class DroppedNames {
     return droppedAt !== undefined && writtenAt < droppedAt;
   }
 
-  /**
-   * A stale value must never be shown. If a column was dropped on Monday and added again on Friday, every value from
-   * before Friday is stale. That includes one from Wednesday, whose writer had not yet heard of the drop.
-   */
+  /** Also covers a value from between the drop and the column's return, whose writer had not yet heard of the drop. */
   isStale(table: string, column: string, writtenAt: Hlc): boolean {
     const shownFrom = this.#columnDrops.get(table)?.get(column)?.shownFrom;
     return shownFrom !== undefined && writtenAt < shownFrom;
@@ -70,7 +72,7 @@ export class DroppedNames {
     return eraseStaleValues(row, (column) => this.isStale(table, column, previouslyWrittenAt));
   }
 
-  /** Cleans a row from a peer. That row keeps its timestamp, so Wednesday's value is only hidden, and not erased. */
+  /** Cleans a row from a peer. That row keeps its timestamp, so hiding is enough for a value that is merely stale. */
   strip({ table, hlc: writtenAt, state }: RowChange, tableShape: Shape, decoded: DecodedState | undefined): RowValues {
     if (decoded === undefined || !this.#columnDrops.has(table)) return { decoded, state };
     const mustHide = (column: string): boolean => this.isStale(table, column, writtenAt);

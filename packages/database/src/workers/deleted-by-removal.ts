@@ -1,6 +1,6 @@
 /**
- * Tells whether one of this worker's rows was deleted by the automatic removal of an unreachable host, rather than by a
- * user. Each removal leaves a record with its timestamp (`hlc`), the removed nodes, and the hashes of the deleted keys.
+ * A region automatically removes a host that stays unreachable, and deletes its rows. A host that is still running
+ * writes such rows back, but must not bring back rows that a user has deleted. This file tells the two cases apart.
  */
 import type { KeptRow } from "../rows/kept-rows.js";
 import type { Clock } from "../rows/row-clock.js";
@@ -14,17 +14,18 @@ interface DeletedRow {
   readonly isFromThisHost: boolean;
 }
 
+/** Each of `removals` records its timestamp (`hlc`), the removed nodes, and the hashes of the deleted rows' keys. */
 export function wasDeletedByRemoval(row: DeletedRow, removals: readonly DropRecord[], thisNode: string): boolean {
   const { saved, tombstone, isFromThisHost } = row;
-  const hasChangedOwner = (tombstone?.epoch ?? 0) > saved.epoch; // Each new owner raises a row's epoch.
+  const hadLaterOwner = (tombstone?.epoch ?? 0) > saved.epoch; // Each new owner raises a row's epoch.
   const keyHash = hashKey(saved.table, saved.key);
   return removals.some((removal) => {
     const hasDeletedRow = isAtTimeOfDeletion(removal, row) && removal.hashes.has(keyHash);
     if (!hasDeletedRow) return false;
     if (removal.nodes.includes(thisNode)) return true;
-    // Another host was removed. Behind a network partition, that can delete a row which has meanwhile moved here, so
-    // it counts if the row was still ours.
-    return isFromThisHost && !hasChangedOwner;
+    // Another host's removal can hit our row too. Say the row moves from iad-2 to us during a network partition. The
+    // other side misses that, removes iad-2, and deletes the row. We reclaim it if we were its last owner.
+    return isFromThisHost && !hadLaterOwner;
   });
 }
 

@@ -1,11 +1,10 @@
 /**
  * Deletes ("drops") the rows of a host that the region has removed automatically, and lets the host rewrite them if it
- * turns out to be alive.
+ * turns out to be alive. For example, iad-2 is cut off for days:
  *
- * The transaction that drops the rows also writes a drop record, with a hash of each row's key. This record outlives
- * the tombstones. A returning host saves a copy (a `KeptRow`) of each of its rows as the deletion arrives.
- * `RewritePolicy` then decides about each copy. For example, a row that a drop record lists is rewritten, whereas a
- * row that a user has deleted stays deleted.
+ * 1. Another agent deletes iad-2's rows with `dropping`. It lists them in a drop record, which outlives the tombstones.
+ * 2. iad-2 reconnects. As each deletion arrives, it saves a copy of the row (a `KeptRow`).
+ * 3. iad-2 calls `nextRewrites`. A row that a drop record lists comes back, but one that a user has deleted does not.
  */
 import type { RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -72,17 +71,19 @@ export class DroppedRows {
    * false after the last batch. Throws `store-busy` or `store-failed`.
    */
   nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
-    const { plain, guard } = this.#context;
-    const savedRows = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
+    const { plain: db, guard } = this.#context;
+    const savedRows = guard.read(() => keptRows(db, this.#afterId, rowsMax));
     const lastRowOfFullBatch = savedRows[rowsMax - 1];
     // A shorter batch was the last, so the cursor returns to the start.
     this.#afterId = lastRowOfFullBatch?.id ?? BEFORE_FIRST_ID;
     if (savedRows.length === 0) return { rewrites: [], hasMore: false };
     const oldestRow = savedRows.reduce((oldest, row) => (row.hlc < oldest.hlc ? row : oldest));
-    const records = dropRecordsSince(plain, oldestRow.hlc);
+    // A row can only have been dropped after it was written, so older records are irrelevant.
+    const records = dropRecordsSince(db, oldestRow.hlc);
     const rewrites: RowRewrite[] = [];
     const rightlyRemoved: KeptRow[] = [];
     for (const kept of savedRows) {
+      // The decision is "forget", "wait" (look again in the next pass), or the write that brings the row back.
       const decision = this.#policy.decide(kept, records);
       if (decision === "forget") rightlyRemoved.push(kept);
       else if (decision !== "wait") rewrites.push({ kept, write: decision });
@@ -92,8 +93,8 @@ export class DroppedRows {
   }
 
   /**
-   * Saves this host's dropped rows from `former`, the database that a restore replaces. The checkpoint may contain a
-   * drop that the host never applied, in which case the host has not saved the rows yet.
+   * If this host is restored from a backup in which its rows are already dropped, no deletion arrives to make it save
+   * them. This saves the copies from `former` instead, the database that the restore replaces.
    */
   keepFrom(former: Database): void {
     const node = readMeta(former, "node") ?? "";

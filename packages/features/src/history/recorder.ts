@@ -75,11 +75,12 @@ export class Recorder {
    * are then missing from the result.
    */
   readonly ask: AskJournal = async (question) => {
+    // Nothing is recorded during a checkpoint of the write-ahead log. If changes are queued, wait for it to finish.
     const checkpoint = this.#walCheckpoint;
     const areChangesHeldUp = checkpoint !== undefined && this.#copier.queuedCount > 0;
     if (areChangesHeldUp) {
       await Promise.race([checkpoint, delay(LOG_WAIT_MS, undefined, { ref: false })]);
-      const hasTimedOut = this.#walCheckpoint === checkpoint;
+      const hasTimedOut = this.#walCheckpoint === checkpoint; // A finished checkpoint clears the field.
       if (hasTimedOut) throw notReady("is waiting for the disk");
       this.#flushBeforeRead();
     } else if (this.#journal?.hasUnsaved === true) {
@@ -91,6 +92,7 @@ export class Recorder {
   /** Like `ask`, but it neither saves nor waits for the disk. The caller must report a `backlog` itself. */
   readonly askAtOnce: AskJournal = async (question) => {
     const journal = this.#journal;
+    // The journal is incomplete until a scan has found the missed changes, and the agent has caught up with its peers.
     const needsScan = this.#copier.isScanning || this.#copier.hasOverflowed;
     if (journal === undefined || needsScan || !this.#daemon.hasSynced) throw notReady(this.#failure);
     try {
@@ -130,7 +132,10 @@ export class Recorder {
     this.#timer.wakeAfter(GATHER_MS); // This reschedules the next step only if the recorder is idle.
   }
 
-  /** A `flush`, which precedes a read or a shutdown, copies a larger batch than a `routine` step, and always saves. */
+  /**
+   * The recorder's main loop: it copies a batch of rows, saves if that is due, and schedules the next step. A `flush`,
+   * which precedes a read or a shutdown, copies a larger batch, and always saves.
+   */
   #step(kind: "routine" | "flush"): void {
     if (this.#walCheckpoint !== undefined) return this.#timer.runAfter(GATHER_MS);
     try {

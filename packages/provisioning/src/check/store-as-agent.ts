@@ -20,7 +20,10 @@ import { checkStore, type MemberConfig } from "./checkpoint-store.js";
 import type { AccessTest } from "./directory-store.js";
 import { otherSeeds } from "./network.js";
 
-/** Why the check is running. `join-with-units` means that `join` will start the agent through systemd afterwards. */
+/**
+ * Who runs the check: an operator (`check`), or `patina join`. With `join-with-units`, `patina join` will also start
+ * the agent through systemd afterwards.
+ */
 export type Purpose = "check" | "join" | "join-with-units";
 
 /** What the earlier checks have read. Each field is undefined if its settings are invalid. */
@@ -46,46 +49,48 @@ export async function checkStoreAsAgent(
   const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
   const hasRunningSeed = await isAnyRunning(seeds);
 
-  // To detect a store with another fleet's backups, the check needs this fleet's identity (the "claimant"): its CAs, or
-  // just "plaintext" without TLS. The identity is unknown if the certificate is unreadable.
+  // To detect a store with another fleet's backups, the check needs this fleet's identity: its CAs, or just "plaintext"
+  // without TLS. The identity is unknown if the certificate is unreadable.
   const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
-  const claimant = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
+  const fleetIdentity = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
 
   const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
   // An agent with no database and no running seed can get its data only from the store.
-  const needsStore = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
-  const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, needsStore);
+  const isStoreOnlySource = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
+  const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, isStoreOnlySource);
 
   const findings = await attempt("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
-    // "long" retries failed requests, and "none" does not wait out an outage.
-    if (!hasRunningSeed) return checkStore(config, memberConfig, claimant, "long", accessTest);
-    return checkStore(config, memberConfig, claimant, "none", accessTest).catch(noteOutage);
+    // Without a seed to fall back on, failed requests are retried ("long"). With one, they are not ("none").
+    if (!hasRunningSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
+    return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch(noteOutage);
   });
   stopActingAsAgent();
   return findings;
 }
 
 /**
- * Decides as which user a directory store is tested, and whether denied access fails the check. `join` must not reject
- * a host whose agent could start anyway.
+ * If the store is a directory, its permissions are tested too. Returns the Unix `user` to test as, and when denied
+ * access `fails` the check.
  */
-function accessTestOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): AccessTest {
+function accessTestOf(file: string, cluster: string, purpose: Purpose, isStoreOnlySource: boolean): AccessTest {
   const user = systemdUserToTestAs(file, cluster, purpose);
   if (purpose === "check") {
+    // Denied access is a certain fault only if the agent really runs as that user.
     const isKnownToRunAsUser = user?.isInUse === true;
     return { user, fails: isKnownToRunAsUser ? "always" : "never" };
   }
-  // `if-stuck` fails the check only if the agent would wait until somebody fixes the directory's permissions.
-  const willStartFromStore = purpose === "join-with-units" && needsStore;
+  // `join` must not reject a host whose agent could start anyway. It fails only if the agent would be stuck at startup
+  // until somebody fixes the directory's permissions.
+  const willStartFromStore = purpose === "join-with-units" && isStoreOnlySource;
   return { user, fails: willStartFromStore ? "if-stuck" : "never" };
 }
 
 /** Returns the user of the agent's systemd unit, or undefined to test as this process's own user. */
 function systemdUserToTestAs(file: string, cluster: string, purpose: Purpose): AccessTest["user"] {
-  const doesUnitReadFile = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
+  const isConfigOfUnit = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
   const canSwitchUser = process.geteuid?.() === 0;
-  if (!doesUnitReadFile || !canSwitchUser) return undefined;
+  if (!isConfigOfUnit || !canSwitchUser) return undefined;
   const willJoinRunAgentItself = purpose !== "check" && !hasSystemd();
   return willJoinRunAgentItself ? undefined : userOfUnit(agentServiceOf(cluster));
 }

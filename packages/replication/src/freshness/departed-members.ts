@@ -1,6 +1,7 @@
 /**
- * When a member dies or leaves, the cluster records its departure, and stops counting it towards majorities. This file
- * gathers the evidence from which `ReturnedMembers` decides whether such a member has come back.
+ * When a member dies or leaves, the cluster records its departure, and stops counting it towards majorities. The record
+ * is outdated if the member has since come back. To detect that, `ReturnedMembers` needs two facts, which this file
+ * gathers: when the member last ran (`ranAtMs`), and whether it is certainly away now (`isGone`).
  */
 import type { NodeId } from "@patina/base";
 import type { PeerSelection } from "../peer-selection.js";
@@ -13,16 +14,17 @@ import type { Watermark } from "./watermark.js";
 export function describeDepartedMembers(
   { database, peers }: { readonly database: DatabasePort; readonly peers: PeerSelection },
   watermarks: ReadonlyMap<NodeId, Watermark>,
-  { late, staleSinceMs }: Freshness,
+  { late: overdueMembers, staleSinceMs }: Freshness,
 ): DepartedMember[] {
   const isReplicaFresh = staleSinceMs === undefined;
   // A watermark is the time up to which we have confirmed a member's writes, so the member was running at that time.
   return [...watermarks].flatMap(([node, { currentAtMs: ranAtMs }]) => {
     const departure = database.members.departure(node);
     if (departure === undefined || database.members.isNodeEvicted(node)) return [];
-    // A late member's confirmation is overdue. That says little while our replica is stale, as we may be cut off.
-    const isDownAndLate = !peers.up().has(node) && late.has(node);
-    const isGone = (isDownAndLate && isReplicaFresh) || peers.member(node)?.state === "left";
+    // Gossip says that the member is down, and the confirmation of its writes is overdue too.
+    const seemsDead = !peers.up().has(node) && overdueMembers.has(node);
+    // That proves nothing while our replica is stale, as we may be the one that is cut off. A clean exit is certain.
+    const isGone = (seemsDead && isReplicaFresh) || peers.member(node)?.state === "left";
     return { node, hlc: departure.hlc, ranAtMs, isGone };
   });
 }

@@ -1,8 +1,7 @@
 /**
- * Maintains the members' watermarks in each round of lag measurement, about once a second. A watermark is the time up
- * to which this replica has all of one member's writes. The member announces its latest version (transaction number),
- * and the arrival of that version here is the proof that advances the watermark. A member whose proof is overdue
- * is late.
+ * Three chores of measuring replication lag, which runs in rounds about once a second. The agent has a watermark for
+ * each member: the time (`currentAtMs`) up to which it has all that member's writes. If the member says at 10:00 that
+ * its latest transaction is number 42, the watermark moves to 10:00 as soon as 42 has arrived here.
  */
 import type { NodeId } from "@patina/base";
 import { LATE_AFTER_ROUNDS } from "./late-member.js";
@@ -13,7 +12,7 @@ import type { Watermark } from "./watermark.js";
 
 const NEW_MEMBER_LAG_ROUNDS = LATE_AFTER_ROUNDS + 2;
 
-/** Advances the watermark of each member whose announced version has arrived by now. */
+/** Advances the watermark of each member whose announced transaction has arrived by now. */
 export function advanceWatermarks(
   agent: MeasuringAgent,
   members: MeasuredMembers,
@@ -21,14 +20,19 @@ export function advanceWatermarks(
   nowMs: number,
 ): void {
   for (const [node, watermark] of members.watermarks) {
+    // A member is late if its watermark should have advanced by now.
     detectExit(agent, node, watermark, freshness.late.has(node));
+    // Members are asked in turn, but one that has called its own replica out of date is asked again at once.
     const { isStale: hasReportedBeingStale } = watermark;
     if (hasReportedBeingStale) members.askNextRound(node);
     watermark.advance(agent.database.held, nowMs);
   }
 }
 
-/** Records in the watermark whether the member's process has exited, judging by refused connections. */
+/**
+ * When a member starts refusing connections, decides once whether its process has exited. The verdict stays in
+ * `hasEnded` for as long as the refusals last.
+ */
 function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, isLate: boolean): void {
   if (!isRefusingConnections(agent, node, watermark)) {
     watermark.hasEnded = undefined; // Undecided until the next refusal.
@@ -38,29 +42,31 @@ function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, i
   if (wasDecidedAtEarlierRefusal) return;
   // An exiting process closes its streams at once, so the refusal comes before the member is late. If it went silent
   // first, it may still be running behind a firewall that rejects packets.
-  const hasEverGivenProof = watermark.currentAtMs !== undefined;
-  const wentSilentFirst = hasEverGivenProof && isLate;
+  const hasEverAdvanced = watermark.currentAtMs !== undefined;
+  const wentSilentFirst = hasEverAdvanced && isLate;
   watermark.hasEnded = !wentSilentFirst;
 }
 
 /**
- * Keeps a pause of this process from making members look stalled (without progress for a long time). For a running
- * member, only the pause is subtracted, because a host that pauses often would otherwise never report a stall. For a
- * dead member the timer restarts, because it would otherwise count as stalled until the others have responded.
+ * Replication from a member counts as stalled if its last progress (`progressMs`) was long ago. If this process was
+ * paused for 5 s, that is not the member's fault, so the time of its last progress moves forward by 5 s.
  */
 export function discountPause(members: MeasuredMembers, pauseMs: number, nowMs: number): void {
   for (const [node, watermark] of members.watermarks) {
-    const isRunning = members.askable.has(node);
-    watermark.progressMs = isRunning ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
+    const isUpAndConnected = members.askable.has(node);
+    // A dead member's timer restarts instead, or it would count as stalled until the others have responded. If all
+    // timers restarted, a host that pauses often would never report a stall.
+    watermark.progressMs = isUpAndConnected ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
   }
 }
 
 /**
- * A new member has given no proof yet, so its watermark starts at an assumed time. This keeps that time just a few
+ * A new member has not been measured yet, so its watermark starts at an assumed time. This keeps that time just a few
  * rounds in the past, and must be called only while the replica is up to date.
  */
 export function updateInitialWatermark(members: MeasuredMembers, nowMs: number, roundLengthMs: number): void {
-  const hasProof = [...members.watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
+  const hasMeasuredAnyone = [...members.watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
   const isOnlyMember = members.counted.length === 0;
-  if (hasProof || isOnlyMember) members.assumedCurrentAtMs = nowMs - NEW_MEMBER_LAG_ROUNDS * roundLengthMs;
+  // Being up to date means something only after a first measurement, unless there is nobody to measure.
+  if (hasMeasuredAnyone || isOnlyMember) members.assumedCurrentAtMs = nowMs - NEW_MEMBER_LAG_ROUNDS * roundLengthMs;
 }

@@ -25,6 +25,8 @@ export class LocalWrites {
   }
 
   write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
+    // The check stays pending, even after it has passed, until all deferred writes are committed. A new write therefore
+    // never overtakes them.
     if (!this.#diskCheck.isPending) return this.#commit(writes, now);
     this.#diskCheck.defer(writes);
     return [];
@@ -41,15 +43,17 @@ export class LocalWrites {
   }
 
   /**
-   * Once the disk check allows writes, adds this node to the member table and commits the deferred writes, one group
-   * per call. `members` are the peers that have to confirm the database.
+   * Tries to finish the disk check, and then works off the deferred writes. `members` are the peers that have to
+   * confirm the database.
    */
   release(members: readonly NodeId[], now: Now): ReplicaEffect[] {
-    const couldWriteBefore = this.#diskCheck.mayWrite;
+    const hadPassedBefore = this.#diskCheck.mayWrite;
     return catchDatabaseErrors(() => {
       const checkEffects = this.#diskCheck.decide(members, now);
       if (!this.#diskCheck.mayWrite) return checkEffects;
-      const enlistmentEffects = couldWriteBefore ? [] : this.writeOwn(this.#database.members.enlistment(), now);
+      // If the check has only just passed, the first write adds this node to the member table.
+      const enlistmentEffects = hadPassedBefore ? [] : this.writeOwn(this.#database.members.enlistment(), now);
+      // Commit one group of deferred writes. If more are waiting, a timer leads to the next call.
       const writes = this.#diskCheck.takeDeferred();
       const commitEffects = writes === undefined ? [] : this.#commit(writes, now);
       const wakeForNextGroup = this.#diskCheck.isPending

@@ -49,8 +49,12 @@ export function routeFrame(handlers: FrameHandlers, from: NodeId, frame: Replica
 
 function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
   const { remoteChanges, spread, reconciliation, responder, announcements, merge, planner, diskCheck } = handlers;
-  // A peer cannot send a deletion whose tombstone it has purged. If this replica has missed one, the peer's response
-  // is ignored, and a merge starts when that response ends.
+  // A peer's response to our request for versions takes several frames:
+  //
+  //   which tombstones it has purged → `repairing` → `changes` and `empty` → `repaired`
+  //
+  // The first part may show that we have missed a deletion which the peer can no longer send. We then ignore the data
+  // in the middle, and start a merge at `repaired`.
   const hasMissedDeletions = announcements.outdates(from);
   switch (frame.kind) {
     // New data: changes, changes to pass on, an announcement of new versions, and versions without any rows.
@@ -62,7 +66,7 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
       return spread.onHeads(from, frame.heads, now);
     case "empty":
       return hasMissedDeletions ? [] : remoteChanges.onEmpty(frame.empties, now);
-    // Anti-entropy: the peer reports its versions as a hash, in full, or only for recent writers.
+    // Anti-entropy: the peer reports its versions as a hash, in full, or for recent writers, or asks for ours.
     case "sum":
       return reconciliation.onSum(from, frame, now);
     case "holdings":
@@ -71,7 +75,7 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
       return catchDatabaseErrors(() => reconciliation.onRecent(from, frame, now));
     case "holdings-want":
       return reconciliation.onHoldingsWant(from, frame);
-    // A `want` requests versions. The response is `repairing`, `changes` and `empty` as needed, then `repaired`.
+    // Catching up: the peer's request for versions, and the start and end of its response to our own request.
     case "want":
       return responder.answer(from, frame.wants);
     case "repairing":

@@ -4,16 +4,17 @@
  */
 import type { MoveNote } from "@patina/endpoints";
 
-/** `readRowTimeMs` looks up the timestamp of the machine's saved row. In the examples, this region is iad. */
+/** `readRowTimeMs` looks up the timestamp of the machine's saved row. */
 export function hasMovedAway(noteJson: string, thisRegion: string, readRowTimeMs: () => number | undefined): boolean {
-  const { state, region, life: firstMoveMs = 0 } = JSON.parse(noteJson) as MoveNote;
-  // At 10:00, `m1` moves to fra. The note becomes `{ state: "gone", region: "fra" }`.
+  const { state, region: otherEnd, life: firstMoveMs = 0 } = JSON.parse(noteJson) as MoveNote;
+  // The usual case is a note such as `{ state: "gone", region: "fra" }`.
   if (state === "gone") return true;
 
-  // At 11:00, `m1` is deleted, and its id is freed for a new machine. To record that, the note names iad itself.
-  const isIdFreed = region === thisRegion;
+  // If the moved machine is deleted later, that note is replaced, so that a new machine can use the id. The replacement
+  // is recognisable because it names this region itself as the other end of the move.
+  const isIdFreed = otherEnd === thisRegion;
   if (!isIdFreed) return false;
-  // A saved row could now describe either machine. If it dates from before 10:00, it describes the one that moved.
+  // The saved row belongs to the moved machine, rather than to a new one, if it was written before the move.
   const rowTimeMs = readRowTimeMs();
   return rowTimeMs !== undefined && rowTimeMs < firstMoveMs;
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps a router connected to every region. Each region publishes heartbeats and its list of apps to the routers' index
- * (`map()`). The router fetches the apps' machines over its own connection (link) to the region's agents.
+ * Keeps a router connected to every region. The router's index says which regions run an app, and the router fetches
+ * the app's machines over its connection (link) to each of them.
  *
  * A lookup's result can change although no app has: if fra's heartbeats stop, fra is ranked lower. So four times a
  * second, `reconcile` looks for such changes, and tells the listeners which cached apps to rebuild.
@@ -24,6 +24,7 @@ export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complet
 }
 
 export interface RegionLinksOptions extends RegionLinkOptions {
+  /** Returns the current index. */
   readonly map: () => RouterMap;
 }
 
@@ -44,8 +45,8 @@ export class RegionLinks {
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
   /**
-   * The regions that respond on their links, but whose heartbeats are not reaching this router's stale index. A region
-   * is in `all` as soon as that is suspected, and also in `overdue` once its next heartbeat should have arrived.
+   * The regions that respond on their links, but whose heartbeats are not arriving. That happens if fra publishes to a
+   * router that this one cannot reach.
    */
   unheard: Unheard = { all: [], overdue: [] };
   readonly #locations = new RegionLocations();
@@ -62,13 +63,15 @@ export class RegionLinks {
     this.#unheardRegions = new UnheardRegions(options.config, respondsOnLink);
   }
 
-  /** The map, together with each link's round-trip time and contact state. */
+  /** The input for planning a lookup: the index, together with what each link has observed of its region. */
   get view(): RouterView {
     return {
       ...this.#options.map(),
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
       isMinority: (region) => this.#linked.get(region)?.link.isMinority === true,
+      // The index is distrusted as soon as heartbeats may be missing (`all`), but a region is reported as unheard only
+      // once a heartbeat is really `overdue`.
       isIndexUnreliable: (region) =>
         this.#linked.get(region)?.link.isIndexUnreliable === true || this.unheard.all.includes(region),
       unheard: this.unheard.overdue,
@@ -84,12 +87,12 @@ export class RegionLinks {
     return new Map([...this.#linked].map(([region, { link }]) => [region, link]));
   }
 
-  /** Returns the link to a region of the map, and creates it if necessary. */
+  /** Returns the link to a region in the index, and creates it if necessary. */
   to(region: string): RegionLink {
     return (this.#linked.get(region) ?? this.#openLink(region)).link;
   }
 
-  /** Undefined for a region that is not in the map. */
+  /** Undefined for a region that is not in the index. */
   find(region: string): RegionLink | undefined {
     return this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.to(region) : undefined);
   }
@@ -107,20 +110,21 @@ export class RegionLinks {
     for (const [region, { link }] of this.#linked) listener(region, link);
   }
 
-  /** Compares the links with the map: now, and from then on four times a second. */
+  /** Opens and closes links to match the index, and reports changes to the listeners. It schedules its own next run. */
   reconcile(): void {
-    const { clock, map, switches } = this.#options;
+    const { clock, map: currentIndex, switches: switchedOff } = this.#options;
     this.#cancelCheck?.();
     this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
-    this.unheard = this.#unheardRegions.check(map(), clock.now());
+    this.unheard = this.#unheardRegions.check(currentIndex(), clock.now());
     const view = this.view;
     const now = clock.now();
     // `expected` has all regions that may publish to the index, even those that have never sent a heartbeat.
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#closeLink(region, link);
 
-    // Collect everything that tells lookups whether they can rely on the index to list all of a region's apps.
-    const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
+    // A lookup also asks the regions for which the index may be incomplete, unless an operator has switched that off.
+    // Collect all inputs of that choice. They are never parsed, but only compared with those of the previous run.
+    const reliability = [view.complete, switchedOff().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
       const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);
       const linked = this.#linked.get(region) ?? this.#openLink(region);

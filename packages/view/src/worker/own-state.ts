@@ -18,7 +18,7 @@ export interface OwnRegionState {
   readonly failure?: string;
   /** The app has just been requested from a router, and callers should wait for it. */
   readonly isPending?: boolean;
-  /** If the state came through a router, how far that connection is behind. */
+  /** If the state came through a router, how far that connection is behind. It is only passed on to the caller. */
   readonly liveAge?: Composed["ageMs"] | undefined;
 }
 
@@ -28,9 +28,13 @@ const CATCHING_UP_NOTE = "this agent has not caught up with its region";
 /** `need` says whether the caller needs whole rows, and must therefore be told if they were shortened. */
 export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, app: string, need: Need): OwnRegionState {
   if (viaRouter.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
+
+  // Choose the source: the router's copy if there is one, and otherwise the replica. `staleMs` is how long the chosen
+  // source may have been missing changes, and is 0 if it is current.
   const { part: stateInReplica, failure: readFailure } = replica.replyOf(app);
   const fromRouter = viaRouter.replacementFor(app, stateInReplica);
   const { part: appState, staleMs } = fromRouter ?? { part: stateInReplica, staleMs: replica.staleMs?.() ?? 0 };
+  // Even an absent app has a state, so the lack of one means that the read has failed.
   if (appState === undefined) return { failure: readFailure ?? "" };
 
   const here = placedHere(replica.name, partFor(need, appState), staleMs);
@@ -46,10 +50,11 @@ export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, ap
 export function placedHere(region: string, appState: RegionPart, staleMs: number): PlacedRegion | undefined {
   // The class is `serving` or `standby`, or null if the region does not have the app.
   if (appState.class === null) return undefined;
-  const { machines: instances, ...more } = machinesIn(appState);
-  const contents = { source: "region" as const, instances, ...more };
+  const { machines: instances, ...listDetails } = machinesIn(appState);
+  const contents = { source: "region" as const, instances, ...listDetails };
 
-  // A state carries an age of its own if the agent that read it was still catching up with its region.
+  // The entry can be outdated for two reasons: its source is stale now, or the agent that read the state was still
+  // catching up at that time. The greater age is reported.
   const catchUpAgeMs = appState.age_ms ?? 0;
   const ageMs = Math.max(catchUpAgeMs, staleMs);
   if (ageMs === 0) return { region, class: appState.class, grade: "live", ageMs, ...contents };

@@ -33,7 +33,7 @@ export class Housekeeping {
 
     const sweep = (): void => {
       task?.sweep(keysMax);
-      if (isQuarantineDue) quarantineSweep.sweep(keysMax);
+      if (isQuarantineDue) quarantineSweep.sweep();
     };
     guard.write(() => transactions.run("NORMAL", sweep));
     if (eraser.hasErasedTable) this.#activeSchema.rebuild();

@@ -81,11 +81,9 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
   if (dir !== undefined && directoryEntry !== undefined) {
     // Unless the loop above has "revoked" the directory's certificate, `removeFromDirectory` must still "revoke" it.
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(directoryEntry));
-    await (await import("./fleet-remove.js")).removeFromDirectory(
-      dir,
-      directoryEntry,
-      isRevoked ? "revoked" : "revoke",
-    );
+    await (
+      await import("./fleet-remove.js")
+    ).removeFromDirectory(dir, directoryEntry, isRevoked ? "revoked" : "revoke");
   }
   if (client !== undefined && host.isRunning)
     await waitUntil(async () => !(await isAlive(client, nodes)), SHUT_OUT_WITHIN_MS);

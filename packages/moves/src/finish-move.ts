@@ -22,22 +22,23 @@ import { step, stepAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /**
- * Returns the next step or an obstacle, or undefined if the move is finished. `survey.places` has the row and note of
- * each region that answered. `arrival` is fra's entry, which has the machine's latest note.
+ * Returns the next step or an obstacle, or undefined if the move is finished. `arrival` is fra's row and note.
+ * `survey.places` has such an entry for each region that answered, and `survey.notes` only the entries with a note.
  */
 export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const otherRegions = survey.places.filter((place) => place !== arrival);
   // Until step 1, this finds iad. `isRowOf` matches a row of the moved machine, but not of another with the same id.
   const regionWithOldRow = otherRegions.find((place) => isRowOf(place, arrival));
 
-  // If someone has deleted fra's row during the move, iad's may be the machine's only one, and must not be deleted too.
+  // Conflict: someone has deleted fra's row during the move. The row in iad may be the only one left, so it stays.
   if (regionWithOldRow !== undefined && wasNewRowDeletedEarly(arrival))
     return keepOldRow(survey, arrival, regionWithOldRow);
-  // If a concurrent move has also taken the machine to syd, fra first writes a newer note, so that its row wins.
+  // Conflict: a concurrent move has also taken the machine to syd. A newer note in fra makes fra's row win.
   const hasAlsoMovedElsewhere = survey.notes.some((other) => isRivalMove(other, arrival));
   if (hasAlsoMovedElsewhere) return overruleRivalMove(survey, arrival);
 
-  if (regionWithOldRow !== undefined) return planDeparture(arrival, regionWithOldRow); // Step 1.
+  // Without a conflict, step 1 is next while iad still has its row, and step 2 after that.
+  if (regionWithOldRow !== undefined) return planDeparture(arrival, regionWithOldRow);
   return addMissingNote(survey, arrival, otherRegions) ?? closeMove(survey, arrival);
 }
 
@@ -67,6 +68,6 @@ function closeMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const { open, ...closedNote } = arrival.note;
   if (open !== true) return undefined;
   if (!survey.isWhole) return { kind: "unread" }; // A region that has not answered may still have an old row.
-  // A `stay` step writes the note, and leaves the row as it is.
+  // `stepAt` addresses the step to fra. The kind `stay` writes the note, and leaves the row as it is.
   return step({ ...stepAt(arrival, appOfNote(arrival)), kind: "stay", note: closedNote });
 }

@@ -34,15 +34,15 @@ const POLL_EVERY_MS = 500;
  * Settles the open moves, or only reports them if `mayWrite` is false. Failing regions are listed in the result instead
  * of throwing, because a restore must work without them. Throws `table-unknown` if no region has the requested table.
  */
-export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
-  const run: SettleRun = { ...settle, connections: new RegionConnections(settle.fleet), unread: new Map() };
-  const notes = await readNotes(run);
-  const keys = settle.only ?? (await unfinishedMoves(run, notes));
-  const regionNames = [...notes.keys()];
+export async function settleMoves(options: SettleMoves): Promise<MovesFound> {
+  const run: SettleRun = { ...options, connections: new RegionConnections(options.fleet), unread: new Map() };
+  const notesByRegion = await readNotes(run);
+  const machines = options.only ?? (await unfinishedMoves(run, notesByRegion));
+  const regionNames = [...notesByRegion.keys()];
   const settled: SettledMove[] = [];
   const open: OpenMove[] = [];
-  await mapLimited(keys, async ({ table, id }) => {
-    const steps: MoveStep[] = [];
+  await mapLimited(machines, async ({ table, id }) => {
+    const steps: MoveStep[] = []; // `settleOne` appends each step that it performs.
     try {
       const moveProblem = await run.connections.inRegions(regionNames, async (regions) =>
         settleOne({ table, id }, regions, run, steps),
@@ -50,6 +50,7 @@ export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
       if (moveProblem !== undefined) open.push({ table, id, ...moveProblem });
       else if (steps.length > 0) settled.push({ table, id, effects: steps.flatMap((step) => effectOf(step) ?? []) });
     } catch (thrown) {
+      // A region's failure is recorded in `run.unread`. Any other error concerns this move, which stays open.
       if (!recordUnreadRegion(run, thrown)) open.push({ table, id, ...problemOfError(thrown) });
     }
   });

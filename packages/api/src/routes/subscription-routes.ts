@@ -18,6 +18,7 @@ import { parseStatement } from "../bodies/statement.js";
 export function addSubscriptionRoutes(app: Hono, liveQueries: LiveQueriesPort, parametersMax: number): void {
   serve(app, API.subscribe, async (c) => {
     const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
+    // A request's lease describes its caller. The signal aborts if the caller disconnects or loses its access.
     return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), leaseOf(c).signal));
   });
   serve(app, API.resumeSubscription, async (c) => {
@@ -48,11 +49,11 @@ function attachOptions(c: Context): AttachOptions {
   const isSet = (name: string): boolean => c.req.query(name) === "true";
   return {
     from,
-    skipRows: isSet("skip_rows"),
-    mayReset: isSet("reset"),
-    isRanked: isSet("ordered"),
+    skipRows: isSet("skip_rows"), // Send only the changes.
+    mayReset: isSet("reset"), // Start over if the changes after `from` are gone.
+    isRanked: isSet("ordered"), // Give each row a number by which the client can sort it.
     isMarked: isSet("marks"),
-    share: leaseOf(c).share,
-    mayReadSecrets: leaseOf(c).mayReadSecrets,
+    share: leaseOf(c).share, // The key under which this caller's use of shared limits is counted.
+    mayReadSecrets: leaseOf(c).mayReadSecrets, // Whether the query may read the table of tokens.
   };
 }

@@ -47,12 +47,12 @@ export class CheckpointScan {
   async readNewManifests(nowMs: number): Promise<readonly Manifest[]> {
     const { objects, database } = this.#options;
     const { cluster } = database;
-    const sinceMs = this.#scanSinceMs(cluster.generation, nowMs);
+    const sinceMs = this.#oldestTimeToScanMs(cluster.generation, nowMs);
     return readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#skippedIds });
   }
 
   /** A scan begins shortly before the previous one, but never before the newest checkpoint known at startup. */
-  #scanSinceMs(generation: number, nowMs: number): number {
+  #oldestTimeToScanMs(generation: number, nowMs: number): number {
     const newestAtStartMs = newestAnnouncedMs(this.#atStart.notes, generation, nowMs);
     const previousScanMs = Math.min(this.times.lastMs, nowMs); // The clock may have been set back.
     return Math.max(newestAtStartMs, previousScanMs - OVERLAP_MS);
@@ -70,7 +70,7 @@ export class CheckpointScan {
     // A restore rejects a checkpoint if its host was revoked, its CA was replaced, or its timestamps lie in the future.
     const revokedHosts = revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name);
     const replacedCas = (await authoritiesOf(objects, database.cluster.name)).ended;
-    // The future begins after `nowMs`, without an allowance for a slow clock or the stricter limit for running members.
+    // With these settings, a timestamp lies in the future exactly if it is later than `nowMs`.
     const noFutureTimestamps = { clock: { nowMs, behindMs: 0 }, hasMembers: false };
     const whyRejected = rejectionCheck({ ...noFutureTimestamps, revoked: revokedHosts, ended: replacedCas });
     const trusted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
@@ -95,7 +95,10 @@ export class CheckpointScan {
     this.#times = { firstMs: this.#times?.firstMs ?? nowMs, lastMs: nowMs };
   }
 
-  /** Is called every few seconds. After the first scan, it saves requests by skipping announced checkpoints. */
+  /**
+   * Is called every few seconds, between scans. After the first scan, it saves requests by skipping the checkpoints
+   * that members have announced. An announcement's `manifest` is the checkpoint's id.
+   */
   skipAnnounced(): void {
     if (this.hasScanned) this.#addSkippedIds(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
   }

@@ -5,9 +5,9 @@
  */
 import type { Socket } from "node:net";
 
-/** A _unit_ is the time between two ticks, which is normally one second. */
+/** The unit of these limits is one tick, which is normally one second. */
 export interface KeepAliveLimits {
-  /** A stream is pinged after this many units without a received byte. */
+  /** A stream is pinged after this many ticks without a received byte. */
   readonly silentUnits: number;
   /** A stream is closed after this many unanswered pings. */
   readonly unansweredMax: number;
@@ -27,23 +27,23 @@ export class KeepAlive {
   #ticksSinceWrite = 0;
   /** True if something was sent after the last byte was received. */
   #expectsResponse = false;
-  /** Triggers the pings and the close. It equals `#ticksSinceRead`, except that it pauses while a ping is postponed. */
-  #silenceTimer = 0;
+  /** The ticks of silence that count against the peer. Ticks for which we have postponed our own ping do not count. */
+  #countedSilence = 0;
 
   constructor(transport: Counts) {
     this.#transport = transport;
   }
 
-  /** Returns what to do with this stream now. Call it once per unit, with the agent's total number of streams. */
+  /** Returns what to do with this stream now. `streams` is the agent's total number of streams. */
   tick(limits: KeepAliveLimits, streams: number): "ping" | "close" | undefined {
     const { silentUnits: ticksPerPing, unansweredMax } = limits;
     this.#observeTraffic();
-    this.#silenceTimer = this.#nextTimerValue(limits, streams);
+    this.#countedSilence = this.#countSilence(limits, streams);
 
     // If both limits are 3, a silent stream is pinged at ticks 3, 6 and 9, and closed at tick 12.
     const closeAtTicks = ticksPerPing * (unansweredMax + 1);
-    if (this.#silenceTimer >= closeAtTicks) return "close";
-    const isPingDue = this.#silenceTimer > 0 && this.#silenceTimer % ticksPerPing === 0;
+    if (this.#countedSilence >= closeAtTicks) return "close";
+    const isPingDue = this.#countedSilence > 0 && this.#countedSilence % ticksPerPing === 0;
     // An end that only receives must ping too, because the sender would otherwise hear nothing and close the stream.
     const isOnlyReading = this.#ticksSinceWrite >= ticksPerPing && this.#ticksSinceRead < ticksPerPing;
     return isPingDue || isOnlyReading ? "ping" : undefined;
@@ -60,7 +60,7 @@ export class KeepAlive {
     else if (hasWritten) this.#expectsResponse = true;
   }
 
-  #nextTimerValue({ silentUnits: ticksPerPing, idlePingsPerUnit }: KeepAliveLimits, streams: number): number {
+  #countSilence({ silentUnits: ticksPerPing, idlePingsPerUnit }: KeepAliveLimits, streams: number): number {
     // Any received byte counts as a reply, because on a slow link the real one can wait minutes behind a large frame.
     if (this.#ticksSinceRead === 0) return 0;
 
@@ -68,9 +68,9 @@ export class KeepAlive {
     // so at one ping per tick, a stream's turn comes after 20 ticks.
     const idlePingAfterTicks = streams / 2 / idlePingsPerUnit;
     const isPingPostponed = !this.#expectsResponse && this.#ticksSinceRead < idlePingAfterTicks;
-    if (!isPingPostponed) return this.#silenceTimer + 1;
-    // Until then, hold the count just short of the first ping: 1, 2, 2, 2 and so on.
+    if (!isPingPostponed) return this.#countedSilence + 1;
+    // Until that turn, hold the count just short of the first ping. With a ping at 3, it goes 1, 2, 2, 2 and so on.
     const lastTickBeforePing = ticksPerPing - 1;
-    return Math.min(this.#silenceTimer + 1, lastTickBeforePing);
+    return Math.min(this.#countedSilence + 1, lastTickBeforePing);
   }
 }

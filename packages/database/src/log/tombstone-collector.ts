@@ -38,10 +38,10 @@ export class TombstoneCollector extends PurgeHistory {
   readonly #quota: TombstoneQuota;
   /** By writer, the latest version that every member has received. It is empty during a pause. */
   #versionsAtAllMembers: ReadonlyMap<number, number> = new Map();
-  #held: Held = { heads: new Map(), unheld: new Set() };
-  /** Unneeded tombstones from before this time are always purged. */
+  #receivedHere: Held = { heads: new Map(), unheld: new Set() };
+  /** The normal retention: a tombstone from before this time is purged as soon as no member needs it. */
   #purgeBefore: Hlc = 0n;
-  /** Tombstones from this time on are kept, even if there are too many. */
+  /** The shortest retention: tombstones from this time on are kept, even if there are too many. */
   #alwaysKeepFrom: Hlc = 0n;
   /** Where the current pass continues; undefined between passes. */
   #cursor: readonly [tbl: string, key: Uint8Array] | undefined;
@@ -83,7 +83,7 @@ export class TombstoneCollector extends PurgeHistory {
 
   /** Starts a pass, or updates the limits of the running pass. */
   begin(versionsAtAllMembers: ReadonlyMap<number, number>, purgeBefore: Hlc, alwaysKeepFrom: Hlc, held: Held): void {
-    this.#held = held;
+    this.#receivedHere = held;
     this.#versionsAtAllMembers = versionsAtAllMembers;
     this.#purgeBefore = purgeBefore;
     this.#alwaysKeepFrom = alwaysKeepFrom;
@@ -97,18 +97,18 @@ export class TombstoneCollector extends PurgeHistory {
     let latestPurged: Hlc = 0n;
     for (const row of rows) {
       const [tbl, key, hlc, origin, version, , hasChangedOwner] = row;
-      // A row that has changed owner keeps its tombstone forever. Writes with more handovers (`epoch`) always win, so
-      // a member that had forgotten the count would recreate the row at 0, and lose to the others' tombstones.
+      // Each change of owner raises a row's `epoch`, and the higher epoch wins any conflict. Without the tombstone,
+      // this member would recreate the row at epoch 0, and lose to the others' tombstones. So it is kept forever.
       if (hasChangedOwner !== 0n) this.#quota.countPermanent();
       else if (this.#isNeeded(tbl, key, hlc, origin, version)) this.#quota.countNeeded();
-      else if (!this.#isOld(hlc)) this.#quota.countUnneeded(hlc);
+      else if (!this.#isPastRetention(hlc)) this.#quota.countUnneeded(hlc);
       else {
         this.#purge(row);
         if (hlc > latestPurged) latestPurged = hlc;
       }
     }
     // Store the time of the latest purged deletion, and what this replica had received by now.
-    if (latestPurged > 0n) this.raiseHorizon(latestPurged, this.#held.heads);
+    if (latestPurged > 0n) this.raiseHorizon(latestPurged, this.#receivedHere.heads);
 
     const last = rows.at(-1);
     const isLastBatch = last === undefined || rows.length < rowsMax;
@@ -124,15 +124,16 @@ export class TombstoneCollector extends PurgeHistory {
   /** A tombstone is needed while it is very recent, or while some member lacks the deletion. */
   #isNeeded(tbl: string, key: Uint8Array, deletedAt: Hlc, origin: bigint, version: bigint): boolean {
     if (deletedAt >= this.#alwaysKeepFrom) return true;
-    // A row that arrived ahead of its transaction keeps its tombstone, because `heads` does not show that it arrived.
-    const { unheld: earlyRowIds } = this.#held;
+    // A row that is copied from a peer's snapshot arrives before its transaction counts as received. Until then, its
+    // tombstone must stay, because nothing else shows that this replica ever had the row.
+    const { unheld: earlyRowIds } = this.#receivedHere;
     if (earlyRowIds.size > 0 && earlyRowIds.has(rowId(tbl, key))) return true;
     const latestVersionAtAllMembers = this.#versionsAtAllMembers.get(Number(origin)) ?? 0;
     return Number(version) > latestVersionAtAllMembers;
   }
 
   /** Even an unneeded tombstone is kept until it is old, for replicas that start from a checkpoint. */
-  #isOld(hlc: Hlc): boolean {
+  #isPastRetention(hlc: Hlc): boolean {
     return hlc < this.#purgeBefore || this.#quota.isPastRetention(hlc, this.#alwaysKeepFrom);
   }
 

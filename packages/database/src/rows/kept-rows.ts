@@ -10,14 +10,18 @@ import { encodeState } from "./state-codec.js";
 import type { StoredRow, TableRows } from "./rows.js";
 
 export interface KeptRow {
-  /** Its key in `_patina_meta`. */
+  /** The name of its entry in `_patina_meta`, which is a key/value table. */
   readonly id: string;
   readonly table: string;
+  /** The row's encoded primary key. */
   readonly key: Uint8Array;
+  /** Increases each time that the row changes its owner. */
   readonly epoch: number;
+  /** When the row was last written. */
   readonly hlc: Hlc;
-  /** The local index of the origin that wrote the row, or null if it comes from a database that a restore replaced. */
+  /** The local number of the row's writer, or null if the row comes from a database that a restore replaced. */
   readonly origin: number | null;
+  /** The encoded values of the row's other columns. */
   readonly state: Uint8Array;
 }
 
@@ -30,15 +34,18 @@ export const KEPT_ROWS = "key > 'kept-row/' AND key < 'kept-row0'";
 /** The JSON form of a kept row. `key` and `state` are in base64. */
 type Fields = [table: string, key: string, hlc: string, state: string, origin: number | null, epoch: number];
 
-interface Removed {
+interface RowToRemove {
+  /** Gives access to the row's table. */
   readonly rows: TableRows;
+  /** The primary key, as values and in its encoded form. */
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
+  /** The row, if it exists. Its `clock` describes its last write, and is missing until a new row gets a timestamp. */
   readonly stored: StoredRow | undefined;
 }
 
 /** Saves a row that is about to be removed, if it belongs to `worker`. */
-export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: Removed): void {
+export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: RowToRemove): void {
   if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
   const { epoch, hlc, origin } = stored.clock;
   const state = encodeState(rows.table, stored.values);

@@ -64,12 +64,15 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
   },
 };
 
-/** Subscribes to the catalog of machines, and assembles everything that the Consul routes need, on any agent. */
+/** Assembles everything that the Consul routes need. A router's context also has all fields of `RegionalContext`. */
 function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
+  // `catalog` is the in-memory list of machines, and `source` supplies its data.
   const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, gossip, worker = daemon.nodeId } = daemon.config;
   const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
+  // How the agent describes itself to Consul's clients, with the host of its HTTP API.
   const self = { datacenter: cluster.name, node: worker, host };
+  // Caches responses, and runs blocking queries.
   const answers = new Answers(catalog, () => systemNow().monotonicMs);
   const registrations = new OwnRegistrations(catalog, answers, self);
   daemon.onEvent((event) => {
@@ -89,13 +92,15 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     },
     answers,
     self,
+    // The agent's entry in the list of nodes. Clients look it up, so it is listed even if it has no services.
     ownNode: {
       region: cluster.name,
       worker,
       host: parseAddress(gossip.advertise ?? gossip.address).host,
     },
+    // Patina has no key/value store, so the operator is warned about clients that read keys.
     onKeyRead: keyWarner((key) => daemon.log.warn({ key }, KEY_WARNING)),
     regions: source.regions,
-    mayHave: source.mayHave,
+    mayHave: source.mayHave, // Tells whether the routers' index lists an app in a region.
   };
 }

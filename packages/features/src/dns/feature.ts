@@ -54,6 +54,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
   sections,
   async start({ daemon, view, ownRegion, endpointRules, isSwitchedOff, onSwitched }, config) {
     let thread: DnsThread | undefined = undefined;
+    // The metric exists even without a DNS server, and then stays at 0.
     new Counter({
       name: "patina_dns_left_out_total",
       help: "Machines for which DNS answers had no room.",
@@ -64,6 +65,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     });
     if (config.dns === undefined) return;
     const { address, domain, ttl_seconds: configuredTtl } = config.dns;
+    // The server reads an undefined `consulTtlSeconds` as 0, which is Consul's default.
     const lifetimes = { ttlSeconds: configuredTtl ?? TTL_SECONDS, consulTtlSeconds: configuredTtl };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
@@ -77,13 +79,15 @@ export const dns: Feature<RegionalContext, typeof sections> = {
         rules: { ...endpointRules, addressColumn, only },
         recordsMax: RECORDS_MAX,
       },
-      view,
+      view, // Supplies the apps' machines.
       nowMs: monotonicMs,
       ownRegion,
+      // This host's own name may resolve to a loopback address, which is replaced with one that others can reach.
       forOthers: addressesForOthers(daemon),
       isOff: () => isSwitchedOff("dns"),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
     });
+    // An operator can turn a router's DNS off or on with `patina switch`. The thread then needs the new `isOff`.
     onSwitched?.(() => thread.followSwitch());
     daemon.onStop(async () => thread.close());
   },

@@ -10,9 +10,10 @@ import { isRefusingConnections } from "./reachability.js";
 import type { Freshness } from "./verdict.js";
 import type { Watermark } from "./watermark.js";
 
+/** The lag that is assumed for a new member. It is a little more than the lag at which a member counts as late. */
 const NEW_MEMBER_LAG_ROUNDS = LATE_AFTER_ROUNDS + 2;
 
-/** Advances the watermark of each member whose announced transaction has arrived by now. */
+/** For each member, notes whether its process has exited, and advances its watermark as far as its writes allow. */
 export function advanceWatermarks(
   agent: MeasuringAgent,
   members: MeasuredMembers,
@@ -20,7 +21,6 @@ export function advanceWatermarks(
   nowMs: number,
 ): void {
   for (const [node, watermark] of members.watermarks) {
-    // A member is late if its watermark should have advanced by now.
     detectExit(agent, node, watermark, freshness.late.has(node));
     // Members are asked in turn, but one that has called its own replica out of date is asked again at once.
     const { isStale: hasReportedBeingStale } = watermark;
@@ -30,8 +30,8 @@ export function advanceWatermarks(
 }
 
 /**
- * When a member starts refusing connections, decides once whether its process has exited. The verdict stays in
- * `hasEnded` for as long as the refusals last.
+ * When a member starts refusing connections, sets `hasEnded` to whether its process has exited. The value stays for as
+ * long as the refusals last. `isLate` means that the member's watermark should have advanced by now, but has not.
  */
 function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, isLate: boolean): void {
   if (!isRefusingConnections(agent, node, watermark)) {
@@ -54,8 +54,8 @@ function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, i
 export function discountPause(members: MeasuredMembers, pauseMs: number, nowMs: number): void {
   for (const [node, watermark] of members.watermarks) {
     const isUpAndConnected = members.askable.has(node);
-    // A dead member's timer restarts instead, or it would count as stalled until the others have responded. If all
-    // timers restarted, a host that pauses often would never report a stall.
+    // A connected member is credited only with the pause, so that a host that pauses often still reports stalls.
+    // Any other member starts afresh. It cannot be asked, so it would seem stalled until our peers have reported on it.
     watermark.progressMs = isUpAndConnected ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
   }
 }

@@ -68,8 +68,7 @@ export class RemoteChanges {
       const gaps = inbox.knownGaps(database.held, writers);
       return [...this.#gathering.waitForMore(config.gossip.gatherMs), ...reconciliation.want(from, gaps, now)];
     }
-    // Apply the changes now. If one writer has a backlog, the scope `fresh` leaves that to its timer, and takes only
-    // the other writers' changes, so that they are not delayed.
+    // Apply the changes now. One writer's backlog is left to its timer, so that it does not delay the other writers.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
@@ -94,13 +93,14 @@ export class RemoteChanges {
     return this.#applyNextSlice(now);
   }
 
-  /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
+  /** Commits one slice from the inbox. The scope `fresh` leaves out the writers that have a backlog. */
   #applyNextSlice(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
     const { database, config, inbox, early, merge } = this.#shared;
     // Wait while a snapshot merge is removing deleted rows. A change could bring back a row that it has already passed.
     if (merge.isSweeping) return [];
     this.#gathering.onApplied();
-    // Changes that are dated too far in the future are left out of the slice, and are listed in `tooEarly`.
+
+    // 1. Take the slice and commit it. Changes that are dated too far in the future are left out, as `tooEarly`.
     const latestTimestamp = early.latestAccepted(now, database.highWater());
     const { applyBytesMax } = config;
     const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, latestTimestamp, scope);
@@ -108,13 +108,15 @@ export class RemoteChanges {
     const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
     const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
     if (arrivals.length > 0) effects.push(...commitRemote(this.#shared, changes, empties));
-    // After a full slice, other work gets a turn of the event loop before the next one.
+
+    // 2. If more changes may be waiting, continue from a timer, so that other work gets a turn of the event loop.
     const isFull = changes.reduce((sum, change) => sum + changeBytes(change), 0) >= applyBytesMax;
     if ((more || isFull) && !this.#isApplyingBacklog) {
       this.#isApplyingBacklog = true;
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
-    // Schedule a retry of the future-dated changes. A `fresh` slice cannot, because it has not seen every writer's.
+
+    // 3. Schedule a retry of the future-dated changes. That needs all of them, and `fresh` has skipped some writers.
     return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
   }
 
@@ -145,15 +147,15 @@ export class RemoteChanges {
     return this.#applyNextSlice(now);
   }
 
-  // Pieces of a peer's snapshot bypass the inbox, and go to `Merge`.
+  // If single changes are not enough to catch up, a peer sends a snapshot of all its rows. Its pieces bypass the inbox.
 
   /**
-   * Merges one piece of a peer's snapshot. Its `dependencies` are the versions that this replica must also hold to be
-   * complete, and `announced` says which deletions the peer has purged. Throws `store-failed`.
+   * Merges one piece of a snapshot. `piece.dependencies` maps each writer to the version that this replica must reach
+   * to be complete. `announced` says which records of deleted rows the peer has purged. Throws `store-failed`.
    */
   onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
     const { database, diskCheck, merge } = this.#shared;
-    // The piece may name a version of this database that is missing here, which reveals an old copy of the disk.
+    // If the peer knows of our own version 9, but we have written only 7, then our disk is an old copy.
     const diskCheckEffects = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
     diskCheck.onAnswered(from, now);
     // This database wrote its own versions, so it need not wait for them.

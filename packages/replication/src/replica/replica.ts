@@ -125,11 +125,11 @@ export class Replica {
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
     const joinMemberTable = (): ReplicaEffect[] => {
-      // Two copies of a disk must not write under the same database id. Peers cannot confirm an id that has no writes
-      // yet, so one that is left over from an earlier run is always replaced.
+      // Two copies of a disk must not write under the same database id. If an earlier run seems never to have used its
+      // id, this disk may have been copied just before the first write. A new id then costs nothing, so take one.
       this.#diskCheck.replaceUnusedId();
       return [
-        // Any other id is replaced only if there is a reason to suspect a copy.
+        // An id with writes is replaced only if a copy is suspected, for example because the host's address changed.
         ...this.#diskCheck.renewIfPossiblyCopied(now),
         ...this.#writes.writeOwn(this.#database.members.enlistment(), now),
       ];
@@ -144,7 +144,7 @@ export class Replica {
     return catchDatabaseErrors(() => this.#memberWrites.onRound(seen, now));
   }
 
-  /** Commits the next deferred writes once the disk check allows it. `members` have to confirm the database. */
+  /** Commits the next deferred writes once the disk check allows it. The check waits for these `members`. */
   releaseWrites(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     return this.#writes.release(members, now);
   }
@@ -180,8 +180,8 @@ export class Replica {
   #onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     const effects = [...this.#syncToDisk(now), ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now))];
     const isLargeCluster = this.#spread.announcesHeads; // Only large clusters announce their latest versions.
-    // An idle member normally skips some rounds. That would delay the purging of tombstones, which needs a report from
-    // every member, and so takes a large cluster many rounds.
+    // Tombstones can be purged only after a report from every member, which takes a large cluster many rounds. While
+    // they pile up, even an idle member must therefore run every round.
     const mustNotSkipRound = isLargeCluster && this.hasManyTombstones;
     return [...effects, ...this.#reconciliation.onRoundDue(peers, now, mustNotSkipRound)];
   }
@@ -216,12 +216,11 @@ export class Replica {
 
   // Peers.
 
-  /**
-   * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
-   * too. Peers there connect for only one comparison, so they are told at once which versions are on disk here.
-   */
+  /** Set in a large cluster, whose members pass changes on for each other instead of all being connected. */
   set isRelayed(isOn: boolean) {
+    // A change can get lost on the way, so also announce the numbers of new versions.
     this.#spread.announcesHeads = isOn;
+    // Many peers connect for only one comparison, so the first response must say which versions are on disk here.
     this.#reconciliation.reportsDurableAtOnce = isOn;
   }
 

@@ -6,15 +6,15 @@ import type { MoveNote } from "@patina/endpoints";
 
 /** `readRowTimeMs` looks up the timestamp of the machine's saved row. */
 export function hasMovedAway(noteJson: string, thisRegion: string, readRowTimeMs: () => number | undefined): boolean {
-  const { state, region: otherEnd, life: firstMoveMs = 0 } = JSON.parse(noteJson) as MoveNote;
-  // The usual case is a note such as `{ state: "gone", region: "fra" }`.
+  const { state, region: regionInNote, life: firstMoveMs = 0 } = JSON.parse(noteJson) as MoveNote;
+  // After a move from iad (this region) to fra, the note is `{ state: "gone", region: "fra" }`.
   if (state === "gone") return true;
 
-  // If the moved machine is deleted later, that note is replaced, so that a new machine can use the id. The replacement
-  // is recognisable because it names this region itself as the other end of the move.
-  const isIdFreed = otherEnd === thisRegion;
-  if (!isIdFreed) return false;
-  // The saved row belongs to the moved machine, rather than to a new one, if it was written before the move.
+  // If the machine is then deleted in fra, a new machine may use its id. To show that, the note is rewritten with
+  // `region: "iad"`. No real move has such a note, because a region never moves a machine to itself.
+  const wasMovedAndThenDeleted = regionInNote === thisRegion;
+  if (!wasMovedAndThenDeleted) return false;
+  // A saved row from before the move belongs to the moved machine. A later row belongs to a new machine with its id.
   const rowTimeMs = readRowTimeMs();
   return rowTimeMs !== undefined && rowTimeMs < firstMoveMs;
 }

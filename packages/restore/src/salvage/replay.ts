@@ -3,7 +3,7 @@
  * a file. A replay writes them to the running cluster again:
  *
  *   1. Load each row's latest saved state from all the files into a temporary table, `rows`.
- *   2. Check that the region still knows which of those machines have since moved to other regions.
+ *   2. Check that the region still knows which of the rows' machines have since moved to other regions.
  *   3. Have `rewrite` compare the rows with the cluster's, and write those that have no newer write.
  */
 import { AppError } from "@patina/base";
@@ -40,14 +40,15 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
   const cluster = await openLiveCluster(replay.fleet, replay.cluster);
   const db = new Database("");
   try {
-    const fullySelected = await loadLatestRows(db, cluster, replay);
+    const filesLoadedInFull = await loadLatestRows(db, cluster, replay);
     const counts = new Map(db.prepare<[], [string, number]>("SELECT tbl, count(*) FROM rows GROUP BY 1").raw().all());
     const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
     await checkMovesKnown(db, cluster, replay);
     const wanted = await Promise.all(tables.map(async (table) => wantedTable(db, cluster, table)));
     const difference = await rewrite(cluster, wanted, replay);
     const rows = [...counts.values()].reduce((a, b) => a + b, 0);
-    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? fullySelected : [] };
+    // All files are still needed after a dry run (in which `mayWrite` is false), or if any row was left unwritten.
+    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? filesLoadedInFull : [] };
   } finally {
     db.close();
   }
@@ -62,6 +63,7 @@ async function checkMovesKnown(db: Database, { name, reader, schema }: LiveClust
   // Move notes are kept for a limited time, counted back from the region's latest move.
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
   const findOlderRow = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
+  // Only a row that belongs to an app, and whose primary key is `id`, can be a moved machine.
   const movable = schema.tables.filter(({ key, appColumn }) => key.join() === "id" && appColumn !== undefined);
   if (movable.every((table) => findOlderRow.get(table.name, knownSinceMs) === undefined)) return;
   const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;

@@ -3,10 +3,7 @@
  * the checkpoint on the workstation, finds the rows that differ, and has `rewrite` write their old values back. Unlike
  * a restore, it uses ordinary writes, so no agent restarts, and it can be limited to some tables or rows.
  *
- * Suppose that an undo to 10:00 starts at 10:30, and uses a checkpoint from 09:58. It reverts the writes from 10:00 to
- * 10:30. Rows last written between 09:58 and 10:00 stay (`bounds.earlier`), as do those written after 10:30
- * (`bounds.until`). The start is saved on the workstation, so that a second attempt also stops at 10:30. These bounds
- * are `Hlc` values, the timestamps that rows carry.
+ * For example, an undo to 10:00 that starts at 10:30 reverts the rows whose timestamps (`Hlc`) lie between those times.
  */
 import { type Bounds, endOfMs } from "@patina/backup";
 import { AppError, type Hlc, hlcToMs } from "@patina/base";
@@ -50,10 +47,12 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   await refuseFutureTime(objects, to);
   const { id } = await readManifest(objects, region, to);
 
-  const identity = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
-  const unfinished = new UnfinishedUndo(undo.notesDir, identity, say);
+  // The first attempt saves its start time on the workstation. If it is interrupted, a second attempt with the same
+  // arguments finds that time, and so also keeps the writes made after 10:30.
+  const undoArguments = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
+  const unfinished = new UnfinishedUndo(undo.notesDir, undoArguments, say);
   const isFirstAttempt = unfinished.began === undefined;
-  const firstAttemptStart = unfinished.began ?? cluster.began;
+  const firstAttemptStart = unfinished.began ?? cluster.began; // `cluster.began` is when this attempt started.
   const until = lastTimestampToRevert(firstAttemptStart, untilMs);
   if (isFirstAttempt && mayWrite) unfinished.note(firstAttemptStart);
   if (!isFirstAttempt)
@@ -96,8 +95,8 @@ function formatTime(hlc: Hlc): string {
 }
 
 /**
- * If `to` is a time, the checkpoint is somewhat older than that. Returns the range of timestamps before `to`, whose
- * writes must be kept although the checkpoint lacks them.
+ * An undo to 10:00 may use a checkpoint from 09:58, but must not revert a write from 09:59. This returns the range of
+ * timestamps to keep, which is normally everything before 10:00. None is needed if `to` names a checkpoint.
  */
 function writesToKeepBefore(to: string, { id, generation, hlc }: Manifest, cluster: LiveCluster): Bounds["earlier"] {
   if (to === id || to === "latest") return undefined;

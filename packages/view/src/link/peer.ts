@@ -31,13 +31,13 @@ export class Peer<Part> {
   #closedMs = -Infinity;
   /** When the last byte arrived from the agent. */
   heardMs = -Infinity;
-  /** When it last failed, was late or reported `flaws`. The agent with the earliest time is tried first. */
+  /** When it last failed, was late or reported a problem. The agent whose trouble is longest ago is tried first. */
   failedMs = -Infinity;
   failure = "not asked yet";
 
   // The agent's condition. Most of it is copied from its last response by `noteStatus`.
 
-  /** The agent has not caught up with its cluster, so it may lack rows altogether. */
+  /** The agent's data is incomplete: it has not caught up with its cluster, so it may lack even old rows. */
   isBehind = false;
   /** The agent was asked for all apps, and has not finished sending them. */
   isLoading = false;
@@ -48,9 +48,9 @@ export class Peer<Part> {
   unreached = 0;
   /** The worker is cut off, but the routers tell it which of its region's hosts are running. */
   hasRollCall = false;
-  /** The agent has all rows up to some time in the past, but may lack later changes. */
+  /** The agent's data is complete but outdated: unlike with `isBehind`, only recent changes may be missing. */
   isStale = false;
-  /** Even if this agent is current, some member of its region lags, so the routers' index may be outdated. */
+  /** Some member of the agent's region lags. If that member reports to the routers, their index may be outdated. */
   isUneven = false;
   /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;
@@ -131,20 +131,21 @@ export class Peer<Part> {
     this.#channel?.send(request);
   }
 
+  /** Sends a request that expects a response. `question.ask` is the request's id. */
   ask(question: Question, nowMs: number): void {
     this.#sentMsByRequest.set(question.ask, nowMs);
     this.send(question);
   }
 
   /**
-   * Notes that request number `ask` was answered. Returns undefined if no such request is outstanding. `isTypical` says
+   * Notes that a request was answered. Returns undefined if no such request is outstanding. `isTypical` says
    * whether its duration is a usable sample of the round-trip time.
    */
-  takeAnswered(ask: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
-    const sentMs = this.#sentMsByRequest.get(ask);
+  takeAnswered(requestId: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
+    const sentMs = this.#sentMsByRequest.get(requestId);
     if (sentMs === undefined) return undefined;
     const isTypical = this.#hasAnswered;
-    this.#sentMsByRequest.delete(ask);
+    this.#sentMsByRequest.delete(requestId);
     this.#hasAnswered = true;
     return { sentMs, isTypical };
   }
@@ -160,9 +161,9 @@ export class Peer<Part> {
     this.hasRollCall = status.witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     if (this.isBehind) return;
-    // A response from an agent that has caught up ends the backoff. If the agent has flaws, it still goes to the end of
-    // the order, so that the link tries another agent next.
+    // A response from an agent that has caught up ends the backoff.
     this.#failuresInARow = 0;
+    // An agent with problems is ranked as if it had just failed, so that the link tries another agent next.
     this.failedMs = this.flaws === 0 ? -Infinity : nowMs;
   }
 

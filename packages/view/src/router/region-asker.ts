@@ -32,7 +32,10 @@ export class RegionAsker {
     this.#options = options;
   }
 
-  /** `plan` describes the lookup, and each of `asks` names a region. `progress` is the result of any earlier round. */
+  /**
+   * Calls `done` with one answer for each region in `asks`. `plan` has the client's request, such as the app's name.
+   * `progress` says whether an earlier call for the same lookup has already found the app in another region.
+   */
   askAll(
     plan: Plan,
     asks: readonly Ask[],
@@ -48,14 +51,14 @@ export class RegionAsker {
     if (asks.length === 0) return done(answers);
     const canOtherRegionAnswer = progress === "found" || asks.some(({ region }) => !links.to(region).isSilent);
     for (const ask of asks) {
-      const answer = this.#answerWithoutAsking(plan, ask, canOtherRegionAnswer);
+      const answer = this.#cachedOrSkippedAnswer(plan, ask, canOtherRegionAnswer);
       if (answer === undefined) this.#sendRequest(plan, ask, onAnswer, clock.monotonicMs());
       else onAnswer(answer);
     }
   }
 
   /** Answers from the cache, or skips a region that is timing out. Returns undefined if the region must be asked. */
-  #answerWithoutAsking(plan: Plan, ask: Ask, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
+  #cachedOrSkippedAnswer(plan: Plan, ask: Ask, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
     const { keptMaxMs: cacheAgeMaxMs } = plan;
     const mayUseCache = cacheAgeMaxMs > 0;
     const cached = mayUseCache ? this.cachedAnswer(plan, ask) : undefined;
@@ -98,7 +101,7 @@ export class RegionAsker {
         return;
       }
       const nowMs = clock.monotonicMs();
-      const answer = this.#toAnswer(plan, ask, result, nowMs);
+      const answer = this.#answerFromResponse(plan, ask, result, nowMs);
       onAsked?.(response?.reply?.part === undefined ? "failed" : answer.outcome, nowMs - beganMs);
       onAnswer(answer);
     };
@@ -107,9 +110,10 @@ export class RegionAsker {
     links.to(ask.region).ask(plan.app, onResult, awaitedWrite);
   }
 
-  #toAnswer(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
+  /** Converts the outcome of a request. Anything but a valid state of the app makes the region count as unreachable. */
+  #answerFromResponse(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
     if (result.api === undefined) return this.#unreachableAnswer(plan, ask, result.failure);
-    const { reply, isUnsent, waited: isWriteFromRegion, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
+    const { reply, isUnsent, waited: ownsAwaitedWrite, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
     if (reply?.part === undefined) {
       const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
       return this.#unreachableAnswer(plan, ask, reply?.failure ?? whyNoState);
@@ -117,11 +121,13 @@ export class RegionAsker {
     // A state from before the region's last restore does not count as an answer.
     const replacedReason = whyReplaced(ask, reply.part);
     if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
-    // Three delays decide how outdated an answer may be: the link's (none, as the region has just responded), the time
-    // for which we have held the state, and the responding agent's lag behind its own region.
-    const ages = { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs: replicaLagMs };
+    const ages = {
+      linkMs: 0, // This router's lag behind the agent, which has just responded.
+      heldMs: nowMs - arrivedMs, // How long the state has been in this router's cache.
+      staleMs: replicaLagMs, // The agent's lag behind the rest of its region.
+    };
     // The client expects whole rows, so `partFor` flags the state if its rows are incomplete.
-    return answerOf(ask.region, partFor("rows", reply.part), ages, isWriteFromRegion);
+    return answerOf(ask.region, partFor("rows", reply.part), ages, ownsAwaitedWrite);
   }
 
   /** Includes the region's last known machines, unless they are older than `silentKeepMs`. */

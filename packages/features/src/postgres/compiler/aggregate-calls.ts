@@ -15,8 +15,8 @@ import { isVolatile as callsRandom, requireStable as rejectIfRandom } from "./vo
 import { accurateOverClause } from "./window-frames.js";
 
 /**
- * For `sum(x)`, `call` is the syntax tree, and `args` has the compiled `x` with its type. `compiled` has the template
- * `sum(#)`, the result's type, and the SQL of the arguments to insert (`aggregated`).
+ * For `sum(x)`, `call` is the syntax tree, and `compiled` has the template `sum(#)` and the SQL of `x` to insert.
+ * `args` describes `x` before any conversion, and only decides which workarounds apply.
  */
 export function compileAggregate(call: Call, args: readonly Typed[], compiled: CompiledCall, scope: Scope): Typed {
   const { aggregated: argumentSqls = [], ...template } = compiled;
@@ -32,15 +32,14 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
     template.sql.replace("(#)", () => argumentsAndClauses({ ...call, over }, sqls, scope));
   const result: Typed = { ...template, sql: fillTemplate(argumentSqls) };
   const [argument] = args;
-  return argument === undefined ? result : inheritLooseTyping(call, argument, result, fillTemplate);
+  return argument === undefined ? result : keepUsableAsNumber(call, argument, result, fillTemplate);
 }
 
 /**
- * Unlike PostgreSQL, Patina lets a query use some text as a number, as in `meta ->> 'n' > 5`. The field `loose` marks
- * such a JSON `member`, and any `number` computed from text. This function passes the mark from an aggregate's argument
- * to its result, so that `max(meta ->> 'n') > 5` works too.
+ * Unlike PostgreSQL, Patina lets a query use some text as a number, as in `meta ->> 'n' > 5`. Such expressions are
+ * marked as `loose`. This copies the mark from the argument to the result, so that `max(meta ->> 'n') > 5` works too.
  */
-function inheritLooseTyping(
+function keepUsableAsNumber(
   { name }: Call,
   argument: Typed,
   result: Typed,
@@ -50,12 +49,12 @@ function inheritLooseTyping(
   const isNumberFromText = argument.loose === "number";
   if (isNumberFromText && (isMinOrMax || name === "sum")) return { ...result, loose: "number" };
 
-  const isJsonMember = argument.loose === "member";
-  if (isJsonMember && isMinOrMax) {
-    // As text, the maximum of 9 and 10 is '9'. The result therefore carries a second SQL text (`native`) for use as a
-    // number. It aggregates the member as the type `any`, in which JSON numbers stay numbers.
-    const memberWithJsonType = coerce(argument, "any").sql;
-    const sqlForNumericUse = fillTemplate([memberWithJsonType]);
+  const isExtractedFromJson = argument.loose === "member";
+  if (isExtractedFromJson && isMinOrMax) {
+    // The maximum of 9 and 10 is '9' as text, but 10 as a number. We cannot tell yet which the query needs, so the
+    // result offers both: `sql` compares text, and `native` compares numbers.
+    const unconvertedValueSql = coerce(argument, "any").sql; // The type `any` keeps JSON numbers as numbers.
+    const sqlForNumericUse = fillTemplate([unconvertedValueSql]);
     return { ...result, loose: "member", native: sqlForNumericUse };
   }
   return result;

@@ -75,16 +75,17 @@ export class Transit {
 
   /** Returns an upper bound for the time in transit of a line that arrived at `nowMs`. */
   delayMs({ openMs }: AgeLine, nowMs: number): number {
-    const startPlusDelayMs = nowMs - openMs; // 6300 - 5000 = 1300
-    this.#firstDelayMs ??= Math.max(0, startPlusDelayMs - this.#startMs);
-    // The second argument limits the correction, so that no line seems faster than the first.
-    this.#correctForClockDrift(openMs, startPlusDelayMs - this.#firstDelayMs);
-    return startPlusDelayMs - this.#startMs; // 1300 - 1000 = 300
+    // Judging by this line alone, the request was sent at 6300 - 5000 = 1300. The gap to the real start is the delay.
+    const apparentStartMs = nowMs - openMs;
+    this.#firstDelayMs ??= Math.max(0, apparentStartMs - this.#startMs);
+    this.#correctForClockDrift(openMs, apparentStartMs - this.#firstDelayMs);
+    return apparentStartMs - this.#startMs; // 1300 - 1000 = 300
   }
 
   /**
    * If the agent's clock loses 1 ms per second, every line would seem 3.6 s late after an hour. To cancel that, this
-   * moves the start forward by the most that the clocks can have drifted since the previous line.
+   * moves the start forward by the most that the clocks can have drifted since the previous line. The clocks may
+   * not have drifted at all, so it stops at `latestStartMs`, where this line's delay equals that of the first line.
    */
   #correctForClockDrift(openMs: number, latestStartMs: number): void {
     const possibleDriftMs = (openMs - this.#previousOpenMs) * DRIFT_MAX;

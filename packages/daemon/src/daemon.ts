@@ -47,7 +47,8 @@ export class Daemon {
   readonly deadAtLastStop: ReadonlySet<string>;
   /** The API URLs of all members that this agent knew when it last ran. */
   readonly apisAtLastStop: readonly string[];
-  readonly #driver: AgentDriver;
+  /** Runs gossip and replication. Its field `agent` is their state machine, and is not the `agent` above. */
+  readonly #replication: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
   readonly #closing: CleanupStack;
@@ -64,7 +65,7 @@ export class Daemon {
     this.apiUrl = parts.apiUrl;
     this.access = parts.access;
     this.events = parts.events;
-    this.#driver = parts.driver;
+    this.#replication = parts.driver;
     this.#dataDir = parts.dataDir;
     const remembered = parts.dataDir.rememberedPeers();
     this.apisAtLastStop = remembered.map(({ meta }) => meta.api);
@@ -98,17 +99,20 @@ export class Daemon {
 
   /** True once this agent has caught up with its peers, and while no newer process has taken its node id. */
   get hasSynced(): boolean {
-    return this.#driver.agent.hasSynced;
+    return this.#replication.agent.hasSynced;
   }
 
   /** How up to date this agent's replica is. The event `freshness` is emitted whenever this changes. */
   get freshness(): AgentDriver["agent"]["freshness"] {
-    return this.#driver.agent.freshness;
+    return this.#replication.agent.freshness;
   }
 
-  /** The expired leases that members cannot write to their disks, and therefore report to each other directly. */
+  /**
+   * When a process that registers services stops renewing its lease, its agent normally writes that to the database.
+   * These are the expiries that agents could not write, and therefore report to each other directly.
+   */
   get lapses(): AgentDriver["agent"]["lapses"] {
-    return this.#driver.agent.lapses;
+    return this.#replication.agent.lapses;
   }
 
   /**
@@ -116,31 +120,31 @@ export class Daemon {
    * monotonic time `untilMs`.
    */
   hasCaughtUpWith(node: string, untilMs?: number): boolean {
-    return this.#driver.agent.hasCaughtUpWith(node, untilMs);
+    return this.#replication.agent.hasCaughtUpWith(node, untilMs);
   }
 
   members(): ReturnType<AgentDriver["members"]> {
-    return this.#driver.members();
+    return this.#replication.members();
   }
 
   /**
    * Lets a tier steer how this agent joins its cluster, when the tier learns of members from outside, as from a router.
    */
   get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "setMustJoin"> {
-    return this.#driver;
+    return this.#replication;
   }
 
   /** Members with an open stream to this agent. */
   reachable(): readonly string[] {
-    return this.#driver.agent.reachable();
+    return this.#replication.agent.reachable();
   }
 
   roundTripsMs(): ReturnType<AgentDriver["roundTripsMs"]> {
-    return this.#driver.roundTripsMs();
+    return this.#replication.roundTripsMs();
   }
 
   onEvent(listener: AgentListener): void {
-    this.#driver.onEvent(listener);
+    this.#replication.onEvent(listener);
   }
 
   /**
@@ -157,8 +161,8 @@ export class Daemon {
   }
 
   /**
-   * Marks this agent's clock as confirmed. Call it when this agent and one of the other tier have agreed on the time of
-   * a signature.
+   * An agent distrusts its clock until another agent agrees with it. Call this when a signed request between a region
+   * and a router has shown that both have the same time.
    */
   confirmTime(): void {
     this.#parts.time.confirm();
@@ -167,7 +171,7 @@ export class Daemon {
   /** Commits one durable transaction; see `AgentDriver.write`. */
   async write(write: Write): Promise<WriteOutcome> {
     this.#assertMayWrite(write);
-    return this.#driver.write(write);
+    return this.#replication.write(write);
   }
 
   /**
@@ -231,6 +235,7 @@ export class Daemon {
     this.access.identifyRequests();
     for (const feature of features) await feature.start(context, this.config);
     await serveApi(this.#parts, this.agent, context.routes, handlers);
+    // `notifies` is set if systemd is waiting to hear that the agent has started.
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
 

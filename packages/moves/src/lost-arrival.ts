@@ -25,7 +25,8 @@ export function recoverArrival(survey: Survey, source: NotedAt): Settling | unde
   const isNoteExpired = hasExpired(source);
   if (isNoteExpired && !hasUnfinishedNoteAbout(destination, source)) return undefined;
 
-  // The destination lacks the current row, so recreate it from the source's copy if possible.
+  // The destination lacks the current row, so recreate it from the source's copy. Without a copy, the row cannot come
+  // back, but restoring the note still lets the move finish.
   if (destination.row === undefined || hasOutdatedRow(destination, source)) {
     const hasUsableCopy = copy !== undefined && !isNoteExpired;
     return hasUsableCopy ? restoreRowAndNote(destination, source, copy) : restoreNoteOnly(destination, source);
@@ -36,7 +37,7 @@ export function recoverArrival(survey: Survey, source: NotedAt): Settling | unde
   return copy === undefined ? undefined : { kind: "occupied", region };
 }
 
-/** An `arrive` step writes both. `stepAt` makes a step conditional on the destination's row as it was read. */
+/** An `arrive` step writes a row and a note. `stepAt` makes the step fail if the destination has changed meanwhile. */
 function restoreRowAndNote(destination: MachineAt, source: NotedAt, row: MachineRow): Settling {
   const copiedAtMs = destination.nowMs ?? 0;
   const note = { ...arrivalNote(source), copied: copiedAtMs };
@@ -53,11 +54,12 @@ function arrivalNote(source: NotedAt): MoveNote {
   return { ...followingNote(source, source.note.number, "here", source.region), open: true };
 }
 
+/** Whether fra's row dates from before the move, and exists only because the restore has brought it back. */
 function hasOutdatedRow(destination: MachineAt, source: NotedAt): boolean {
-  // If the machine once ran in fra, left and came back, the restore may have brought back its row from that first stay.
-  const isFromMachinesEarlierStay = isRowOf(destination, source);
-  if (isFromMachinesEarlierStay) return true;
-  // fra had no row when the machine arrived, so a row that is older than iad's note has also returned with the restore.
+  // fra has lost this move. If the notes still identify its row as this machine, the row is from an earlier stay there.
+  const isRowOfMovedMachine = isRowOf(destination, source);
+  if (isRowOfMovedMachine) return true;
+  // Otherwise, compare times. fra had no row when the machine arrived, so any row older than iad's note is outdated.
   const predatesMove = (destination.writtenMs ?? Infinity) < (source.notedMs ?? 0);
   return predatesMove && isSameApp(destination.app, appOfNote(source));
 }

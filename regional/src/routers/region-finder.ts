@@ -1,8 +1,10 @@
 /**
- * Finds agents of this region that gossip cannot see, for example across a network partition, or after all of this
- * host's seeds and peers have been replaced. One agent of each region, its publisher, sends the routers (the global
- * index servers) heartbeats that list the agents it can reach. This class polls the routers for the last heartbeat, and
- * tries to join any "unknown peer": a listed agent with which it has no contact.
+ * Polls the routers (the global index servers) for agents of this region that gossip cannot see. The routers know them
+ * because one agent of the region, its publisher, sends heartbeats that list the agents it can reach. This lets us:
+ *
+ * - Join an "unknown peer": a listed agent with which we have no contact, as after all our seeds have been replaced.
+ * - Keep a new, empty agent from founding a second copy of a running region.
+ * - Tell a network partition from dead hosts.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -28,10 +30,10 @@ const regionsDocument = z.object({
     z.object({
       region: z.string(),
       generation: z.number(),
-      ageMs: z.number(),
-      apis: z.array(z.string()),
-      solePublisherMs: z.number().optional(),
-      rival: z.string().optional(),
+      ageMs: z.number(), // The age of the last heartbeat.
+      apis: z.array(z.string()), // The URLs of the agents that it lists.
+      solePublisherMs: z.number().optional(), // How long all heartbeats have come from one publisher.
+      rival: z.string().optional(), // A second publisher, which indicates a partition.
     }),
   ),
   roll: z.object({ nodes: z.array(z.string()), isWhole: z.boolean() }).optional(),
@@ -51,8 +53,8 @@ export class RegionFinder implements RouterReports {
   readonly #stopped = new AbortController();
   /** Each router's "roll call", which lists the agents that have contacted it recently. */
   readonly #rollCalls = new Rolls();
-  /** `isUndivided` and `roll` rely on recent responses, so each call sets this to bring the next poll forward. */
-  #needsFrequentPolls = false;
+  /** Polls are normally rare. A caller that needs recent responses sets this, and the next poll clears it. */
+  #isEarlyPollRequested = false;
 
   constructor(daemon: Daemon, routers: Routers) {
     this.#daemon = daemon;
@@ -60,15 +62,12 @@ export class RegionFinder implements RouterReports {
     this.#otherAgents = new OtherAgents(daemon.joining.beganEmpty);
   }
 
-  /**
-   * An agent that starts with an empty database could found a second copy of a running region. This is true from such a
-   * start until the routers' list of agents has ruled that out.
-   */
+  /** This agent started empty, and no router has yet shown that the region has no unknown peers. */
   get #mightDuplicateRegion(): boolean {
     return this.#otherAgents.isUnproven;
   }
 
-  /** A router has confirmed that risk. For example, the empty `iad-4` has learned of `iad-1`, and must now join it. */
+  /** This agent started empty, and a router has listed an unknown peer, which this agent must now join. */
   get #isWaitingToJoin(): boolean {
     return this.#otherAgents.mustJoin;
   }
@@ -102,7 +101,7 @@ export class RegionFinder implements RouterReports {
 
   /** True if the routers confirm that nobody is publishing from behind a partition, or if there are no routers. */
   isUndivided(): boolean {
-    this.#needsFrequentPolls = true;
+    this.#isEarlyPollRequested = true;
     const hasRouters = this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
     return !hasRouters || this.#otherAgents.isUndivided(systemNow().monotonicMs);
   }
@@ -113,7 +112,7 @@ export class RegionFinder implements RouterReports {
    */
   roll(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
-    this.#needsFrequentPolls = true;
+    this.#isEarlyPollRequested = true;
     return this.#rollCalls.at(systemNow().monotonicMs);
   }
 
@@ -126,10 +125,10 @@ export class RegionFinder implements RouterReports {
     let polledMs = -Infinity;
     while (!signal.aborted) {
       const nowMs = systemNow().monotonicMs;
-      const pauseMs = this.#needsFrequentPolls ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
+      const pauseMs = this.#isEarlyPollRequested ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
       if (this.#isWaitingToJoin || nowMs - polledMs >= pauseMs) {
         polledMs = nowMs;
-        this.#needsFrequentPolls = false;
+        this.#isEarlyPollRequested = false;
         await this.#askRouters();
         // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
         // routers' roll call.
@@ -166,8 +165,8 @@ export class RegionFinder implements RouterReports {
    */
   #recheckUnknownPeers(): void {
     if (!this.#isWaitingToJoin) return;
-    // Only the list matters here, so both durations are zero. A high `ageMs` would mean that the peers are gone, and a
-    // high `solePublisherMs` (the time without a second publisher) that there is no partition.
+    // Pass the remembered list in place of a new heartbeat. Its durations are zero, so that it neither declares the
+    // peers gone nor rules out a partition.
     this.#compareWithMembers({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 

@@ -42,8 +42,8 @@ const ROUTER_RETRY_AFTER_MS = 1000;
 /** How often to retry if no router responds. Routers that are down must not delay a shutdown for long. */
 const ROUTER_RETRIES_MAX = 2;
 /**
- * The most apps that are checked at the routers. One connection carries the changes of all apps, so the others arrive
- * at the same time.
+ * The most apps that are checked at the routers. A sample is enough, because a router receives the changes of all apps
+ * together, over one connection.
  */
 const APPS_MAX = 200;
 
@@ -62,10 +62,12 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   let pending = [...checksOfMembers(wait), ...routerChecks];
   let routerRetries = 0;
   for (;;) {
+    // A check leaves `pending` when its agent has applied the drain, or when a request to that agent fails.
     const stillPending = await mapLimited(pending, (check) => runCheck(check, deadlineMs, errorsByAgent));
     pending = pending.filter((_, at) => stillPending[at]);
     if (pending.length === 0 && haveAllRoutersFailed() && mayRetryRouters(routerRetries, deadlineMs)) {
-      // The routers may just have been busy, and only they know about the other regions' lists, so ask them again.
+      // The wait would end without any router's confirmation, and only routers know what other regions are listing.
+      // They may just have been busy, so forget their errors, and start their checks again.
       routerRetries++;
       await delay(ROUTER_RETRY_AFTER_MS);
       for (const api of wait.routers) errorsByAgent.delete(api);
@@ -79,7 +81,7 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   return haveAllRoutersFailed() ? { ...progress, unconfirmed: true } : progress;
 }
 
-/** Returns whether the check is still pending. An agent that fails is added to `errorsByAgent`, and not awaited. */
+/** Returns whether the check is still pending. After one failed request, all checks of that agent are given up. */
 async function runCheck(check: DrainCheck, deadlineMs: number, errorsByAgent: Map<string, string>): Promise<boolean> {
   const { api, isListing } = check;
   if (errorsByAgent.has(api)) return false;
@@ -122,8 +124,9 @@ function checksOfRouters({ daemon, routers, worker, apps }: DrainWait): DrainChe
   const region = daemon.database.cluster.name;
   const isDrained = (it: Endpoint): boolean =>
     it.region === region && (worker === WHOLE_REGION || it.worker === worker);
-  const published = apps.filter((app) => appNameProblem(app) === undefined);
-  return published.slice(0, APPS_MAX).flatMap((app) => {
+  // An app with an invalid name is never sent to the routers.
+  const appsKnownToRouters = apps.filter((app) => appNameProblem(app) === undefined);
+  return appsKnownToRouters.slice(0, APPS_MAX).flatMap((app) => {
     const isListing = async (client: PatinaClient): Promise<boolean> => {
       const { endpoints = [] } = await client.call(API.getEndpoints, { path: { app } });
       return endpoints.some(isDrained);

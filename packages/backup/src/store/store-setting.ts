@@ -68,8 +68,8 @@ export async function storeLocationOf(config: StoreConfig): Promise<StoreLocatio
 }
 
 /**
- * Prefers a file that the operator has delivered, because a key rotation does not update the note's own copy. A key
- * file's name is derived from its content, so `keyName` identifies the right file under any path.
+ * Finds the new store's key file. The copy beside the note is the last choice, because a key rotation updates only the
+ * files that the operator delivers.
  */
 async function findKeyFile(config: StoreConfig, keyName: string): Promise<string> {
   const gossipKeyring = config.gossip?.keyring;
@@ -77,6 +77,7 @@ async function findKeyFile(config: StoreConfig, keyName: string): Promise<string
   for (const path of [config.checkpoint.key_file, deliveredPath]) {
     if (path === undefined) continue;
     const ring = await readKeyRing(path).catch(() => undefined);
+    // The name is computed from a field that rotations keep, so it shows whether this file belongs to the new store.
     if (ring !== undefined && keyFileNameOf(ring) === keyName) return path;
   }
   return beside(config, keyName);

@@ -38,8 +38,8 @@ export interface Due {
 }
 
 /**
- * The longest of `levels` without a checkpoint in its current period; undefined if nothing is due. Checkpoints dated in
- * the future do not count.
+ * Returns the first of `levels` that has no checkpoint in its current period, or undefined if nothing is due. Levels
+ * are ordered base, d2, d1, d0. `announced` has the checkpoint times that members have reported.
  */
 export function dueAt(
   nowMs: number,
@@ -47,14 +47,16 @@ export function dueAt(
   { periodMs }: ScheduleConfig,
   levels: readonly Level[] = LEVELS,
 ): Due | undefined {
-  const newest = new Map([...announced].filter(([, atMs]) => !isFutureDated(atMs, nowMs)));
-  if (!newest.has("base") && levels.includes("base"))
+  const plausibleTimes = new Map([...announced].filter(([, atMs]) => !isFutureDated(atMs, nowMs)));
+  // Every delta builds on a base, so without one there are no periods to compare.
+  if (!plausibleTimes.has("base") && levels.includes("base"))
     return { level: "base", period: Math.floor(nowMs / periodMs.base) };
   for (const level of levels) {
     const period = Math.floor(nowMs / periodMs[level]);
+    // At 10:07, for example, no d1 is due if a d1, a d2 or a base has been taken since 10:05.
     const thisAndLongerLevels = LEVELS.slice(0, LEVELS.indexOf(level) + 1);
     const isCovered = thisAndLongerLevels.some((each) => {
-      const takenAtMs = newest.get(each);
+      const takenAtMs = plausibleTimes.get(each);
       return takenAtMs !== undefined && Math.floor(takenAtMs / periodMs[level]) >= period;
     });
     if (!isCovered) return { level, period };

@@ -45,8 +45,8 @@ export interface KeySearch {
 }
 
 /**
- * Looks for a record that the ring can decrypt. Throws `sealing-mismatch` if the store and the key file have different
- * modes.
+ * Looks for a record that the ring can decrypt. Throws `sealing-mismatch` if the store is only signed while the key
+ * file is for encryption, or the reverse.
  */
 export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise<KeySearch> {
   const failed: ReadRecord[] = [];
@@ -84,15 +84,16 @@ export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<S
   throw wasSealed ? recordLostError(store) : unsealedStore(store);
 }
 
-/** Reads a few of the listed objects. It skips data chunks, because a signed store leaves those unchanged. */
+/** Returns the path (`key`, as in S3) and the bytes of a few of the listed objects. */
 export async function samplesOf(
   store: ObjectStore,
   listed: readonly StoredObject[],
 ): Promise<{ key: string; stored: Uint8Array }[]> {
   const samples = [];
-  for (const { key } of listed.filter((it) => !CONTENT_NAMED.test(it.key)).slice(0, SAMPLES_MAX)) {
-    const stored = await store.get(key);
-    if (stored !== undefined) samples.push({ key, stored });
+  // Skip the data chunks, which are named after their content. They look the same in a signed and an unsealed store.
+  for (const { key: path } of listed.filter((it) => !CONTENT_NAMED.test(it.key)).slice(0, SAMPLES_MAX)) {
+    const stored = await store.get(path);
+    if (stored !== undefined) samples.push({ key: path, stored });
   }
   return samples;
 }

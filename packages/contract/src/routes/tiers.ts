@@ -30,7 +30,7 @@ const FROM_PUBLISHERS = {
   hint: "Regional agents send this request: do they run the same release as this router?",
 } as const;
 
-/** A timestamp in a request. It is a decimal string, because a JSON number cannot hold it exactly. */
+/** A timestamp, such as that of the latest change (`high_water`). A JSON number could not hold it exactly. */
 export const sentStamp = lazy(() => z.string().regex(/^\d{1,18}$/));
 
 /** What an operator has switched off at a router. */
@@ -81,17 +81,19 @@ export const tierRoutes = declare({
     answer: named("Border", () =>
       z.object({
         region: z.string(),
+        // Here and below, a region's generation is a number that rises each time it is restored from a backup.
         generation: z.int(),
         isPublishing: z.boolean(),
         transitions: z.int().describe("Published changes."),
         repaired: z.int().describe("Rows that an audit found missing, wrong, or of an older generation."),
         held: z.int().describe("Withdrawals of apps that are waiting for an operator's confirmation."),
+        // The rows that a router has acknowledged, that got no response and were sent again, and that are being sent.
         published: z.int(),
         unanswered: z.int(),
         waiting: z.int(),
         // The number of index rows that routers have reported as wrong.
         doubts: z.int(),
-        // How often an app's class was read.
+        // How often the publisher has read an app's class: `serving` if it has a started machine, or else `standby`.
         examined: z.int(),
         audits: z.int().optional().describe(`Audits that have compared the whole index. ${NEWER}`),
         keepsSummary: z

@@ -18,11 +18,12 @@ export interface MaintenanceOptions {
   /** Pauses this process's writes while `during` runs. Otherwise they would block the main thread inside SQLite. */
   readonly holdWrites?: (during: () => Promise<unknown>) => Promise<unknown>;
   /**
-   * Returns true while the disk may have lost pages of the log. Writing back verifies nothing, so it would then copy
-   * damaged pages into the database.
+   * Returns true after a failed sync, when the disk may have lost pages of the log. All work on the log then stops,
+   * because writing back verifies nothing, and would copy damaged pages into the database.
    */
   readonly isPaused?: () => boolean;
   readonly walLongBytes?: number;
+  /** Replaces the timer that checks the log every second. */
   readonly repeat?: typeof everySeconds;
 }
 
@@ -32,7 +33,7 @@ export class Maintenance {
   #checkThread: RpcWorker<MaintenanceRequest> | undefined;
   readonly #startCheckThread: () => RpcWorker<MaintenanceRequest>;
   readonly #holdWrites: NonNullable<MaintenanceOptions["holdWrites"]>;
-  readonly #isPaused: () => boolean;
+  readonly #mayLogBeDamaged: () => boolean;
   readonly #walMonitor: WalMonitor;
   readonly #stopTicking: Stop;
   #isClosed = false;
@@ -44,11 +45,11 @@ export class Maintenance {
     this.#holdWrites = holdWrites ?? (async (during) => during());
     this.#logThread = start("maintenance");
     this.#startCheckThread = () => start("checking");
-    this.#isPaused = isPaused ?? (() => false);
+    this.#mayLogBeDamaged = isPaused ?? (() => false);
     this.#walMonitor = new WalMonitor(path, walLongBytes);
     // Errors are ignored. If the database was busy, the next tick does the work.
     const tick = async (): Promise<void> =>
-      this.#isPaused() ? undefined : this.#shortenLogIfDue().catch(() => undefined);
+      this.#mayLogBeDamaged() ? undefined : this.#shortenLogIfDue().catch(() => undefined);
     this.#stopTicking = everySecondsWithoutOverlap(1, tick, repeat);
   }
 
@@ -92,7 +93,7 @@ export class Maintenance {
     if (!mustStartOver) return;
     await this.#holdWrites(async () => {
       // Check again, because a sync may have failed while this call waited for writes to pause.
-      if (this.#isPaused()) return;
+      if (this.#mayLogBeDamaged()) return;
       await this.#logThread.ask({ kind: "start-over", truncates });
     });
   }

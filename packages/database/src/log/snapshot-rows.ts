@@ -25,7 +25,7 @@ export interface SnapshotRowsParts {
 
 interface SnapshotRow {
   readonly row: RowChange;
-  /** Undefined for a row that was inserted directly into the SQLite file. Such a row is skipped. */
+  /** Undefined for a row that was inserted directly into the SQLite file. The caller skips such a row. */
   readonly clock: Clock | undefined;
 }
 
@@ -65,9 +65,11 @@ export class SnapshotRows {
     const sql = `SELECT ${columns} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key}`;
     for (const cells of this.#iterate(sql, params)) {
       const keyBytes = encodeKey(cells.slice(0, table.key.length));
-      const values = cells.slice(table.key.length);
-      const clock = clockOf(values, table.values.length);
-      const state = encodeState(table, values, unknownData.columns.read(db, table.name, keyBytes));
+      const valuesThenClock = cells.slice(table.key.length);
+      const clock = clockOf(valuesThenClock, table.values.length);
+      // A peer may have written columns that our schema lacks. Those are stored separately, and are sent too.
+      const state = encodeState(table, valuesThenClock, unknownData.columns.read(db, table.name, keyBytes));
+      // `epoch` counts the row's changes of owner, and `hlc` is its timestamp. The zeros are never sent.
       const { epoch, hlc } = clock ?? { epoch: 0, hlc: 0n };
       yield { row: { table: table.name, key: keyBytes, epoch, hlc, state }, clock };
     }
@@ -79,6 +81,7 @@ export class SnapshotRows {
     }
   }
 
+  /** A deletion has no values, but names the row's app, because the peer may never have had the row. */
   *#tombstones(cursor: Cursor): Generator<SnapshotRow, void, void> {
     for (const { row, extra: app, clock } of this.#sideTableRows("_patina_tombstones", "app", cursor)) {
       yield { row: { ...row, state: undefined, app: typeof app === "string" ? app : undefined }, clock };

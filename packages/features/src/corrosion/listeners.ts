@@ -1,7 +1,7 @@
 /**
- * Opens the listeners for Corrosion's HTTP API and admin socket; `feature.ts` calls this if either is configured. It
- * also builds the `CorrosionAgent` adapter, through which the protocol code in `http/` and `admin/` reaches the running
- * agent.
+ * Opens the HTTP API and the admin socket through which clients of Corrosion, Fly.io's replicated SQLite service, can
+ * use Patina unchanged. `feature.ts` calls this if either is configured. This file also builds the `CorrosionAgent`
+ * adapter, through which the protocol code in `http/` and `admin/` reaches the running agent.
  */
 import { changesIn, type Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -29,7 +29,7 @@ interface ListenerSettings {
 }
 
 export async function startListeners(daemon: Daemon, { address, adminSocket, token }: ListenerSettings): Promise<void> {
-  const lag = new ApplyLag(daemon.database);
+  const lag = new ApplyLag(daemon.database); // Measures replication lag for `/v1/health`.
   const readers = daemon.openReaders(new URL("./corrosion-reader.worker.js", import.meta.url));
   if (adminSocket !== undefined) {
     await daemon.listen({
@@ -81,11 +81,12 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
     admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, { right, route }),
     write: async (statements, asker) => agent.write({ kind: "statements", statements }, asker),
     query: async ({ sql, params }, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
-    subscribe: async (query, given, signal) => {
+    subscribe: async (idOrQuery, given, signal) => {
       const options = { ...given, isCorrosion: true };
-      return typeof query === "string"
-        ? liveQueries.attach(query, options)
-        : liveQueries.open(query.sql, query.params, options, signal);
+      // A client either resumes a subscription by its id, or starts one with SQL.
+      return typeof idOrQuery === "string"
+        ? liveQueries.attach(idOrQuery, options)
+        : liveQueries.open(idOrQuery.sql, idOrQuery.params, options, signal);
     },
     subscriptions: async () => liveQueries.list(),
     tables: () => parseSchema(agent.schema().sql).tables.map(({ name }) => name),

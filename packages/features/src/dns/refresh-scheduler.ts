@@ -13,8 +13,8 @@ const SMALL_MACHINES_MAX = 100;
 const SMALL_BUDGET = { share: 0.15, burstMs: 500 };
 const LARGE_BUDGET = { share: 0.05, burstMs: 100 };
 /**
- * The duration of one refresh step. On a very slow disk the next step may be seconds away, so steps are longer after a
- * stall.
+ * The duration of one refresh step. A very slow disk can block the main thread for seconds at a time, which leaves few
+ * chances for a step. After such a stall, each step therefore does more work.
  */
 const STEP_MS = { usual: 10, afterStall: 250 };
 const FLUSH_EVERY_MS = 1000;
@@ -57,7 +57,10 @@ export class RefreshScheduler {
     if (isAfterStall) this.#largeAppQueue.step(STEP_MS.afterStall, this.#refresh);
   }
 
-  /** Sets the timer for when a queue may work again, or for when a name expires if that is sooner. */
+  /**
+   * Call this after each flush. It sets the timer for when a queue's time budget allows more work, or for when the next
+   * cached name expires, whichever is sooner.
+   */
   planNextStep(nextExpiryMs: number): void {
     const dueMs = Math.min(this.#smallAppQueue.dueMs, this.#largeAppQueue.dueMs, nextExpiryMs);
     const afterMs = Math.max(0, dueMs - this.#nowMs());

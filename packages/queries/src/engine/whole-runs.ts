@@ -54,7 +54,7 @@ export interface Run {
   readonly rows: readonly KeyedCells[];
   /** Whether the query can be updated incrementally. If not, each change needs another full run. */
   readonly isKeyed: boolean;
-  /** The query's matches. The list is empty if they are the same as the keys of `rows`. */
+  /** The matches, if `isKeyed`. Where the keys of `rows` already are the matches, they are not repeated here. */
   readonly matches: readonly string[];
 }
 
@@ -78,7 +78,7 @@ export class WholeRuns {
         const planned = this.#plan(request);
         const rows = this.#readRows(planned.plan, request);
         const { keyed } = planned.plan; // The SQL for incremental updates, if the query's form allows them.
-        const matches = keyed === undefined ? undefined : this.#collectMatches(planned.plan, keyed, request);
+        const matches = keyed === undefined ? undefined : this.#tryCollectMatches(planned.plan, keyed, request);
         return { planned, rows, isKeyed: matches !== undefined, matches: matches ?? [] };
       })();
     } catch (thrown) {
@@ -108,11 +108,14 @@ export class WholeRuns {
     for (const row of this.#iterate(keyed?.rowsSql ?? sql, bound)) {
       const cells = formatCells(row.slice(0, columns.length));
       if (rows.length === rowsMax) throw tooLarge(rowsMax, "rows");
-      // `unit` is what an update recomputes. A `row` is identified by its match, and a `group` by its GROUP BY values.
+      // The key depends on how much an update recomputes (`unit`):
+      // - One row: the key is the row's match, such as (task 7, host 2).
+      // - One group: the key is its GROUP BY values.
+      // - The whole query: the row can only be recognised by its values.
       let key: string;
       if (keyed?.unit === "row") key = matchText(keyed, row, columns.length);
       else if (keyed?.unit === "group") key = unique(keyText(row.slice(columns.length)));
-      else key = unique(cells); // The row has no key of its own.
+      else key = unique(cells);
       bytes += bytesOf(key, cells);
       if (bytes > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
       rows.push([key, cells]);
@@ -120,15 +123,15 @@ export class WholeRuns {
     return rows;
   }
 
-  /** Returns the matches, or undefined to rule out incremental updates. */
-  #collectMatches(
+  /** Returns undefined if incremental updates would be too expensive or unreliable for this query. */
+  #tryCollectMatches(
     { bound, isCheap }: Plan,
     keyed: KeyedPlan,
     { matchesMax, groupRowsMax }: RunRequest,
   ): string[] | undefined {
     // Incremental updates run in a thread that cannot be killed, so the work for each row must be cheap.
     if (matchesMax === COLLECT_NO_MATCHES || !isCheap) return undefined;
-    // The plan has no separate query for the matches if `#readRows` has already returned them all as row keys.
+    // Without `matchesSql`, there is nothing more to collect: `#readRows` has returned every match as a row's key.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
     const groupSizes = new Map<string, number>();

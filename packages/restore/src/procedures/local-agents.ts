@@ -30,6 +30,7 @@ export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, runnin
         hint: "Add --replace to move it aside (under another name) and restore in its place.",
       });
     }
+    // Without a supervisor, `startLocalAgents` writes to the directory itself, so no process may be using it.
     const hasSupervisor = fleet.control !== undefined;
     if (!hasSupervisor) DataDir.assertUnused(dir);
   }
@@ -47,9 +48,9 @@ export async function startLocalAgents(
   const { fleet, cluster, mode, say, onProgress } = restore;
   if (mode === "rollback") return [];
   const stopped = agentsOfCluster(fleet, cluster).filter(({ api }) => !plan.running.includes(api));
-  const control = await connectToSupervisor(fleet);
-  if (control !== undefined) {
-    for (const { name } of stopped) await control.request(`/agents/${name}/start`, { method: "POST" });
+  const supervisor = await connectToSupervisor(fleet);
+  if (supervisor !== undefined) {
+    for (const { name } of stopped) await supervisor.request(`/agents/${name}/start`, { method: "POST" });
     return stopped.map(({ api }) => api);
   }
   for (const { name, node_dir: nodeDir } of stopped) {

@@ -12,6 +12,7 @@ import { type RowFilter } from "./filter.js";
 import { type Source, rowsOf } from "./sources.js";
 
 export interface SavedRowSelection {
+  /** The files of saved rows. Each is a path on this host, or an object that describes a file at an agent. */
   readonly sources: readonly Source[];
   readonly filter: RowFilter;
   readonly say: (message: string) => void;
@@ -24,10 +25,13 @@ export async function loadLatestRows(
   selection: SavedRowSelection,
 ): Promise<Source[]> {
   const { sources, filter, say } = selection;
+  // The transaction needs no commit, because the caller reads through this connection, and then discards the database.
   db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
-  // The state with the highest (epoch, at, version) wins, where `excluded` is the new state. Files of earlier releases
-  // have no epoch. The difference of the epochs is then NULL, which counts as a tie.
-  const add = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+  // A new state (`excluded`) replaces the stored one unless it is older. The first difference decides:
+  // 1. `epoch`, which counts the row's changes of owner. Earlier releases saved none, and `coalesce` makes that a tie.
+  // 2. `at`, the time of the write.
+  // 3. `version`, the number of the writer's transaction.
+  const upsert = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
     SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, row = excluded.row
     WHERE (coalesce(excluded.epoch - epoch, 0), excluded.at, excluded.version) >= (0, at, version)`);
   const tables = new Map(
@@ -44,7 +48,7 @@ export async function loadLatestRows(
       throw new AppError("bad-request", `a row of ${row.table} lacks its key (${table.key.join(", ")})`, { hint });
     for (const name of Object.keys(row.values))
       if (!table.columns.has(name)) removedColumns.add(`${row.table}.${name}`);
-    add.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
+    upsert.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
   });
   for (const name of removedColumns) say(`left out: ${name} is no longer in the schema`);
   checkFilter(cluster, selection);

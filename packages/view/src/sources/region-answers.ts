@@ -1,6 +1,7 @@
 /**
- * Builds one region's answer in the lookup of an app. The input is the app's state in that region (a `RegionPart`). It
- * arrives over a connection (`link`) to one of the region's agents, and is cached in `link.mirror`.
+ * Builds one region's answer in the lookup of an app: `answerOf` if the region responds, and `unreachable` if it does
+ * not. Both start from a _part_, which is the app's state in that region. Parts arrive over a connection (`link`) to
+ * one of the region's agents, and are cached in `link.mirror`.
  */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
@@ -15,24 +16,24 @@ type CacheEntry = Readonly<MirrorEntry<RegionPart>>;
 /** A deadline that has always passed, for when there is nothing to wait for. */
 export const NOT_AWAITED = -Infinity;
 const NOTHING_TO_KEEP = -Infinity;
-const STALE = "its agent may lack changes of its region";
+const STALE_AGENT_REASON = "its agent may lack changes of its region";
 
 // A region that responds.
 
-/** `hasWaited` is set if the request awaited a write, and says whether that write belongs to this region. */
-export function answerOf(region: string, part: RegionPart, delays: Delays, hasWaited?: boolean): RegionAnswer {
+/** A client can ask a lookup to wait for one of its writes. `hasAwaitedWrite` is undefined for all other lookups. */
+export function answerOf(region: string, part: RegionPart, delays: Delays, hasAwaitedWrite?: boolean): RegionAnswer {
   const { generation } = part; // It increases each time the region is restored from a backup.
-  const waitResult = hasWaited === undefined ? {} : { hasWaited };
+  const waitResult = hasAwaitedWrite === undefined ? {} : { hasWaited: hasAwaitedWrite };
   const isAgentStale = delays.staleMs > 0;
-  if (lacksApp(part)) {
+  if (isAppAbsent(part)) {
     // A stale agent cannot prove that its region lacks the app.
-    if (isAgentStale) return { region, outcome: "unreachable", reason: STALE };
+    if (isAgentStale) return { region, outcome: "unreachable", reason: STALE_AGENT_REASON };
     return { region, outcome: "not-here", generation, ...waitResult };
   }
   // If the agent is 2 s behind its region, and we are 0.3 s behind the agent, the answer's age is 2.3 s.
   const agentBehindRegionMs = agentLagMs(part, delays);
   const age = { ageMs: delays.linkMs + agentBehindRegionMs, isBehind: agentBehindRegionMs > 0 };
-  const warning = isAgentStale ? { lack: STALE } : undefined;
+  const warning = isAgentStale ? { lack: STALE_AGENT_REASON } : undefined; // Says why machines may be missing.
   return { region, outcome: "here", generation, ...machinesIn(part), ...age, ...warning, ...waitResult };
 }
 
@@ -45,7 +46,7 @@ export function agesOf(link: RegionLink, entry: CacheEntry, nowMs: number, linkM
 }
 
 /** A part's `class` is `serving` or `standby`, or null if the region does not have the app. */
-function lacksApp(part: RegionPart): boolean {
+function isAppAbsent(part: RegionPart): boolean {
   return part.class === null;
 }
 
@@ -72,7 +73,7 @@ export function machinesIn({
 
 /** The number of machines in a part, which counts towards the memory limits. */
 export function sizeOfRegionPart(part: RegionPart): number | undefined {
-  return lacksApp(part) ? undefined : part.machines.length;
+  return isAppAbsent(part) ? undefined : part.machines.length;
 }
 
 // A region that does not respond.
@@ -105,7 +106,7 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, retentio
 /** When an app's last known machines expire. */
 export function keptUntilMs(ask: Ask, link: RegionLink, { app, nowMs, keepMs }: RetentionOptions): number {
   const entry = link.mirror.get(app);
-  if (entry?.part === undefined || lacksApp(entry.part)) return NOTHING_TO_KEEP;
+  if (entry?.part === undefined || isAppAbsent(entry.part)) return NOTHING_TO_KEEP;
   const untilMs = nowMs + keepMs - link.mirror.ageMs(entry, nowMs);
   // Machines from before a restore last only for a short handover period.
   return predatesRestore(entry.part, ask) ? Math.min(untilMs, link.handoverEndMs(ask.generation)) : untilMs;
@@ -121,11 +122,12 @@ function predatesRestore(part: RegionPart, { generation: currentGeneration }: As
   return part.generation < currentGeneration;
 }
 
-// Parts with incomplete rows. There are two causes, each with its own flag:
-// - `short`: we subscribed to only the columns that endpoint lists use.
-// - `shortened`: the region left out long values, because the app is very large.
+// Parts with incomplete rows.
 
-/** A caller that needs whole rows gets `shortened` as a warning for either cause. Other callers need no warning. */
+/**
+ * Adjusts the warning `shortened`, which a region sets if it has left out long values of a very large app. A caller
+ * that needs whole rows also gets that warning if columns are missing. Other callers never get it.
+ */
 export function partFor(need: Need, part: RegionPart): RegionPart {
   if (need === "rows") return hasOnlySomeColumns(part) ? { ...part, shortened: true } : part;
   const { shortened, ...withoutWarning } = part;
@@ -139,6 +141,7 @@ export function rowsAwaitedUntilMs(entry: Readonly<MirrorEntry<AnyPart>>, within
   return hasOnlySomeColumns(entry.part) ? wholeRowsRequestedAtMs + withinMs : NOT_AWAITED;
 }
 
+/** True if we subscribed to only the columns that endpoint lists use. */
 function hasOnlySomeColumns(part: AnyPart | undefined): boolean {
   return part?.short === true;
 }

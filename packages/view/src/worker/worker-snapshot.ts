@@ -34,15 +34,17 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
   const { app, local, others, remoteSpellings } = found;
   const { replica, outage } = worker;
   // `liveAge` measures the delay of the connection to a router, and is set only while that router is sending changes.
-  const hearsRouter = others.liveAge !== undefined;
+  const isRouterConnected = others.liveAge !== undefined;
   // A worker that reaches no router either is probably isolated itself, so it never declares its region lost.
-  const lostAtMs = hearsRouter ? outage.lostAtMs : Infinity;
-  const regions = listRegions(found, worker, hearsRouter);
+  const lostAtMs = isRouterConnected ? outage.lostAtMs : Infinity;
+  const regions = listRegions(found, worker, isRouterConnected);
   return {
     placement: combineRegions(app, regions, { name: replica.name, failure: local.failure }, others),
-    isPending: local.isPending === true || others.isPending === true,
-    hasPartialMap: others.isWhole !== true, // The app may run in regions that this worker does not know about.
-    expectsNoOtherRegion: others.expectsNoOtherRegion, // A router's last report is at hand, or there are no routers.
+    isPending: local.isPending === true || others.isPending === true, // A router's response is still on its way.
+    // These two answer "could the app run in further regions?". Only a connected router can rule that out (`isWhole`).
+    hasPartialMap: others.isWhole !== true,
+    // But lookups need not wait for such regions if a router ruled them out earlier, or if there are no routers.
+    expectsNoOtherRegion: others.expectsNoOtherRegion,
     names: joinSpellings(replica.spellingsOf(app), remoteSpellings),
     expiresAtMs: snapshotExpiryMs(local, others, lostAtMs, nowMs),
     ageMs: snapshotAge(local, others, regions, nowMs),
@@ -50,11 +52,15 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
 }
 
 /** The regions that have the app, with the nearest first. */
-function listRegions({ local, others }: FoundApp, { replica, outage, locations }: ThisWorker, hearsRouter: boolean) {
-  const labels = outage.labels(hearsRouter); // Normally `{}`, and `{ contact: "lost" }` for a lost region.
+function listRegions(
+  { local, others }: FoundApp,
+  { replica, outage, locations }: ThisWorker,
+  isRouterConnected: boolean,
+) {
+  const labels = outage.labels(isRouterConnected); // Normally `{}`, and `{ contact: "lost" }` for a lost region.
   const unsorted = local.here === undefined ? [...others.regions] : [{ ...local.here, ...labels }, ...others.regions];
   const sorted = nearestFirst(unsorted, replica.name, (region) => locations.get(region));
-  if (hearsRouter) return sorted;
+  if (isRouterConnected) return sorted;
   // When a machine moves from iad to fra, iad keeps a copy of its row. If fra is later missing from this list, the
   // machine normally counts as gone. Without a router, the list may just be incomplete, so the copy stays listed.
   return sorted.map(withTrustedCopies);
@@ -63,13 +69,16 @@ function listRegions({ local, others }: FoundApp, { replica, outage, locations }
 /** When the snapshot must be built again, even if no change is reported. */
 function snapshotExpiryMs(local: OwnRegionState, others: OtherRegions, lostAtMs: number, nowMs: number): number {
   const nextCheckMs = local.isPending === true ? nowMs + CHECK_EVERY_MS : Infinity;
+  // If the worker's region is about to count as lost, the snapshot needs that label from then on.
   const ownRegionLossMs = nowMs < lostAtMs ? lostAtMs : Infinity;
   return Math.min(others.expiresAtMs, nextCheckMs, ownRegionLossMs);
 }
 
+/** Returns a function for the snapshot's age, which includes the delay of each connection that supplied its data. */
 function snapshotAge(local: OwnRegionState, others: OtherRegions, regions: readonly PlacedRegion[], nowMs: number) {
   // An app that runs only in this region does not age with the link to the router.
   const runsOnlyHere = regions.length > 0 && others.regions.length === 0;
-  const liveAges = [runsOnlyHere ? undefined : others.liveAge, local.liveAge].filter((it) => it !== undefined);
-  return snapshotAgeFunction(regions, nowMs, liveAges);
+  // `local.liveAge` is set only while the worker's replica is stale, and even its own region comes through a router.
+  const connectionDelays = [runsOnlyHere ? undefined : others.liveAge, local.liveAge].filter((it) => it !== undefined);
+  return snapshotAgeFunction(regions, nowMs, connectionDelays);
 }

@@ -25,6 +25,7 @@ interface CallingRules<Argument> {
 export function addFunctions(db: Database): void {
   register<string>(db, { ...CATALOG_FUNCTIONS, ...TEXT_FUNCTIONS, ...TIME_FUNCTIONS }, { convertArgument: String });
   register(db, NUMBER_FUNCTIONS, { convertArgument: toFiniteNumber, needsFiniteResult: true });
+  // These take their arguments unchanged. NULL never gets this far, so `?? ""` only narrows the type.
   register(db, VALUE_FUNCTIONS, { convertArgument: (value) => value ?? "" });
   register(db, NULL_AWARE_FUNCTIONS, { convertArgument: (value) => value, acceptsNull: true });
   registerGenerateSeries(db);

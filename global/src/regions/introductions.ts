@@ -16,15 +16,16 @@ const TIMEOUT_MS = 2000;
 const WORKERS_CALLED_MAX = 16;
 
 /**
- * Introduces the routers to one agent of each overdue region per round, until this router stops. The agent's peers
- * learn from it. The timer is set for the moment when the first heartbeat would become overdue, so it never fires in a
- * healthy fleet. Call the returned function whenever `regions` has changed, to reset the timer.
+ * In each round, sends the routers' URLs to one agent of each overdue region. That agent's peers learn them from it.
+ * Call the returned function whenever `regions` has changed, to reschedule the next round.
  */
 export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionState>): () => void {
   const rng = new Rng(newSeed());
   let timer: NodeJS.Timeout | undefined;
-  // The earliest time of the next round. It becomes `Infinity` when the router stops, so that no timer is set again.
+  // The earliest time of the next round.
   let notBeforeMs = systemNow().monotonicMs + EVERY_MS;
+  // Sets the timer for when the first heartbeat would become overdue, which is at the age of `freshMs`. Each new
+  // heartbeat postpones that moment, so the timer never fires in a healthy fleet.
   const schedule = (): void => {
     clearTimeout(timer);
     const now = systemNow();
@@ -37,6 +38,7 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
   };
   const round = (): void => {
     for (const state of regions()) {
+      // Skip a region with a fresh heartbeat. Otherwise, pick the URL of one of its agents at random.
       const api = gradeOf(state, systemNow(), defaultRouterConfig).grade === "fresh" ? undefined : rng.pick(state.apis);
       if (api !== undefined) introduceTo(daemon, api, "debug");
     }
@@ -44,27 +46,31 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
     schedule();
   };
   daemon.onStop(() => {
+    // Postponing the next round for ever cancels the timer, and keeps later calls from setting it again.
     notBeforeMs = Infinity;
     schedule();
   });
   return schedule;
 }
 
-/** Calls the workers of `borders.existing_regions` now, and in every later round until their region has published. */
+/**
+ * Introduces the routers to regions that ran standalone, until each appears in the index. Such a region has never sent
+ * a heartbeat, so the operator lists its workers' URLs in the setting `borders.existing_regions`.
+ */
 export function introduceToExistingRegions(
   daemon: Daemon,
   workersByRegion: Readonly<Record<string, readonly string[]>>,
-  borders: { mayPublish(region: string): boolean },
+  permissions: { mayPublish(region: string): boolean },
   index: Pick<Rib, "regions">,
 ): void {
   const regions = Object.entries(workersByRegion);
   if (regions.length === 0) return;
-  for (const [region] of regions.filter(([name]) => !borders.mayPublish(name)))
+  for (const [region] of regions.filter(([name]) => !permissions.mayPublish(name)))
     daemon.log.warn({ region }, "borders.existing_regions names a region whose CA is not in borders.authorities");
   const rng = new Rng(newSeed());
   const round = (): void => {
     for (const [region, apis] of regions) {
-      if (index.regions.has(region) || !borders.mayPublish(region)) continue;
+      if (index.regions.has(region) || !permissions.mayPublish(region)) continue;
       for (const api of rng.shuffle(apis).slice(0, WORKERS_CALLED_MAX)) introduceTo(daemon, api, "warn");
     }
   };
@@ -72,12 +78,12 @@ export function introduceToExistingRegions(
   daemon.onStop(everySeconds(EVERY_MS / 1000, round));
 }
 
-function introduceTo(daemon: Daemon, api: string, failureLevel: "debug" | "warn"): void {
+function introduceTo(daemon: Daemon, api: string, failureLogLevel: "debug" | "warn"): void {
   const running = daemon.members().filter(({ state }) => isUpFor("work", state));
   const body = { global: [daemon.apiUrl, ...running.map(({ meta }) => meta.api)] };
   new PatinaClient(api, { timeoutMs: TIMEOUT_MS })
     .call(API.introduceRouters, { body })
     .catch((thrown: unknown) =>
-      daemon.log[failureLevel]({ api, reason: messageOf(thrown) }, "cannot introduce the routers to a worker"),
+      daemon.log[failureLogLevel]({ api, reason: messageOf(thrown) }, "cannot introduce the routers to a worker"),
     );
 }

@@ -14,8 +14,8 @@ import { isSchedulerLease } from "./scheduler-leases.js";
 export class RegistrarLeases {
   readonly #timers: LeaseTimers;
   /**
-   * The region may delete a long-absent host's rows, and that deletion arrives only after the host has started again.
-   * The host then writes its machines back, and needs these names to write their schedulers' leases back too.
+   * Leases can vanish from the database after startup, if the region deleted this host's rows during a long absence.
+   * The schedulers' lease names are remembered here, so that the leases are written back along with their machines.
    */
   readonly #schedulersAtStart: Set<string>;
   #ticksSinceDiskFailure = Infinity;
@@ -42,7 +42,7 @@ export class RegistrarLeases {
 
   /** Returns the lease states that should be written now. */
   due(stored: readonly RegistrarState[]): RegistrarState[] {
-    const changed = this.#unsavedStates(stored);
+    const changed = this.#unwrittenStates(stored);
     return this.mayWriteLapses ? changed : changed.filter(({ isLapsed }) => !isLapsed);
   }
 
@@ -56,12 +56,13 @@ export class RegistrarLeases {
 
   /**
    * Returns the lapses that are not stored yet, as a bit mask. The agent sends it directly to its peers, so that they
-   * learn of a lapse even if this disk is full. `isPartial` says that more may follow, as the agent has just started.
+   * learn of a lapse even if this disk is full. `isPartial` is true just after startup, while it is still unknown
+   * whether some registrars will reconnect.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
-    const lapses = this.#unsavedStates(stored).filter(({ isLapsed }) => isLapsed);
+    const lapses = this.#unwrittenStates(stored).filter(({ isLapsed }) => isLapsed);
     const lapsedSources = lapses.map(({ source }) => source);
-    // Schedulers are reported only after a recent disk failure, or one scheduler's crash could make most hosts report.
+    // Each built-in registrar has its own bit. Schedulers share one, which is set only soon after a disk failure.
     const mask = expiryMask(lapsedSources, stored, this.#ticksSinceDiskFailure);
     return { leases: mask, isPartial: this.#timers.isAwaitingReconnection(stored) };
   }
@@ -71,7 +72,7 @@ export class RegistrarLeases {
     return this.#allSources(stored).filter(isSchedulerLease);
   }
 
-  #unsavedStates(stored: readonly RegistrarState[]): RegistrarState[] {
+  #unwrittenStates(stored: readonly RegistrarState[]): RegistrarState[] {
     const storedBySource = new Map(stored.map((state) => [state.source, state]));
     return this.#allSources(stored).flatMap((source) => {
       const previous = storedBySource.get(source);

@@ -8,13 +8,14 @@ import type { Effect } from "./protocol.js";
 import type { MembersSeen } from "./replica/eviction.js";
 import type { ReplicaEffect } from "./replica/replica-effect.js";
 
+/** Returns the questions to send to peers ("Can you reach these members?"), and the effects of the table's update. */
 export function runEvictionRound(
   components: AgentComponents,
   now: Now,
 ): { questions: readonly Effect[]; replicaEffects: readonly ReplicaEffect[] } {
   const { node: self, delivery, peers, streams, reachability, replica } = components;
-  // A member that failure detection calls alive must also have a stream (a connection) to some member. A large cluster
-  // (`isRelayed`) skips that check, because none of its members has streams to all others.
+  // A member can be down in two ways: failure detection says so, or it seems to be up but nobody is connected to it.
+  // A large cluster (`isRelayed`) skips the second check, because none of its members connects to all others.
   const membersToCheck = delivery.isRelayed ? [] : [...peers.up().keys()];
   const seen = observeMembers(components, membersToCheck, now);
   // Only the connected member with the lowest id asks the others which members they can reach.
@@ -26,12 +27,13 @@ export function runEvictionRound(
 function observeMembers(components: AgentComponents, membersToCheck: readonly NodeId[], now: Now): MembersSeen {
   const { peers, reachability, freshnessMonitor } = components;
   const lastHeardMsByLiveMember = peers.lastHeardOfLive(now);
-  // A member does not count as live if neither this agent nor any peer that has responded can reach it.
+  // Presume that a member is down if this agent has no connection to it, and no peer has reported one so far.
   for (const node of reachability.unreached(membersToCheck)) lastHeardMsByLiveMember.delete(node);
   return {
     heardOf: lastHeardMsByLiveMember,
-    // The replica asks this only about a member that is missing from `heardOf`, to confirm that it is down. If its
-    // streams were not checked, failure detection has decided that. Otherwise, every peer must have failed to reach it.
+    // Confirms that a member which is missing from `heardOf` is really down:
+    // - If it is not in `membersToCheck`, failure detection has declared it down, which is enough.
+    // - Otherwise it was only presumed down above, so every peer must have replied that it has no connection either.
     isGone: (node) => !membersToCheck.includes(node) || reachability.isUnreachedByAll(node),
     isMissed: (node) => peers.isMissed(node), // Still live, but suspected or disconnected.
     stateOf: (node) => peers.member(node)?.state,

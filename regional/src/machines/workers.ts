@@ -28,7 +28,9 @@ const LOGGED_MAX = 100;
 
 export class Workers {
   readonly #daemon: Inputs;
+  /** Supplies the routers' "roll call", their list of the agents that have contacted them recently. */
   readonly #routerReports: Pick<RouterReports, "roll">;
+  /** Remembers across restarts which nodes are certainly down. */
   readonly #savedDownNodes: SilentNodes;
   /** Decides each node's state from the facts about its agent. */
   readonly #health: WorkerHealth;
@@ -85,12 +87,12 @@ export class Workers {
       this.#daemon.log.info({ workers, down: this.down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    // This agent itself may have lost or regained most of its region, or the routers' list of running agents.
+    // Also report if this agent has become cut off from its region or has reconnected, or got or lost the roll call.
     if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
       for (const listener of this.#cutOffListeners) listener();
   }
 
-  /** Also saves the nodes that are certainly down, so that this is still known after a restart. */
+  /** Evaluates the agents' health, and saves the list of nodes that are certainly down if it has changed. */
   #findDownWorkers(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
     const certainlyDownBefore = this.#health.surelySilent;
     const agentsHeardByRouters = () => this.#routerReports.roll();
@@ -116,6 +118,7 @@ export class Workers {
     return this.#results.withAbsentHosts;
   }
 
+  /** Undefined unless the node's state counts as absent. */
   absenceOf(node: string): NodeAbsence | undefined {
     return this.#health.absenceOf(node);
   }
@@ -187,7 +190,7 @@ export class Workers {
 
   /**
    * An agent that is cut off cannot tell whether the other hosts are down. Its endpoint lists remain usable if it has
-   * the routers' "roll call", their list of the agents that have contacted them recently.
+   * the routers' roll call, which tells it.
    */
   get hasRollCall(): boolean {
     return this.#health.hasRollCall;

@@ -1,6 +1,7 @@
 /**
- * Writes this agent's worker name, such as `iad-2`, to the region's replicated records, and keeps a starting agent
- * unready until that is done. Schedulers start writing, and scripts start draining, as soon as `/readyz` succeeds.
+ * Writes this agent's worker name, such as `iad-2`, to the region's replicated records. If an older host had the same
+ * name, a second write records that this host has taken over. A starting agent stays unready until this is done,
+ * because schedulers start writing, and scripts start draining, as soon as `/readyz` succeeds.
  */
 import type { AppError } from "@patina/base";
 import { dueNameWrites, type NameContext } from "./due-name-writes.js";
@@ -25,19 +26,20 @@ export class NameClaim {
     this.startupWait = new StartupWait(context.daemon, () => this.#reasonToWait());
   }
 
-  /** The writes fail until the agent accepts writes at all. */
+  /** Starts writing the records that are still missing, unless a write is in progress. It is called every second. */
   writeDueRecords(): void {
     const { daemon, workers } = this.#context;
     const rows = this.#isWriting ? [] : dueNameWrites(this.#context);
     if (rows.length === 0) {
-      this.startupWait.poll(); // The wait must end even if nobody requests `/readyz`.
+      // Check whether the agent is ready now, because the wait must end even if nobody requests `/readyz`.
+      this.startupWait.poll();
       return;
     }
     this.#isWriting = true;
     void writeRows(daemon, rows)
       .then(() => workers.refresh())
       .catch((err: unknown) => {
-        // An agent that cannot write becomes ready without its name. The next call tries again.
+        // The agent may not be accepting writes yet. It stops waiting for its name, and the next call tries again.
         this.startupWait.end();
         daemon.log.debug({ err }, "cannot name this agent's worker yet");
       })

@@ -33,6 +33,8 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
   if (options.watch === true) return watchApp(app, options);
   if (options.at !== undefined) return resolvePast(app, options.at, options);
   const fleet = await fleetToRead(options);
+  // The agent is normally a router (`kind` is "routers"). It can also be a worker of a fleet that has no routers
+  // ("standalone"), or a worker that stands in for the routers, and may know only part of the fleet ("workers").
   const { agent, kind } = await resolvingAgent(fleet, app, options.near);
   const placement = await agent.call(API.getPlacement, { path: { app }, query: placementQuery(options, kind) });
   print(options.output, placement, () => placementText(app, placement));
@@ -41,7 +43,7 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
   const hasEndpoints = (placement.endpoints ?? []).length > 0;
   if (options.output === "table" && !hasEndpoints)
     note(`No endpoints were found. To see why, run \`${onSameFleet(explainCommand(app), options)}\`.`);
-  // A region's name cannot be checked if the answer came from a worker that may know only part of the fleet.
+  // The region in `--near` can be checked only if the whole fleet is known.
   if (options.near !== undefined && kind !== "workers") noteUnknownRegion(fleet, options.near);
   if (placement.result === "absent") process.exitCode = EXIT.absent;
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
@@ -80,7 +82,7 @@ function noteUnknownRegion(fleet: Fleet, near: string): void {
 export async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await fleetToRead(options);
-  // Through a tunnel or a local socket, only the entry agent is reachable, so there is no other agent to switch to.
+  // Through a tunnel or a local socket, only one agent is reachable. Otherwise, `entryAgent` is undefined.
   const entryAgent = entryAgentOf(fleet);
   const { agents } = await resolvingAgent(fleet, app, near);
   const client = connect(

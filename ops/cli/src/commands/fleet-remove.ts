@@ -32,8 +32,11 @@ export async function removeHost(
 }
 
 /**
- * Removes the host's entry. `how` says whether to revoke its certificate or keep it valid, or that the caller has
- * already revoked it.
+ * Removes the host's entry. `how` says what happens to its certificate:
+ *
+ *   revoke       revoke the certificate now, and delete its key from the directory
+ *   revoked      only delete the key, because the caller has already revoked the certificate
+ *   keep-valid   leave the certificate and its key alone
  */
 export async function removeFromDirectory(
   dir: FleetDir,
@@ -41,12 +44,12 @@ export async function removeFromDirectory(
   how: "revoke" | "revoked" | "keep-valid",
 ): Promise<void> {
   const { cluster, name } = host;
-  // A revocation needs the node id from the host's certificate, so it is impossible if the directory lacks that file.
-  const nodeToRevoke = how === "keep-valid" ? undefined : dir.nodeOf(host);
-  const staysValid = nodeToRevoke === undefined;
-  // The revocation comes first, so that an interrupted command can be run again.
+  // The certificate also stays valid if the directory has no copy of it, because a revocation needs the node id in it.
+  const nodeId = how === "keep-valid" ? undefined : dir.nodeOf(host);
+  const staysValid = nodeId === undefined;
+  // Revoke before removing the entry, so that an interrupted command can be run again.
   if (staysValid) note(`The certificate of ${name} stays valid until it expires.`);
-  else if (how === "revoke") await revoke(dir, host, nodeToRevoke);
+  else if (how === "revoke") await revoke(dir, host, nodeId);
 
   const planBefore = dir.read();
   const otherHosts = planBefore.machines.filter((each) => each.cluster !== cluster || each.name !== name);

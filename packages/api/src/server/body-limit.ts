@@ -31,24 +31,27 @@ export function limitBodies(
   };
   const limitChunked = bodyLimit({ maxSize: bytesMax, onError: refuse });
   const budget = new BodyBudget(limits);
-  const inBudget = async <T>(c: Context, bytes: number, work: () => Promise<T>): Promise<T> =>
+  // Waits until `bytes` fit in the budget, and reserves them while `work` runs. `share` identifies the caller, by its
+  // credential or else its address.
+  const withReserved = async <T>(c: Context, bytes: number, work: () => Promise<T>): Promise<T> =>
     budget.within(leaseOf(c).share, bytes, async () => withArrivalDeadline(c, work));
   return async (c, next) => {
     if (isUnlimited(c)) return next();
     if (c.req.header("transfer-encoding") !== undefined) {
-      // A chunked body has no declared length. It reserves the maximum while it is arriving, and its real size
-      // afterwards.
-      const sizeOrRejection = await inBudget(c, bytesMax, async () => {
+      // A chunked body has no declared length, so first read it with the maximum reserved.
+      const sizeOrRejection = await withReserved(c, bytesMax, async () => {
         // Hono's middleware runs here without a next handler, only to read the body up to the limit.
         const refused = await limitChunked(c, async () => undefined);
         return refused ?? (await c.req.arrayBuffer()).byteLength;
       });
-      return typeof sizeOrRejection === "number" ? inBudget(c, sizeOrRejection, next) : sizeOrRejection;
+      // Then run the route with only the body's real size reserved.
+      return typeof sizeOrRejection === "number" ? withReserved(c, sizeOrRejection, next) : sizeOrRejection;
     }
     // Without either header there is no body (RFC 9112, 6.3).
     const bytes = Number(c.req.header("content-length") ?? 0);
     if (bytes > bytesMax) return refuse();
-    return bytes <= limits.freeBytes ? next() : inBudget(c, bytes, next);
+    // Small bodies (up to `freeBytes`) are exempt from the budget, because the limit on connections bounds their total.
+    return bytes <= limits.freeBytes ? next() : withReserved(c, bytes, next);
   };
 }
 

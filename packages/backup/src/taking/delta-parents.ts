@@ -33,15 +33,13 @@ export class DeltaParents {
     this.#options = options;
   }
 
-  /**
-   * Returns the parent for a delta of this level. Undefined means that a base is needed instead, because there is no
-   * readable parent, or because two replicas have had the same transactions but different rows since the last base
-   * (they "diverged"). That base may then have the wrong rows.
-   */
+  /** Returns the parent for a delta of this level. Without a usable parent, the caller must take a new base instead. */
   async find(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, database, divergence, onVanished } = this.#options;
     const announced = this.#announcedParents(level, nowMs);
     const baseTakenAtMs = announced.findLast((note) => note.level === "base")?.atMs ?? 0;
+    // Replicas have diverged if they have the same transactions but different rows. The last base may then contain the
+    // wrong rows, so no further delta may build on it.
     const hasDivergedSinceBase = !divergence.isSound(baseTakenAtMs);
     if (hasDivergedSinceBase) return undefined;
     const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));

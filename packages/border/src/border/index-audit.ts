@@ -18,16 +18,16 @@ export interface Round {
 const SINGLE_ROUND: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
-  /** This agent's summary, database and configuration. It has nothing to do with a round's `parts`. */
+  /** This agent's summary, database and configuration. */
   readonly #parts: LocalRegion;
   /** The apps that were published during the read. The index may still show their old rows, which need no repair. */
   #justPublished = new Set<string>();
   /**
-   * The apps whose index row is newer than this agent's data. The row may be right, so its repair waits for replication
-   * to catch up. Each entry records when that wait began.
+   * The waiting repairs, by app, each with the time when its wait began. A repair waits if the index row is newer than
+   * this agent's data, because the row may reflect a change that has not replicated here yet.
    */
   #newer = new Map<string, NewerRow>();
-  /** A ghost is an index row whose app is not in the summary. Up to `appsMax` are collected until the last round. */
+  /** The index rows whose apps no longer exist here ("ghosts"). Their removal is held back until the last round. */
   #ghosts: IndexRow[] = [];
 
   constructor(local: LocalRegion) {
@@ -50,7 +50,7 @@ export class IndexAudit {
     this.#justPublished.add(app);
   }
 
-  /** An audit first finds the buckets whose checksums differ. Rows in the others are correct, so their waits end. */
+  /** Call it with the buckets whose checksums differ. All others are correct, so their waiting repairs are dropped. */
   onDiffering(buckets: IndexParts): void {
     const differs = inBuckets(buckets);
     this.#newer = new Map([...this.#newer].filter(([app]) => differs(bucketOf(app))));
@@ -77,8 +77,8 @@ export class IndexAudit {
     const waitsInOtherBuckets = [...this.#newer].filter(([app]) => !isInRound(app));
     this.#newer = new Map([...waitsInOtherBuckets, ...compared.waits]);
 
-    // A row's `class` is `serving`, `standby`, or undefined for an absent app. Each skipped app gets the class that
-    // the summary expects (`advertised`), so that the summary finds nothing to repair.
+    // `Summary` would take an omitted row for a missing one, so each skipped app gets the row that `Summary` expects.
+    // A row's `class` is `serving`, `standby`, or undefined for an absent app.
     const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
     return [...this.#deferGhostsToLastRound(compared.rows, isLast), ...assumedCorrect];
   }

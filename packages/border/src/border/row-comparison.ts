@@ -3,21 +3,18 @@
  * runs in this region, but this agent's database has no such app. Either the row is stale, or `shop` is so new that it
  * has not replicated here yet.
  *
- * The later timestamp wins, so this file decides by choosing each correction's timestamp. If that is earlier than the
- * row's own timestamp (`highWater`), the row stays as it is.
+ * The later timestamp wins. This file therefore gives the local state a timestamp: one after the row's (`highWater`)
+ * to overwrite the row, or one before it to leave the row alone for now.
  */
 import type { Hlc, Now } from "@patina/base";
-import type { IndexRow } from "../summary-messages.js";
+import type { IndexRow as AnnotatedRow } from "../summary-messages.js";
 import type { Summary } from "../summary.js";
 import type { BorderConfig } from "./config.js";
 import type { IndexedRow } from "./messages.js";
 import { isWaitOver, type NewerRow, presenceLevel } from "./newer-rows.js";
 import type { RegionView } from "./region-view.js";
 
-/**
- * A correction overwrites a row by adding one tick to its timestamp. A row that is at most this many ticks ahead of the
- * local data counts as an earlier correction, because a real change is hardly ever that close.
- */
+/** How many successive corrections of one row are recognised as such. Each adds one tick to the row's timestamp. */
 const CORRECTIONS_MAX = 64n;
 
 export interface LocalRegion {
@@ -30,6 +27,7 @@ export interface LocalRegion {
 }
 
 interface Verdict {
+  /** The timestamp with which the local state competes against the row. */
   readonly correctionTime: Hlc;
   /** Set if the row is newer than the local data. It records when the wait for the change began. */
   readonly wait?: NewerRow;
@@ -44,9 +42,9 @@ export function compareRows(
   indexRows: readonly IndexedRow[],
   earlierWaits: ReadonlyMap<string, NewerRow>,
   now: Now,
-): { rows: IndexRow[]; waits: Map<string, NewerRow> } {
+): { rows: AnnotatedRow[]; waits: Map<string, NewerRow> } {
   const waits = new Map<string, NewerRow>();
-  const rows = indexRows.map((row): IndexRow => {
+  const rows = indexRows.map((row): AnnotatedRow => {
     const { app } = row;
     const predatesRestore = row.generation < local.generation;
     // Nearly all rows are correct. A row from before a restore is still published once more, because an agent of the
@@ -57,7 +55,7 @@ export function compareRows(
     const indexTime = predatesRestore ? 0n : row.highWater;
     const { correctionTime, wait } = chooseCorrectionTime(local, row, indexTime, earlierWaits.get(app), now);
     if (wait !== undefined) waits.set(app, wait);
-    // `Summary` corrects the row unless `detailHighWater` is earlier than `highWater`.
+    // `Summary` calls the local state's timestamp `detailHighWater`, and overwrites the row unless that is earlier.
     return { app, class: row.class, highWater: indexTime, detailHighWater: correctionTime };
   });
   return { rows, waits };
@@ -74,6 +72,8 @@ function chooseCorrectionTime(
   if (indexTime < localTime) return { correctionTime: localTime }; // The row is stale, so correct it at once.
 
   const justAfterRow = indexTime + 1n;
+  // A row that is only a few ticks ahead comes from an earlier correction, because a real change is hardly ever that
+  // close. There is then no change to wait for.
   const isEarlierCorrection = indexTime - localTime <= CORRECTIONS_MAX;
   if (isEarlierCorrection) return { correctionTime: justAfterRow };
 

@@ -23,21 +23,23 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
   const id = await selectCheckpoint(objects, cluster, which);
   const bytes = isManifestId(id) ? await objects.get(manifestKey(cluster, id)) : undefined;
   if (bytes !== undefined) return parseManifest(cluster, id, bytes);
-  // If the id came from the store's own listing or records, a missing manifest is damage, not the operator's mistake.
+  // The manifest is missing. If the id came from the store and not from the operator, the store is damaged.
   if (id !== which) throw damageError(missing(manifestKey(cluster, id), "the manifest that was just listed"));
   throw await unknownCheckpointError(objects, cluster, which);
 }
 
 /** Resolves `latest` or a time to a checkpoint's id. Any other text is returned unchanged. */
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
-  const { newest, listed } = await newestByDate(objects, cluster, which);
-  // A checkpoint that a restore has prepared supersedes all earlier ones, so there is nothing to compare it with.
-  const isPreparedByRestore = partsOfId(newest)?.generation === INITIAL_CHECKPOINT_GENERATION;
-  if (isPreparedByRestore) return newest;
-  // The newest checkpoint may come from a partitioned agent, so an earlier one is preferred if it has more writes.
-  const candidates = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1).reverse();
+  const { newest: defaultId, listed: oldestFirst } = await newestByDate(objects, cluster, which);
+  // The checkpoint from which a restore restarts the cluster has a reserved generation number in its id. It supersedes
+  // all earlier checkpoints, so there is nothing to compare it with.
+  const isPreparedByRestore = partsOfId(defaultId)?.generation === INITIAL_CHECKPOINT_GENERATION;
+  if (isPreparedByRestore) return defaultId;
+  // The newest checkpoint may come from a partitioned agent, and so have fewer writes than an earlier one. Compare it
+  // with those before it, newest first. `findTips` returns the ones that no other checkpoint contains.
+  const candidates = oldestFirst.slice(0, oldestFirst.findIndex(({ id }) => id === defaultId) + 1).reverse();
   const [idWithMostWrites] = await findTips(objects, cluster, candidates);
-  return idWithMostWrites ?? newest; // There are no candidates if `which` was already an id.
+  return idWithMostWrites ?? defaultId; // If `which` is an id, nothing was listed, and `defaultId` is that id.
 }
 
 /**

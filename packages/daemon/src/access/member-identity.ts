@@ -21,12 +21,13 @@ interface Signed {
 export class MemberIdentity implements Identity {
   readonly #credentials: () => Credentials;
   readonly #otherClustersCas: () => string;
+  /** The latest header for each called host, by URL origin, such as `https://iad-2:8080`. */
   readonly #headersByOrigin = new Map<string, Signed>();
 
-  /** `others` returns the CA certificates of other clusters, as PEM. */
-  constructor(credentials: () => Credentials, others: () => string) {
+  /** `otherClustersCas` returns certificates as PEM. */
+  constructor(credentials: () => Credentials, otherClustersCas: () => string) {
     this.#credentials = credentials;
-    this.#otherClustersCas = others;
+    this.#otherClustersCas = otherClustersCas;
   }
 
   async authorize(url: string): Promise<string> {

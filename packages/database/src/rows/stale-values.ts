@@ -1,6 +1,6 @@
 /**
- * Takes stale values out of a row. A value is stale if it was written for a column that `patina schema drop` has
- * erased. `DroppedNames` decides which values those are.
+ * Takes stale values out of a row. A value is stale if it was written for a column that `patina schema drop` has since
+ * erased. There is one function for rows that arrive from peers, and one for local writes.
  */
 import { isSameValue } from "../tables/affinity.js";
 import type { PendingRow } from "./pending-row.js";
@@ -8,7 +8,7 @@ import { changedColumns } from "./rows.js";
 import { type DecodedState, encodeState, type Shape } from "./state-codec.js";
 import type { UnknownColumn } from "./unknown-columns.js";
 
-/** Resets the stale columns to their defaults, and returns the values that they had separately. */
+/** Resets the stale columns of a peer's row to their defaults. The caller gets the old values too, to hide or erase. */
 export function takeOutStaleValues(shape: Shape, decoded: DecodedState, isStale: (column: string) => boolean) {
   const values = [...decoded.values];
   const staleValues: UnknownColumn[] = [];
@@ -28,11 +28,14 @@ export function eraseStaleValues(row: PendingRow, isStale: (column: string) => b
   const { table } = row.rows;
 
   // A stale value can be in a hidden column, which has left the schema but is still in the SQLite table.
+  // `table.values` describes the columns, in the same order as the row's `values`.
   const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
     return isHidden && isStale(name) ? defaultValue : (values[i] ?? null);
   });
+  // `values` may end with the row's timestamp columns, which the slice leaves out of the comparison.
   const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
-  // It can also be among the values that are stored outside the table, because no column here fits them.
+
+  // A stale value can also be among the values that are stored outside the table, because no column here fits them.
   const unknownColumns = row.unknownColumns.filter(([name]) => !isStale(name));
 
   const isUnchanged = erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length;
@@ -46,7 +49,10 @@ export function eraseStaleValues(row: PendingRow, isStale: (column: string) => b
   };
 }
 
-/** Adds columns to what must still be written to the table. An insert writes all columns anyway. */
+/**
+ * A row's `todo` is the SQL operation that will store it: an insert, an update of some columns, or only a new
+ * timestamp. This extends the operation to the given column indexes. An insert writes all columns anyway.
+ */
 function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): PendingRow["todo"] {
   if (todo === "insert") return todo;
   const plannedColumns = typeof todo === "object" ? todo.update : [];

@@ -15,13 +15,15 @@ import { SINGLE_APP_VIEWS } from "./views.js";
 /** Matches a path that ends in a service name that needs no URL decoding. */
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;
 /** Parameters that need the normal routes, because they block, indent the JSON, authenticate or may be rejected. */
-const NOT_DIRECT = ["index", "pretty", "token", ...Object.values(SCOPES).flatMap(({ parameters }) => parameters)];
+const SLOW_PARAMS = ["index", "pretty", "token", ...Object.values(SCOPES).flatMap(({ parameters }) => parameters)];
 /** Estimates of a parsed request's memory: a fixed part, and a part per URL character for its compiled filter. */
 const REQUEST_BYTES = 1000;
 const BYTES_PER_CHARACTER = 20;
 
 interface ParsedRequest {
+  /** The URL's parameters, such as `tag` and `passing`. */
   readonly query: Query;
+  /** What the response cache needs for this request: its cache key, and the function that computes the response. */
   readonly question: Question;
   /** The headers of the last response. They are reused until the index or the age changes. */
   head?: { readonly index: number; readonly ageMs: number; readonly headers: readonly string[] };
@@ -41,7 +43,7 @@ export class DirectAnswers {
   /** Returns undefined if the request needs the normal routes. Throws the same errors as those routes would. */
   answer(url: string): DirectAnswer | undefined {
     const parsed = this.#parsedRequests.get(url) ?? this.#parse(url);
-    // `follow` returns a promise if the request must wait for newer data, which the fast path cannot do.
+    // `follow` subscribes to the service. It returns a promise if data must be awaited, which the fast path cannot do.
     if (parsed === undefined || this.#api.follow(parsed.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
     const { text, bytes, index } = answers.now(parsed.question);
@@ -54,13 +56,14 @@ export class DirectAnswers {
   }
 
   #parse(url: string): ParsedRequest | undefined {
-    const [, path = "", name = ""] = PLAIN.exec(url) ?? [];
-    const view = SINGLE_APP_VIEWS[path];
-    if (view === undefined) return undefined;
+    const [, path = "", service = ""] = PLAIN.exec(url) ?? [];
+    const formatResponse = SINGLE_APP_VIEWS[path];
+    if (formatResponse === undefined) return undefined;
     const parsedUrl = new URL(url, "http://localhost");
-    if (NOT_DIRECT.some((parameter) => parsedUrl.searchParams.has(parameter))) return undefined;
+    if (SLOW_PARAMS.some((parameter) => parsedUrl.searchParams.has(parameter))) return undefined;
     const query = parseQuery(parsedUrl);
-    const parsed = { query, question: questionOf(this.#api, view, query, name, name) };
+    // On these routes, the name at the end of the path is also the service to look up, so it is passed as both.
+    const parsed = { query, question: questionOf(this.#api, formatResponse, query, service, service) };
     this.#parsedRequests.set(url, parsed);
     return parsed;
   }

@@ -76,9 +76,10 @@ export class Signer {
     this.#acceptToken(token, from, trust);
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
-    // A host cloned from another's disk has a node id that is already running at an IP other than the applicant's.
-    // Check that first, because a clone also has the original's --address, which would give a less helpful error.
+    // The applicant is at its connection's IP, and also at the requested address if it is entitled to that address.
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
+    // If its node id is running anywhere else, the applicant was cloned from that host's disk. This check comes first,
+    // because a clone also has the original's --address, for which `checkAddress` would give a less helpful error.
     await this.#claims.checkNoCopy(node, applicantIps);
     checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
@@ -102,7 +103,7 @@ export class Signer {
     const node = checkRenewal(leaf, trust);
     const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
     const hasExpired = trust.nowMs >= expiryOf(leaf);
-    if (hasExpired) await this.#checkReturn(node, leaf, callerAddressOf(c), fleet);
+    if (hasExpired) await this.#checkExpiredRenewal(node, leaf, callerAddressOf(c), fleet);
     const isFromCurrentCa = leaf.verify(new X509Certificate(authority.certificate).publicKey);
     if (isFromCurrentCa && !isDue(Date.parse(leaf.validFrom), trust.nowMs))
       return { ...keys, certificate: leaf.toString() };
@@ -138,8 +139,11 @@ export class Signer {
       .catch((err: unknown) => log.warn({ err, token: id }, "cannot record a join token"));
   }
 
-  /** Gathers the facts about a host that returns with an expired certificate, and throws unless it may renew. */
-  async #checkReturn(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
+  /**
+   * Throws unless a host may renew an expired certificate. Its disk may have changed hands, so it must call from its
+   * own address, or from a network in which a join token could enrol that address.
+   */
+  async #checkExpiredRenewal(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
     const { database, access } = this.#daemon;
     const address = canonicalHost(hostNamesOf(leaf)[0] ?? "") ?? "";
     const ips = await ipsOf(address);
@@ -183,7 +187,7 @@ async function certify(
   publicKey: KeyObject,
 ): Promise<string> {
   const validity = validityAt(systemNow().wallMs, expiryOf(new X509Certificate(authority.certificate)));
-  const randomSerial = newNodeId();
+  const randomSerial = newNodeId(); // Used only as a source of random digits.
   return certifyKey(authority, { role: "regional", node, hosts, publicKey }, validity, randomSerial);
 }
 

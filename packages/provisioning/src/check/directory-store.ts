@@ -48,7 +48,7 @@ export async function checkDirectoryStore(
   if (obstacle !== undefined) return [...(await runGeneralChecks()), note(WHAT, obstacle)];
 
   const findings = await runGeneralChecks().catch(async (thrown: unknown) => {
-    // An NFS server may refuse root, and accept the agent.
+    // If root is denied, try again as the agent's user, because an NFS server may refuse only root.
     if (user === undefined || !isDenied(thrown)) throw thrown;
     return asUser(user, runGeneralChecks);
   });
@@ -63,14 +63,14 @@ async function testWriting(
   user: UnitUser | undefined,
 ): Promise<WriteFailure | undefined> {
   const files = new FileObjectStore(directory);
-  const directoryError = await tryAs(user, async () => files.tryWriting());
+  const directoryError = await errorWhenRunAs(user, async () => files.tryWriting());
   if (directoryError !== undefined) return { error: directoryError, isAtTopLevel: true };
-  const objectsError = await tryAs(user, async () => files.tryObjects(`v1/${cluster}`));
+  const objectsError = await errorWhenRunAs(user, async () => files.tryObjects(`v1/${cluster}`));
   return objectsError && { error: objectsError, isAtTopLevel: false };
 }
 
-async function tryAs(user: UnitUser | undefined, work: () => Promise<unknown>): Promise<AppError | undefined> {
-  return catchError(user === undefined ? work() : asUser(user, work));
+async function errorWhenRunAs(user: UnitUser | undefined, work: () => Promise<unknown>): Promise<AppError | undefined> {
+  return errorOrUndefined(user === undefined ? work() : asUser(user, work));
 }
 
 /** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
@@ -83,18 +83,22 @@ function needsWriteTest(directory: string, user: UnitUser | undefined): boolean 
 
 function describeWriteFailure(
   directory: string,
-  { user, fails }: AccessTest,
+  { user, fails: whenToFail }: AccessTest,
   { error, isAtTopLevel }: WriteFailure,
 ): Finding {
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
   // Any error but denied access gives only a note. An agent can restore from a read-only store, and a full or
   // unreachable one may recover.
   if (errnoOf(error) !== "EACCES") return { ...note(WHAT, text), hint: error.hint };
-  const looksUnmounted = mayBeUnmounted(directory); // If so, we have tested the bare mount point, and not the volume.
-  if (fails === "always") return problem(WHAT, text, error.hint);
+
+  // Access was denied. If a volume has yet to be mounted here, though, only the bare mount point was tested.
+  const looksUnmounted = mayBeUnmounted(directory);
+  if (whenToFail === "always") return problem(WHAT, text, error.hint);
   // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
   const isStuck = isAtTopLevel && !looksUnmounted;
-  if (fails === "if-stuck" && isStuck) return problem(WHAT, text, error.hint);
+  if (whenToFail === "if-stuck" && isStuck) return problem(WHAT, text, error.hint);
+
+  // In all other cases the agent may still be able to start, so the denial gives only a note.
   const mount = "If a volume belongs at this empty directory, mount it first.";
   const hint = looksUnmounted ? `${mount} ${error.hint ?? ""}` : error.hint;
   return { ...note(WHAT, text), hint };
@@ -118,9 +122,9 @@ async function whyUntestable(directory: string, user: AgentUser): Promise<string
   try {
     const statDirectory = async () => statSync(directory);
     // A failure of `stat` is returned, so only a failure to switch users reaches the `catch` below.
-    const statError = await asUser(user, async () => catchError(statDirectory()));
-    // systemd's sandbox hides some paths from the agent, and the unit mounts a store below such a path back in. The
-    // agent may then reach a directory that its user cannot reach from outside, so the failure proves nothing.
+    const statError = await asUser(user, async () => errorOrUndefined(statDirectory()));
+    // If systemd's sandbox hides the store's parent directories, the unit mounts the store directly. The agent then
+    // reaches the store even if those parents are closed to its user, so a failure out here proves nothing.
     const isOnlyReachableInUnit = statError !== undefined && isHiddenByUnits(directory);
     return isOnlyReachableInUnit ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {
@@ -153,7 +157,7 @@ function mayBeUnmounted(directory: string): boolean {
   }
 }
 
-async function catchError(work: Promise<unknown>): Promise<AppError | undefined> {
+async function errorOrUndefined(work: Promise<unknown>): Promise<AppError | undefined> {
   return work.then(() => undefined, asAppError);
 }
 

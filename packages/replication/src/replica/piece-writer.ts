@@ -33,6 +33,7 @@ export class PieceWriter {
   /** Recovers lost rows, without bringing deleted rows back. Sets `progress.hasRecovered` if any row changes. */
   rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const database = this.#database;
+    // Normally nothing is skipped. If the peer has missed deletions, though, its older rows may be deleted ones.
     const skipUpTo = this.#versionsThatMayUndoDeletions(progress);
     const changes = piece.changes.filter(
       (it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0),
@@ -51,12 +52,12 @@ export class PieceWriter {
    */
   #versionsThatMayUndoDeletions(progress: MergeProgress): Heads {
     const { deletions } = this.#database;
-    const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
-    const purgedHere = deletions.forgotten(); // Each origin's latest purged deletion: version 8 in the example.
+    const deletionsPurgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
+    const deletionsPurgedHere = deletions.forgotten(); // The latest of each origin: version 8 in the example.
     // The peer knows of a deletion if it holds that version, or has purged it too.
-    const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
-    // Nothing here says any more that the deleted row came from version 3. It could be from any version that this
-    // replica had at the time of the purge (`settled`), so all of those are skipped. An empty map skips nothing.
+    const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, deletionsPurgedByPeer, deletionsPurgedHere);
+    // `settled` gives the versions that this replica had when it purged, say 1 to 40. The purge left no trace of which
+    // of them wrote the deleted row, so all of them must be skipped.
     return hasPeerMissedDeletions ? deletions.settled() : new Map();
   }
 

@@ -36,7 +36,7 @@ export type LinkRequest =
    * current.
    */
   | { readonly only: string }
-  /** Flow control: everything up to the sender's `mark` with this number has arrived. */
+  /** Flow control: the sender puts `{"mark":3}` among its replies, and `{"got":3}` confirms that it has arrived. */
   | { readonly got: number }
   | Question;
 
@@ -62,8 +62,9 @@ export type WireReply<Part> =
   /** What has changed since the app's last state on this connection. */
   | { readonly app: string; readonly patch: PartPatch }
   /**
-   * A slice of a long reply's text. `piece` names the app. Only the last slice has `end`: `state` if the result can be
-   * used, or `base` if it is already outdated, and the next patch must be applied to it first.
+   * A slice of a long reply's text. `piece` is the app's name. Only the last slice has `end`:
+   * - "state": the joined text is the app's current state.
+   * - "base": the app has changed during the transfer, so the joined text serves only as the base for the next patch.
    */
   | { readonly piece: string; readonly text: string; readonly end?: "state" | "base" }
   /** No further patch or piece of this app follows. */
@@ -83,7 +84,7 @@ export interface AppReply<Part> {
   readonly app: string;
   readonly part?: Part;
   readonly failure?: string;
-  /** Patches of this state may follow. */
+  /** The subscriber must keep this state, because patches to it may follow. */
   readonly base?: true;
 }
 
@@ -94,9 +95,9 @@ export interface AgentStatus extends WorkerStatus, RouterStatus {
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
   /**
-   * The number of regions from which the sender is cut off.
-   * - A worker counts only its own region, and does so if it can reach less than half of it.
-   * - A router counts a region if it reaches no current agent there, or if its own stale index lacks the heartbeats.
+   * The number of regions from which the sender is cut off. A worker sends 1 if it reaches less than half of its own
+   * region. A router counts the regions in which it reaches no up-to-date agent, and those whose heartbeats are missing
+   * because its own index is stale.
    */
   readonly unreached?: number;
   /** The age of the oldest change that the agent has not sent yet, apart from those of `late` apps. */
@@ -106,9 +107,9 @@ export interface AgentStatus extends WorkerStatus, RouterStatus {
    */
   readonly late?: readonly (readonly [app: string, lagMs: number])[];
   /**
-   * The workers that were most recently drained or removed, with an empty name for a drained region. Workers and
-   * relaying routers send the list whenever it changes. A removal deletes the worker's rows, so a stale worker could
-   * not learn of its removal from any app's state.
+   * The workers that were most recently drained or removed. An empty name stands for the whole region. The list is
+   * sent whenever it changes, and routers pass it on to workers with stale replicas. Such a worker could not otherwise
+   * learn of its own removal, because a removed worker no longer appears in any app's state.
    */
   readonly excluded?: readonly string[] | undefined;
 }
@@ -127,7 +128,7 @@ interface WorkerStatus {
 interface RouterStatus {
   /** Regions whose lag exceeds `lag_ms`, and by how much, so that one slow region does not make all look old. */
   readonly slow?: readonly (readonly [region: string, byMs: number])[];
-  /** Confirms the request `only`. The rest of the status is then about that region, and not about the router. */
+  /** The router is relaying one region, as `{"only":"iad"}` requests. The rest of the status is about that region. */
   readonly relays?: true;
   /** The known regions, which are sent whenever they change. */
   readonly regions?: readonly KnownPlace[];
@@ -143,7 +144,7 @@ export interface Answer<Part> extends AgentStatus {
   readonly owed?: readonly string[];
   /** The apps that have changed in the last seconds, if the question asked for them. */
   readonly recent?: readonly string[];
-  /** Whether the awaited write belongs to this region. */
+  /** For a question with `wait`: whether that write belongs to this region, so that the agent could wait for it. */
   readonly waited?: boolean;
   readonly failure?: string;
 }
@@ -176,7 +177,7 @@ export interface RegionPart {
   readonly left_out?: number;
   /** The app is beyond the region's limits, so its rows lack their long values. */
   readonly shortened?: true;
-  /** The rows have only the columns that the subscriber requested. */
+  /** The rows are short records. Unlike `shortened`, this is what the subscriber has requested. */
   readonly short?: true;
   /** More than 0 while the agent has not caught up with its region, or with a worker that has a machine of the app. */
   readonly age_ms?: number;
@@ -210,7 +211,7 @@ export interface FieldsPatch {
 
 /**
  * A change to a region's state. `rows` describes the whole new list, as new rows and as ranges to copy from the old
- * list.
+ * list. For example, `[[0, 5], { id: "web-6", … }]` keeps the first five rows, and appends one.
  */
 export interface RegionPatch extends FieldsPatch {
   readonly rows?: readonly (InstanceRow | readonly [from: number, count: number])[];

@@ -28,18 +28,20 @@ export interface WorkerSourceOptions extends FleetLinkOptions {
 }
 
 /** Nothing is missing if the question is only about the own region, or if the fleet has no other region. */
-const NO_OTHERS: OtherRegions = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
+const NO_OTHER_REGIONS: OtherRegions = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
 export class WorkerSource implements ViewSource {
   /** The connection to the routers. A `part` is one app's state in the other regions. */
   readonly link: Link<FleetPart>;
   readonly borrowed: BorrowedRegion;
   readonly #options: WorkerSourceOptions;
+  /** Decides what lookups say about the local region while most of its agents are unreachable. */
   readonly #outage: OwnOutage;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
   readonly #dropListeners = new Set<(app: string) => void>();
   readonly #subscribedApps = new Set<string>();
   readonly rules: EndpointRules;
+  /** The columns that endpoints need. Routers send only these, unless a client wants whole rows. */
   readonly columns: Columns;
   regions: ReadonlyMap<string, Location | undefined>;
 
@@ -59,8 +61,12 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * Sets what clients need of the app: only this region (`own`), or the `endpoints` or whole `rows` of all regions.
-   * Undefined unsubscribes.
+   * Starts, changes or ends the subscription to an app, according to what clients need:
+   *
+   *   "own"         the local region only
+   *   "endpoints"   all regions, with only the columns that endpoints need
+   *   "rows"        all regions, with whole rows
+   *   undefined     nothing any more
    */
   want(app: string, need: Need | undefined): void {
     // Every subscription includes the local region, so `borrowed` must know of it in case the replica becomes stale.
@@ -77,12 +83,13 @@ export class WorkerSource implements ViewSource {
     for (const listener of this.#dropListeners) listener(app);
   }
 
+  /** Builds a snapshot of the app by combining its state in the local region with that in the other regions. */
   compose(app: string, need: Need): Composed {
     const { clock, own: replica } = this.#options;
     const needsOtherRegions = need !== "own";
     const fromRouter = needsOtherRegions ? this.link.mirror.get(app) : undefined;
     const nowMs = clock.monotonicMs();
-    const others = needsOtherRegions ? this.#otherRegions(fromRouter, need, nowMs) : NO_OTHERS;
+    const others = needsOtherRegions ? this.#otherRegions(fromRouter, need, nowMs) : NO_OTHER_REGIONS;
     const local = this.own(app, need);
     // `names` lists apps whose names differ only in case, for lookups that ignore it.
     const found = { app, local, others, remoteSpellings: fromRouter?.part?.names };
@@ -91,7 +98,7 @@ export class WorkerSource implements ViewSource {
 
   #otherRegions(fromRouter: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
     const { own: replica, routers } = this.#options;
-    if (replica.isWholeFleet?.() === true) return NO_OTHERS;
+    if (replica.isWholeFleet?.() === true) return NO_OTHER_REGIONS;
     // Without data from a router, all other regions are reported as missing.
     if (fromRouter === undefined || routers().length === 0)
       return { ...allMissing(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
@@ -110,7 +117,10 @@ export class WorkerSource implements ViewSource {
     return ownRegionState(this.#options.own, this.borrowed, app, need);
   }
 
-  /** How lookups label this region while the worker reaches less than half of it. Normally there are no labels. */
+  /**
+   * Returns the warning fields that lookups add to the local region while the worker reaches less than half of it, such
+   * as `contact: "lost"`, which makes clients prefer other regions. Normally there are none.
+   */
   ownContact(hearsRouter: boolean): OutageLabels {
     return this.#outage.labels(hearsRouter);
   }
@@ -119,7 +129,7 @@ export class WorkerSource implements ViewSource {
   setRegions(places: readonly KnownPlace[]): void {
     const regions = new Map<string, Location | undefined>([[this.#options.own.name, undefined]]);
     for (const { region, location } of places) regions.set(region, location);
-    // A router that is still loading must not make the worker forget the regions of its subscribed apps.
+    // An empty list comes from a router that is still loading, and must not make the worker forget the known regions.
     if (places.length === 0 || JSON.stringify([...regions]) === JSON.stringify([...this.regions])) return;
     this.regions = regions;
     this.#notifyAll();

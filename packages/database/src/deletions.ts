@@ -1,7 +1,8 @@
 /**
  * Controls the purging of tombstones, the records of deleted rows. A tombstone is always kept while some member may
  * still need it. It then stays for a while if there is room, because incremental checkpoints (backups) and replicas
- * that start from a checkpoint need it.
+ * that start from a checkpoint need it. The class also reports what has been purged, and whether this replica may have
+ * missed deletions itself.
  *
  * Each writer (origin) numbers its transactions (versions). `Heads` describes a set of transactions: `{a: 7}` means the
  * first seven of the writer `a`.
@@ -42,24 +43,23 @@ export class Deletions {
     context.clock.observe(this.collector.horizon);
   }
 
-  /** Starts to purge the tombstones that no member needs any more. */
+  /** Starts to purge each tombstone whose deletion is in `receivedByAll`, and is older than a cutoff time. */
   noteStable(
     /** Every member has these transactions, and every older write that could bring one of their deleted rows back. */
     receivedByAll: Heads,
-    /** The tombstones of those transactions are purged if they are older than this time. */
-    before: Hlc,
-    /** Replaces `before` when there are too many tombstones. */
-    beforeIfMany: Hlc,
-    /** What this replica itself has received. It is only saved, so that `settled` can report it to peers. */
+    usualCutoff: Hlc,
+    /** Replaces `usualCutoff` when there are too many tombstones. */
+    cutoffIfMany: Hlc,
+    /** What this replica itself has received. It is saved with the purge, so that peers can be told later. */
     receivedHere = receivedByAll,
   ): void {
     const { origins, quarantine } = this.#context;
     // A quarantined change could not be applied yet, and a retry must not bring back a row that was deleted since.
     // Neither cutoff may therefore be later than the oldest such change.
-    const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : before);
-    const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
+    const safeCutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : usualCutoff);
+    const safeCutoffIfMany = quarantine.capAtOldest(cutoffIfMany);
     const localState = { heads: receivedHere, unheld: this.#rowsExemptFromPurge() };
-    this.collector.begin(origins.byIndex(receivedByAll), cutoff, cutoffIfMany, localState);
+    this.collector.begin(origins.byIndex(receivedByAll), safeCutoff, safeCutoffIfMany, localState);
   }
 
   /**

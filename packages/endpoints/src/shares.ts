@@ -22,7 +22,7 @@ export interface SteeredRegion {
   readonly isUnheard: boolean;
   /** The global index says that the region serves the app, but its machines are no longer known. */
   readonly isUncounted: boolean;
-  /** The more distant regions that the client prefers while this one is lost or on standby. */
+  /** This region is nearer to the client than those, but they have overtaken it because it is lost or on standby. */
   readonly nearerThan: readonly string[];
   /** What the region reports as out of service. Only its list of long-unreachable workers is read here. */
   readonly out?: Out | undefined;
@@ -59,6 +59,7 @@ export interface RegionShare {
   readonly reason: ShareReason;
 }
 
+/** The input of `assignSeats` for one region, with two more fields for the report. */
 interface CountedRegion extends Candidate {
   readonly healthy: number;
   readonly reasonIfUnused: ShareReason;
@@ -84,11 +85,12 @@ function countRegion(region: SteeredRegion, spills: boolean): CountedRegion {
   return {
     name: region.region,
     healthy,
-    capacity,
-    lastResortCapacity,
+    capacity, // The healthy machines, plus those whose worker's latest changes may not have arrived.
+    lastResortCapacity, // Also counts unreachable machines, which are tried if no region has a healthy one.
+    // The machines that would serve if nothing had failed, except on workers that have been gone for over an hour.
     fullSize: fullSize(region.machines, new Set(region.out?.departed)),
     isSizeUnknown: region.isUncounted,
-    isLost: region.contact !== undefined,
+    isLost: region.contact !== undefined, // A returning region is still treated as lost during its first minute.
     hasStaleData: region.isUnheard,
     // A region that has lost most agents always spills, or its remaining hosts would get the whole region's traffic.
     maySpill: spills || region.isMinority === true,

@@ -22,7 +22,8 @@ export function nameWrites(
   nowMs: number,
 ): RowWrite[] | "already-recorded" {
   const { database, nodeId } = daemon;
-  const missingRows = database.workers.naming(nodeId, worker); // Only builds the writes that the name still needs.
+  // `naming` returns the writes that would map this node to the name, and none if the table already does.
+  const missingRows = database.workers.naming(nodeId, worker);
   if (missingRows.length === 0) return "already-recorded";
   // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
   if (!daemon.hasSynced) return [];
@@ -33,8 +34,8 @@ function needsNewTenure(daemon: Inputs, workers: Workers, worker: string): boole
   // A restore from a backup can delete the row with the node's name, but keeps its tenure.
   const lostNameInRestore = hasTenure(daemon, worker) && !daemon.database.workers.all().has(daemon.nodeId);
   if (lostNameInRestore) return false;
-  // Only a host that is distinct from the name's earlier hosts starts a tenure. A new node id does not prove that,
-  // because a host without a certificate gets a new id with each new disk.
+  // A host is distinct from the name's earlier hosts if it has a certificate, or if those hosts have all been removed.
+  // Otherwise, it is assumed to be the same host with a new disk, which also gave it a new node id.
   return workers.isDistinct;
 }
 

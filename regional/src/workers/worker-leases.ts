@@ -21,22 +21,24 @@ export class WorkerLeases {
   constructor(daemon: HostAgent, queue: WriteQueue) {
     this.#daemon = daemon;
     this.#queue = queue;
+    // The host's boot id lets a saved lease survive a restart of the agent, but not a reboot.
     this.inMemory = new RegistrarLeases(bootId() ?? "", this.#savedLeases());
     this.#schedulerRules = new SchedulerLeases(daemon, this.inMemory);
   }
 
+  /** Creates or renews a lease in two steps: at once in memory, and then in the table when the write queue is free. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
-    // Renew in memory at once, so that the lease cannot expire while this call waits in the write queue. The exception
-    // is a scheduler's first request (`isNew`), which has yet to be checked against the limit.
+    // Step 1 keeps the lease from expiring during the wait. A new lease of a scheduler skips this step, because it has
+    // yet to be checked against the limit.
     if (!this.#schedulerRules.isNew(source)) this.inMemory.renew(source, report);
 
     return this.#queue.run(async () => {
-      // Check and renew again, because earlier tasks in the queue may have created or released this lease.
+      // Step 2 checks and renews again, because earlier tasks in the queue may have created or released this lease.
       const isNewSchedulerLease = this.#schedulerRules.isNew(source);
       if (isNewSchedulerLease) await this.#schedulerRules.makeRoom(); // Throws if there is none.
       this.inMemory.renew(source, report);
       // Write only this lease, so that another lease's pending write cannot make the renewal fail.
-      const changes = this.#unsavedLeases().filter((lease) => lease.source === source);
+      const changes = this.#leasesDueForWriting().filter((lease) => lease.source === source);
       await writeRows(this.#daemon, this.#toWrites(changes)).catch((thrown: unknown) => {
         if (isNewSchedulerLease) this.inMemory.forget(source); // It was never stored, so it is not granted.
         throw thrown;
@@ -50,14 +52,15 @@ export class WorkerLeases {
 
   /** The writes that bring the table up to date with the leases in memory. */
   dueWrites(): RowWrite[] {
-    return this.#toWrites(this.#unsavedLeases());
+    return this.#toWrites(this.#leasesDueForWriting());
   }
 
+  /** The expiries that the table lacks. Peers are told of them directly, which works even if this disk is full. */
   unwrittenExpiries(): ReturnType<RegistrarLeases["unwritten"]> {
     return this.inMemory.unwritten(this.#savedLeases());
   }
 
-  #unsavedLeases(): readonly RegistrarState[] {
+  #leasesDueForWriting(): readonly RegistrarState[] {
     return this.inMemory.due(this.#savedLeases());
   }
 

@@ -53,23 +53,27 @@ async function token(given: string, options: TokenFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const cluster = clusterOf(options);
   const isWholeJoinToken = idInJoinToken(given) !== undefined;
+  // `--keep-issued` applies only to API tokens.
   const keepsIssuedTokens = options.keepIssued === true && !isWholeJoinToken;
   if (keepsIssuedTokens) return revokeKeepingIssuedTokens(fleet, cluster, given, options);
 
-  const joinToken = isWholeJoinToken ? await readJoinToken(given) : undefined;
-  const id = joinToken?.id ?? idInToken(given) ?? given;
-  const isJoinToken = joinToken !== undefined || options.join === true;
-  if (isJoinToken) assertJoinsCluster(joinToken?.region, cluster);
+  const decodedJoinToken = isWholeJoinToken ? await readJoinToken(given) : undefined;
+  const id = decodedJoinToken?.id ?? idInToken(given) ?? given;
+  // A bare id does not reveal the kind of token, so the user can add `--join`.
+  const isJoinToken = decodedJoinToken !== undefined || options.join === true;
+  if (isJoinToken) assertJoinsCluster(decodedJoinToken?.region, cluster);
   else await assertKnown(fleet, cluster, id);
   return revokeWithIssuedTokens(fleet, cluster, id, options);
 }
 
+/** `revokeToken` shows the plan, calls the route that is specific to API tokens, and prints the result. */
 async function revokeKeepingIssuedTokens(fleet: Fleet, cluster: string, given: string, options: TokenFlags) {
-  // In a real run, the agents report an unknown id.
+  // That route rejects an unknown id, but a dry run never reaches it.
   if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
   return revokeToken(given, options);
 }
 
+/** Uses the general route, which revokes any kind of credential together with the tokens that it has issued. */
 async function revokeWithIssuedTokens(fleet: Fleet, cluster: string, id: string, options: Flags): Promise<void> {
   if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
@@ -102,13 +106,14 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
   });
 }
 
+/** Revokes a host, and then tells the operator which command will remove it from its cluster. */
 async function host(given: string, options: Flags): Promise<void> {
   const fleet = await fleetOf(options);
   const cluster = clusterOf(options);
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   if (!(await confirmPlan(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
   const otherAgents = fleet.regions[cluster]?.filter((it) => it.api !== api) ?? [];
-  const hostIndex = await WorkerHostIndex.at(otherAgents); // Needed only for the advice below.
+  const hostIndex = await WorkerHostIndex.at(otherAgents); // Is used only to choose that command.
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =

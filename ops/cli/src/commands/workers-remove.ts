@@ -71,6 +71,7 @@ async function remove(names: readonly string[], flags: RemoveFlags): Promise<voi
     note(pc.dim("Its certificate stays valid. If the host is gone for good, run this again with --revoke."));
 }
 
+/** Revokes the host's certificates, removes it from the fleet directory, and waits until its cluster has dropped it. */
 async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Promise<void> {
   const { name, cluster, nodes, client, listed: directoryEntry } = host;
   // `client` calls the host's cluster. There is none if the host was found only in the fleet directory.
@@ -79,7 +80,8 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
       note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, api)).trimEnd());
   }
   if (dir !== undefined && directoryEntry !== undefined) {
-    // Unless the loop above has "revoked" the directory's certificate, `removeFromDirectory` must still "revoke" it.
+    // The directory may have a certificate for a node that the loop above did not cover. The last argument tells
+    // `removeFromDirectory` whether that certificate is already revoked, or whether it has to revoke it itself.
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(directoryEntry));
     await (
       await import("./fleet-remove.js")
@@ -102,7 +104,7 @@ async function removeOne({ name, cluster, nodes, client, machines }: Host, flags
 
 function resultText({ client, machines, wasRemoved }: Host, { rows }: Removed, flags: RemoveFlags): string {
   if (client === undefined) return "is no longer listed"; // Only the fleet directory knew the host.
-  if (machines === undefined || flags.keepRows === true) return "is evicted"; // No rows were deleted.
+  if (machines === undefined || flags.keepRows === true) return "is evicted"; // Not a worker, or its rows were kept.
   if (flags.former === true) return `has its former hosts removed, with ${counted(rows, "row")}`;
   return wasRemoved && rows === 0 ? "was removed before, and has no rows" : `is removed, with ${counted(rows, "row")}`;
 }

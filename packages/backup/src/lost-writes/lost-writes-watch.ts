@@ -33,16 +33,20 @@ export class LostWritesWatch {
     this.#notes = new LossNotes(options, this.#missing);
   }
 
-  /** Call it every few seconds. Never throws. */
+  /** Checks the backup if that is due, and then exchanges notes. Call it every few seconds. Never throws. */
   async doWhatIsDue(): Promise<void> {
     const { isEntitled: mayUseStore, onFailed } = this.#options;
     try {
       this.#scan.skipAnnounced(); // Checkpoints that this agent has heard of through replication need no check.
-      if (!mayUseStore()) return; // This host was excluded from its cluster, or the store is another fleet's.
+      // Stay out of the store if this host was excluded from its cluster, or if the store is another fleet's.
+      if (!mayUseStore()) return;
+
       // A check is due at startup, at this agent's turn among the members, and more often while something is wrong.
       if (this.#timing.takeDueCheck(this.#notes.areWritesMissing)) await this.#checks.run();
-      if (this.#timing.isPendingOrFailed) return; // The notes wait until the latest check has succeeded.
-      // In a large cluster, an agent's turns are rare, so it also reads the others' notes once an hour.
+
+      // Notes are exchanged only after the latest check has succeeded.
+      if (this.#timing.isPendingOrFailed) return;
+      // Every check reads the others' notes. Checks are rare in a large cluster, so the notes are also read hourly.
       if (this.#notes.isReadDue()) await this.#notes.readAndProtectTombstones();
       await this.#notes.writeNewNotes();
     } catch (thrown) {

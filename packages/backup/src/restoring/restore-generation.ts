@@ -1,10 +1,7 @@
 /**
- * Restores a starting agent's database from the backup. It considers only the current generation, which is the period
- * since an operator last restored the cluster. The sources of data are, in order of preference:
- *
- * 1. The newest usable chains, however old. A chain is a full checkpoint and its deltas.
- * 2. The generation's initial checkpoint, which the operator chose.
- * 3. The other members. The agent then starts empty, and copies their data.
+ * Restores a starting agent's database from the backup, or decides that the agent starts empty and copies the data of
+ * its seeds, the members that it joins through. Only backups of the current generation count, which is the period since
+ * an operator last restored the cluster.
  */
 import {
   ChainSearch,
@@ -48,8 +45,8 @@ export async function restoreGeneration(
   const search = new ChainSearch(objects, start.cluster, newestFirst);
   await search.findVanished(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
 
-  // The seeds are the members that this agent joins through. Copying their data is safe only once this generation has
-  // had a checkpoint, even a damaged one. Until then, they may still have the data from before the operator's restore.
+  // Just after the operator's restore, the seeds may still have their old data. Copying from them is therefore safe
+  // only once this generation has had a checkpoint, even a damaged one.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
   const isConfiguredToCopy = !start.bootstrap;
   if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
@@ -58,16 +55,19 @@ export async function restoreGeneration(
   try {
     return await restoreFromStore(restore);
   } catch (thrown) {
-    // Source 3. If damage was the cause, and a seed is running and safe to copy, the agent can do without the backup.
+    // If the backup is damaged, but a seed is running and safe to copy, the agent can do without the backup.
     await rethrowUnlessSeedHasData(restore, thrown);
     return "start-empty";
   }
 }
 
-/** Tries the newest chains, and then older ones. Throws `checkpoint-damaged` if damage prevents a restore. */
+/**
+ * Restores the newest usable chain (a full checkpoint and its deltas), however old it is. If there is none, it restores
+ * the checkpoint that the operator chose. Throws `checkpoint-damaged` if damage prevents a restore.
+ */
 async function restoreFromStore(restore: Restore): Promise<Outcome> {
   const { start, objects, operatorRestore, fence, search } = restore;
-  // Source 1. Avoid checkpoints from a revoked host or a replaced CA, and those whose rows have future timestamps.
+  // Narrow the search, to avoid checkpoints from a revoked host or a replaced CA, and those with future timestamps.
   const trustedSearch = await onlyTrusted(search, restore, operatorRestore);
   // Each attempt has several chains if, for example, both sides of a network partition took checkpoints.
   for (let chains = await trustedSearch.next(); chains !== undefined; chains = await trustedSearch.next()) {
@@ -88,7 +88,7 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
   // No chain was restored (`[]`). This throws if that loses the writes of a damaged checkpoint.
   await requireNoLoss(restore, []);
 
-  // Source 2. `manifestId` names the checkpoint that the operator chose, if there is one.
+  // Fall back on the checkpoint that the operator chose (`manifestId`), if there is one.
   if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
   const options = { ...start, objects, opened: operatorRestore, fence, refused: trustedSearch.refusedIds };
   await beginFromInitialCheckpoint(options, operatorRestore.manifestId);

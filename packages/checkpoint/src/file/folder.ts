@@ -2,6 +2,9 @@
  * Opens or creates a folder, such as `v1/iad/m`, for a write to an object store that is a directory. Several Unix users
  * may use one store, so a new folder inherits its parent's `Access`: its owner, its group, and whether it is "shared"
  * with that group through setgid.
+ *
+ * An ordinary user reaches a folder by its path. Root must not, because another user could replace part of the path
+ * with a symbolic link, and so make root write outside the store. Root walks from one open handle to the next instead.
  */
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, mkdir, open, rmdir, stat } from "node:fs/promises";
@@ -42,20 +45,19 @@ export async function inFolder<T>(
   segments: readonly string[],
   work: (folder: Folder) => Promise<T>,
 ): Promise<T> {
-  const isSuperuser = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
-  // An ordinary user simply uses the folder if it exists. Root must not, because another user could have replaced part
-  // of the path with a symbolic link, and so make root write outside the store.
-  const existing = isSuperuser ? undefined : await unlessAbsent(folderAt(join(storeDir, ...segments)));
+  const isRoot = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
+  // The usual case: an ordinary user writes to a folder that exists.
+  const existing = isRoot ? undefined : await unlessAbsent(folderFromPath(join(storeDir, ...segments)));
   if (existing !== undefined) return work(existing);
 
-  // A new store in a shared folder must be shared too. To create `/mnt/store` like any folder inside a store, start
-  // again from `/mnt`, with `store` as the first segment.
+  // Create the store's own directory if necessary. If `/mnt` is shared, a new `/mnt/store` must inherit that like any
+  // other folder, so the walk starts one level higher: at `/mnt`, with `store` as the first segment.
   if (await isMissingFromSharedFolder(storeDir))
     return inFolder(dirname(storeDir), [basename(storeDir), ...segments], work);
   await makeDirectory(storeDir);
 
-  // An ordinary user walks down by path. Root walks from one open handle to the next, refusing other users' links.
-  if (!isSuperuser) return walkDown(await folderAt(storeDir), segments, work);
+  // Walk down from the store's directory: by path, or as root by handle.
+  if (!isRoot) return walkDown(await folderFromPath(storeDir), segments, work);
   const top = await folderFromHandle(await open(storeDir, OPEN_FOLDER), storeDir);
   return walkDown(top, segments, work);
 }
@@ -86,8 +88,9 @@ async function walkDown<T>(top: Folder, segments: readonly string[], work: (fold
 
 async function enter(parent: Folder, segment: string): Promise<Folder> {
   const path = join(parent.path, segment);
-  if (!isOpenedByRoot(parent)) return folderAt(path);
+  if (!isOpenedByRoot(parent)) return folderFromPath(path);
   const displayPath = join(parent.name, segment);
+  // `openAsRoot` refuses to follow other users' links.
   return folderFromHandle(await openAsRoot(parent.stats, path, displayPath), displayPath);
 }
 
@@ -95,7 +98,7 @@ function isOpenedByRoot({ handle }: Folder): boolean {
   return handle !== undefined;
 }
 
-async function folderAt(path: string): Promise<Folder> {
+async function folderFromPath(path: string): Promise<Folder> {
   return { path, name: path, stats: await stat(path), handle: undefined };
 }
 

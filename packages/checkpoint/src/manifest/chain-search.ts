@@ -43,7 +43,7 @@ type Candidates =
   | { readonly kind: "list"; readonly newestFirst: readonly CatalogEntry[] };
 
 export class ChainSearch {
-  /** A second result of `lossesOf`: the readable manifests of the tips that were given up, such as C above. */
+  /** Set by `lossesOf` to the tips whose writes are lost, such as C above. Unreadable manifests are left out. */
   lostTips: Manifest[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
@@ -71,7 +71,8 @@ export class ChainSearch {
     if (isId) return new ChainSearch(objects, cluster, which);
     const candidates = await historyUpTo(objects, cluster, listed.toReversed(), newest);
     const search = new ChainSearch(objects, cluster, candidates);
-    // The newest checkpoint in the listing is not really the latest if later ones have been deleted from the store.
+    // For `latest`, also look for newer checkpoints that have been deleted from the store. That takes the number of the
+    // generation (the period between two restores), which is in every id unless a restore wrote the checkpoint.
     const parts = partsOfId(newest);
     if (which === "latest" && parts !== undefined && !isWrittenByRestore(parts))
       await search.findVanished(parts.generation);
@@ -84,8 +85,8 @@ export class ChainSearch {
   }
 
   /**
-   * Counts a newer base as damaged if it is gone from the store, and only the record of its test restore remains.
-   * It looks within one generation, which is the numbered period between two restores of the cluster.
+   * Records this generation's newer bases as damaged if they are gone from the store. Such a base is recognised by the
+   * record that its test restore has left behind.
    */
   async findVanished(generation: number): Promise<void> {
     if (this.#candidates.kind === "single") return;
@@ -124,7 +125,8 @@ export class ChainSearch {
   }
 
   /**
-   * Repeats the last `next`, but lets the caller refuse tips. Refusing C turns [base, A, B, C] into [base, A, B].
+   * Like `next`, but no chain ends in a checkpoint that the caller distrusts, such as one from a revoked host. Unlike
+   * `reject`, it does not count that checkpoint as damaged. Refusing C turns [base, A, B, C] into [base, A, B].
    * Refusing only B changes nothing, because the agent that took C already had B's writes.
    */
   async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {

@@ -1,7 +1,6 @@
 /**
  * Describes a row that a local write is about to change, before the write has a version and a timestamp. Every kind of
  * write (SQL, whole objects, changes of owner) produces pending rows, which `LocalWriter` then checks and stores.
- * Create them with all fields listed, because spreading an object of this size costs a quarter of a write's time.
  */
 import type { ChangedRow, Hlc, OriginId, SqlValue } from "@patina/base";
 import { isSameValue } from "../tables/affinity.js";
@@ -12,6 +11,7 @@ import { rowHash } from "./row-codec.js";
 import type { HashedClock } from "./row-clock.js";
 import type { StoredRow, TableRows } from "./rows.js";
 
+/** List all fields when creating one, because spreading an object of this size costs a quarter of a write's time. */
 export interface PendingRow extends PendingOwnership {
   /** Gives access to the row's table. */
   readonly rows: TableRows;
@@ -19,11 +19,12 @@ export interface PendingRow extends PendingOwnership {
   readonly keyBytes: Uint8Array;
   /** The row's timestamp and hash before the write. Undefined if the row did not exist. */
   readonly before: HashedClock | undefined;
-  /** The row's new values in encoded form. Like `values`, it is undefined for a deletion. */
+  /** The row's new content, both as bytes (`state`) and as cells (`values`). Both are undefined for a deletion. */
   readonly state: Uint8Array | undefined;
   readonly values: readonly SqlValue[] | undefined;
   /** Values from members with another schema, kept aside because their column is missing here or does not fit them. */
   readonly unknownColumns: readonly UnknownColumn[];
+  /** The app to which the row belonged before the write. */
   readonly appBefore: string | undefined;
   /**
    * An explicit timestamp from the caller, for example for a row of the global index, which carries its region's
@@ -55,7 +56,10 @@ interface PendingOwnership {
   readonly mark?: OwnershipMark;
 }
 
-/** Computes a pending row's `unknownColumns`, by dropping those that the new `values` make obsolete. */
+/**
+ * Returns the `unknownColumns` that a row keeps after a write of `values`. Suppose that a peer sent the number 5 for a
+ * column that is TEXT here, so the 5 was set aside and the column got its default. Writing "abc" there drops the 5.
+ */
 export function unknownColumnsLeft(
   table: Table,
   values: readonly SqlValue[],
@@ -65,8 +69,7 @@ export function unknownColumnsLeft(
   return unknownColumns.filter(([name]) => {
     const index = table.values.findIndex((column) => column.name === name);
     const isColumnMissing = index === -1;
-    // If a peer sent the number 5 for a column that is TEXT here, the 5 was set aside and the column got its default.
-    // The 5 is kept until a local write gives that column another value.
+    // Nothing has replaced the peer's value if its column does not exist here, or still has its default.
     return isColumnMissing || isSameValue(values[index] ?? null, table.values[index]?.defaultValue ?? null);
   });
 }

@@ -4,8 +4,6 @@
  * not slow down object writes and replicated changes, which use another.
  *
  * `CapturedWrites` calls `start`, then `watch` with the table of each statement before running it, and finally `take`.
- * A table's triggers are created inside the first transaction that writes to it, so a rollback removes them again.
- * `watch` therefore keeps checking for them until `confirmTriggers` has seen them outside a transaction.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -25,7 +23,7 @@ export class Capture {
   readonly #unconfirmedTables = new Set<Table>();
   readonly #tables: readonly Table[];
   readonly #eventsMax: number;
-  /** The row that is being inserted seems to have no key. */
+  /** Whether the latest BEFORE INSERT trigger saw `NO_KEY`. */
   #isWithoutKey = false;
   /** What triggers have reported since `start`; undefined while nothing is captured. */
   #events: SqlValue[][] | undefined;
@@ -49,6 +47,8 @@ export class Capture {
    */
   watch(table: Table): void {
     if (this.#confirmedTables.has(table)) return;
+    // The triggers are created inside the user's transaction, so a rollback removes them again. They must therefore be
+    // looked up each time, until `confirmTriggers` has seen them outside a transaction.
     this.#unconfirmedTables.add(table);
     if (this.#hasTrigger.get(table.name) === undefined) createTriggers(this.#db, table, this.#tables.indexOf(table));
   }
@@ -79,18 +79,18 @@ export class Capture {
     return touchedRows(events, this.#tables);
   }
 
-  /** The SQL function that every trigger calls. It only collects the event, which `take` evaluates later. */
+  /** The SQL function that every trigger calls. It collects the event for `take`, and rejects generated keys. */
   #onTrigger(event: SqlValue[]): null {
     if (this.#events === undefined) return null;
-    const [kind, index, key] = event;
+    const [kind, tableIndex, key] = event;
     if (kind === EVENT.inserting) {
       this.#isWithoutKey = key === NO_KEY;
       return null;
     }
-    // If the key was -1 before the insert and is something else afterwards, SQLite has generated it.
+    // A user may really insert the key -1. SQLite has generated the key only if it is something else after the insert.
     const isKeyGenerated = this.#isWithoutKey && key !== NO_KEY;
     if (kind === EVENT.inserted && isKeyGenerated) {
-      throw keyGenerated(must(this.#tables[Number(index)], "a captured table"));
+      throw keyGenerated(must(this.#tables[Number(tableIndex)], "a captured table"));
     }
     if (this.#events.length >= this.#eventsMax) {
       throw new AppError("transaction-too-large", `the transaction touches rows more than ${this.#eventsMax} times`, {

@@ -1,9 +1,6 @@
 /**
- * Chooses the app names for one page of `GET /v1/overview/apps`. By default, the list has two parts: the unhealthy
- * apps, worst first, and then all other apps by name. If `web` is down and `db` is degraded, it reads `web, db, api,
- * blog`. With a health filter, there is only the first part. With `order=name`, the whole list is sorted by name.
- *
- * The cursor, `after`, is the last app of the previous page, whose health may have changed since.
+ * Chooses the app names for one page of `GET /v1/overview/apps`. The cursor, `after`, is the last app of the previous
+ * page, whose health may have changed since.
  */
 import type { AppsQuestion } from "./apps-question.js";
 import type { AppMap } from "./fleet-source.js";
@@ -23,19 +20,24 @@ interface AppsByHealth {
 export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, map: AppMap): Promise<string[]> {
   const { health, contains, isByName, limit, after } = question;
   const matchesSearch = (app: string): boolean => app.toLowerCase().includes(contains);
-  const worstFirst = selectByHealth(health, apps);
+  const unhealthyApps = selectByHealth(health, apps);
+
+  // With a health filter, only those apps are listed: worst first, or by name with `order=name`.
   if (health !== undefined) {
-    const remaining = isByName ? worstFirst.filter((app) => app > after) : afterCursor(worstFirst, after);
+    const remaining = isByName ? unhealthyApps.filter((app) => app > after) : afterCursor(unhealthyApps, after);
     const names = remaining.filter(matchesSearch);
     if (isByName) names.sort();
     return names.slice(0, limit + 1);
   }
 
-  const firstPart = isByName ? [] : worstFirst;
+  // Without a filter, the list has two parts: the unhealthy apps, worst first, and then all others by name. If `web` is
+  // down and `db` is degraded, it reads `web, db, api, blog`. With `order=name`, all apps are in the second part.
+  const firstPart = isByName ? [] : unhealthyApps;
   const firstPartApps = new Set(firstPart);
   const startsInFirstPart = after === START || firstPartApps.has(after);
   const restOfFirstPart = startsInFirstPart ? afterCursor(firstPart, after) : [];
   const names = restOfFirstPart.filter(matchesSearch).slice(0, limit + 1);
+  // Fill the rest of the page from the second part.
   for await (const batch of appNameBatches(map, startsInFirstPart ? START : after)) {
     if (names.length > limit) break;
     names.push(...batch.filter((app) => !firstPartApps.has(app) && matchesSearch(app)));
@@ -43,6 +45,7 @@ export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, m
   return names.slice(0, limit + 1);
 }
 
+/** Returns the unhealthy apps that the filter selects, worst first. */
 function selectByHealth(health: AppsQuestion["health"], { down, degraded, emptied }: AppsByHealth): readonly string[] {
   if (health === "down") return down;
   if (health === "emptied") return [...(emptied?.keys() ?? [])];

@@ -1,4 +1,9 @@
-/** Writes a batch of other members' transactions (versions) to the database, and turns the outcome into events. */
+/**
+ * Writes a batch of other members' transactions (versions) to the database, and turns the outcome into events.
+ *
+ * An old version may arrive incomplete, because the sender has rebuilt it from its current rows. If version 9 has
+ * overwritten a row of version 5, then 5 comes without that row, and this replica depends on getting 9 too.
+ */
 import { asAppError, type Change, type EmptyVersions } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
 import type { MergePlanner } from "./merge-planner.js";
@@ -23,18 +28,21 @@ export function commitRemote(
   empties: readonly EmptyVersions[],
 ): ReplicaEffect[] {
   try {
-    // A peer rebuilds old versions from its current rows. If version 9 has overwritten a row of version 5, then 5 comes
-    // without that row, and this replica depends on getting 9. That dependency is saved together with the changes.
+    // The sender has already announced such dependencies ("you also need 9"). They are saved with the changes.
     const { dependencies } = reconciliation;
     const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
     dependencies.clearPending();
-    // A repair that is under way must learn that more rows may be missing. Only rebuilt changes lack a `chain` hash.
-    const mayOmitRows = empties.length > 0 || changes.some(({ chain }) => chain === undefined);
-    if (mayOmitRows) planner.noteRebuiltChanges();
+
+    // Rebuilt versions are those without a `chain` hash. The planner must hear of them, because the snapshots that a
+    // running repair has merged so far may not have their omitted rows.
+    const hasRebuiltVersions = empties.length > 0 || changes.some(({ chain }) => chain === undefined);
+    if (hasRebuiltVersions) planner.noteRebuiltChanges();
     return [
-      // Changes that the database has rejected, and version numbers that a writer has used twice.
+      // Changes that the database has rejected.
       ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),
+      // Version numbers that a writer has used twice.
       ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),
+      // Conflicts about which worker owns a row.
       ...conflicts.map(event),
       ...spread.applied(changes),
       ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),

@@ -12,6 +12,7 @@ import type { NodeId, Now } from "@patina/base";
 
 export class FullReportLimiter {
   readonly #timeoutMs: number;
+  /** The peers that wait for a new comparison. They stay here until step 3, even after the request has ended. */
   readonly #postponed = new Set<NodeId>();
   /** The current request for a full report, if any, which times out at `untilMs`. */
   #asked: { readonly peer: NodeId; readonly untilMs: number; hasPostponedOthers: boolean } | undefined;
@@ -21,9 +22,8 @@ export class FullReportLimiter {
   }
 
   /**
-   * Called when a peer has sent all requested versions. Returns whether to compare with it again immediately, which may
-   * release the postponed peers. It returns true only once per wait, because a busy member gets dozens of responses a
-   * second.
+   * Step 2: a peer has sent all requested versions. Returns whether to compare with it again immediately, because other
+   * peers were postponed during this request. Later calls return false, as a busy member makes dozens of them a second.
    */
   onAnswered(peer: NodeId): boolean {
     if (this.#asked?.peer !== peer) return false;
@@ -32,7 +32,7 @@ export class FullReportLimiter {
     return hasPostponedOthers;
   }
 
-  /** Called when a peer's short report was not enough. Returns whether to request the full report now. */
+  /** Step 1: a peer's short report was not enough. Returns whether to request the full report now. */
   mayAsk(peer: NodeId, { monotonicMs }: Now): boolean {
     const request = this.#asked;
     // Postpone this peer while a request to another peer is outstanding.
@@ -51,12 +51,12 @@ export class FullReportLimiter {
     return true;
   }
 
-  /** Called when the peer's full report has arrived, and shows nothing to fetch. */
+  /** Ends the request to this peer. It takes the place of step 2 if the full report shows nothing to fetch. */
   onDone(peer: NodeId): void {
     if (this.#asked?.peer === peer) this.#asked = undefined;
   }
 
-  /** Called when a peer's short report was enough. Returns the postponed peers, which should now be compared again. */
+  /** Step 3: a peer's short report was enough. Returns the postponed peers, which should now be compared again. */
   onMatched(peer: NodeId): NodeId[] {
     this.onDone(peer);
     const others = [...this.#postponed].filter((it) => it !== peer);

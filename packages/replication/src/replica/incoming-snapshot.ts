@@ -3,7 +3,8 @@
  * deleted. A deletion normally arrives as a tombstone. If the peer has purged that tombstone, the only sign is that
  * the snapshot lacks the row, so such rows are removed by mark and sweep.
  *
- * The caller uses the methods from top to bottom: the first two for arriving pieces, and the rest after the last one.
+ * For each piece, the caller runs `isInvalidatedBy` and `markRows`. After the last piece, it runs `planSweep`, then
+ * `sweep` in batches if that is needed, and finally `recordVersions`.
  */
 import { coversHeads, type OriginId, type PurgeRecord } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
@@ -32,11 +33,12 @@ export class IncomingSnapshot {
    * row, which the peer then deleted. With its tombstone purged, this replica would never learn of the deletion.
    */
   isInvalidatedBy(latestPurge: PurgeAnnouncement | undefined): boolean {
-    const knownPurge = this.progress.senderPurge;
+    // Compare the peer's latest purge with the one that it had reported before this piece.
+    const previousPurge = this.progress.senderPurge;
     if (latestPurge === undefined) return false; // The peer has never purged.
-    if (knownPurge === undefined) return true; // It has now purged for the first time.
+    if (previousPurge === undefined) return true; // It has now purged for the first time.
     // Each purge records how many transactions the peer had of each writer. If no number has risen, it is not new.
-    const isAlreadyKnown = coversHeads(peerVersionsAt(knownPurge), peerVersionsAt(latestPurge));
+    const isAlreadyKnown = coversHeads(peerVersionsAt(previousPurge), peerVersionsAt(latestPurge));
     return !isAlreadyKnown;
   }
 
@@ -51,7 +53,10 @@ export class IncomingSnapshot {
     return this.missedPurge !== undefined;
   }
 
-  /** Checks the next `rowsMax` local rows, and removes and returns the unmarked ones that the peer has deleted. */
+  /**
+   * Checks the next `rowsMax` local rows, and removes and returns the unmarked ones that the peer has deleted. The
+   * caller passes in the `missedPurge` that `planSweep` has found.
+   */
   sweep(missedPurge: PurgeRecord, rowsMax: number): ReturnType<MergesPort["sweep"]> {
     // The peer can only have deleted a row that it once had, and that is no newer than its last purged deletion.
     const { settled: peerVersionsAtPurge, horizon: newestPurgedTimestamp } = missedPurge;

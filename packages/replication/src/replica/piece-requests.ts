@@ -14,8 +14,8 @@ import type { DatabasePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 
-/** The value of `previous` that names no piece. */
-const WITH_FULL_STATE = 0;
+/** As `previous`, this asks for the full state in a request, and marks a piece that has the full state. */
+const NO_PREVIOUS_PIECE = 0;
 
 interface PieceHeader {
   readonly number: number;
@@ -36,19 +36,19 @@ export interface Transfer {
 }
 
 export function newTransfer(peer: NodeId, reason: MergeReason): Transfer {
-  return { peer, reason, untilMs: 0, retries: 0, previous: WITH_FULL_STATE };
+  return { peer, reason, untilMs: 0, retries: 0, previous: NO_PREVIOUS_PIECE };
 }
 
 /**
- * Extra timeout for large pieces. A piece may list every origin (database that has ever written) four times, which
- * takes this long at 4 Mbit/s.
+ * Extra timeout for large pieces. A piece may list every database that has ever written (origin) four times. At
+ * 4 Mbit/s, the lists of 1,000 origins take this long to arrive.
  */
 const WAIT_PER_1000_ORIGINS_MS = 200;
 
 export class PieceRequests {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** The most origins that a peer has reported. */
+  /** The most writers (origins) that a peer has reported. */
   #originCountMax = 0;
 
   constructor(database: DatabasePort, config: AgentConfig) {
@@ -63,15 +63,16 @@ export class PieceRequests {
   /** Requests the rows after a cursor, and sets the transfer's deadline. */
   request(transfer: Transfer, after: Uint8Array, now: Now): ReplicaEffect {
     const { peer: to, previous } = transfer;
-    const origins = Math.max(this.#originCountMax, this.#database.held.size);
-    const extraWaitMs = Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
+    // `held` is this replica's version vector, which has one entry per writer.
+    const writerCount = Math.max(this.#originCountMax, this.#database.held.size);
+    const extraWaitMs = Math.floor(writerCount / 1000) * WAIT_PER_1000_ORIGINS_MS;
     transfer.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs + extraWaitMs;
     return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
   }
 }
 
 export function hasFullState(piece: PieceHeader): boolean {
-  return piece.previous === WITH_FULL_STATE;
+  return piece.previous === NO_PREVIOUS_PIECE;
 }
 
 /** False for a stale piece, such as a second response to a repeated request. */
@@ -83,7 +84,7 @@ export function answersLastRequest(piece: PieceHeader, transfer: Transfer, reque
 /** Writing the piece may still fail. Until `noteWritten`, a further request therefore asks for the full state. */
 export function noteReceived(transfer: Transfer): void {
   transfer.retries = 0;
-  transfer.previous = WITH_FULL_STATE;
+  transfer.previous = NO_PREVIOUS_PIECE;
 }
 
 export function noteWritten(transfer: Transfer, piece: PieceHeader): void {

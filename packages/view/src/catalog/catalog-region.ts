@@ -16,6 +16,7 @@ export interface SharedCatalogState {
 }
 
 export class CatalogRegion {
+  /** Holds the link, and reads an app's machines from its cache. */
   readonly reader: RegionReader;
   /** Unlists the region if it stays unreachable for `keepMs`, or is refused for having too many machines. */
   readonly listing: RegionListing;
@@ -44,13 +45,14 @@ export class CatalogRegion {
     link.onStatusChange(() => {
       if (isInCatalog()) this.checkLink();
     });
-    link.followAll(true);
+    link.followAll(true); // Asks the region to push all its apps.
   }
 
   checkLink(): void {
     const { reader } = this;
     const nowMs = this.#catalog.options.clock.monotonicMs();
-    // Every app's list depends on `contact`: whether the region is live, unreachable or only just back.
+    // `contact` says whether the region is live, unreachable or only just back. The link has the current value, and the
+    // reader has the value that was last published. Every app depends on it, so a difference republishes them all.
     if (reader.contact !== reader.link.contact) {
       reader.contact = reader.link.contact;
       for (const app of this.machineCounts.keys()) this.#catalog.apps.publishChange(app, "present");

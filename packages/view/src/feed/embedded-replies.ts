@@ -33,11 +33,12 @@ export function gatherReplies(
   const owed: string[] = [];
   let serialisedChars = 0; // Includes apps that then turn out to be too long to embed.
   for (const app of apps) {
+    // For a subscribed app, the result is `sent` or `in-transfer`. Any other app is `unfollowed`.
     const delivery: "sent" | "in-transfer" | "unfollowed" = outbox.flush(app);
     if (delivery === "sent") continue;
-    const isSubscribed = delivery !== "unfollowed";
-    const mayEmbed = !isSubscribed && serialisedChars < limits.chars;
-    const json = mayEmbed ? serialiseApp(source, app, format, limits.machines) : undefined;
+    const isBeingSentInPieces = delivery !== "unfollowed";
+    const isWorthSerialising = !isBeingSentInPieces && serialisedChars < limits.chars;
+    const json = isWorthSerialising ? serialiseApp(source, app, format, limits.machines) : undefined;
     serialisedChars += json?.length ?? 0;
 
     const fits = json !== undefined && json.length <= limits.appChars;

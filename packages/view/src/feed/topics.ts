@@ -1,6 +1,8 @@
 /**
  * Decides when an agent tells its subscribers ("readers") that an app has changed. Subscribers that want the same app
  * in the same format share a topic, which loads the app's state from the agent's data source once for all of them.
+ *
+ * `changed` puts an app in one of two queues. When its turn comes, `#passOnChange` loads it and tells the subscribers.
  */
 import { Backlog } from "../backlog.js";
 import { Cooldowns } from "./cooldowns.js";
@@ -27,8 +29,8 @@ export class Topics {
   /** A rate limit for each app. After a costly update, the app's next change waits here instead of in the backlog. */
   readonly #cooldowns: Cooldowns;
   /**
-   * Since when each app has been out of date because its topic `isWithheld`: the source could not give the new state,
-   * as when a router still waits for a region. This is not a queue, and serves only to report the delay.
+   * Since when each app has been out of date because the source cannot give its new state, as when a router still waits
+   * for a region. The app's topic is then marked `isWithheld`. This map is used only to report the delay.
    */
   readonly #withheldSinceMs = new Map<string, number>();
 
@@ -47,7 +49,7 @@ export class Topics {
     return this.#backlog.lagMs;
   }
 
-  /** The delays that `lagMs` does not cover. `sinceMs` is undefined for an app in a cooldown with no change waiting. */
+  /** The apps that are in a cooldown or withheld, each with the time of its waiting change, if it has one. */
   *waiting(): Iterable<readonly [app: string, sinceMs: number | undefined]> {
     yield* this.#cooldowns.heldSinceByApp;
     yield* this.#withheldSinceMs;
@@ -76,13 +78,12 @@ export class Topics {
   /** Queues a change. It does not read the app, because the change may be only half applied. */
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
-    // On a router, an app's initial state arrives as a change, and must not wait for a pause.
-    // Its subscribers are therefore told at once, and only updates go through the backlog.
+    // On a router, an app's first state also arrives as a change. Subscribers that are waiting for it skip the queues.
     for (const topic of topics) {
       if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
     }
-    const needsUpdate = this.listers.size > 0 || topics.some(hasInitialState);
-    if (!needsUpdate) return;
+    const isUpdateWanted = this.listers.size > 0 || topics.some(hasInitialState);
+    if (!isUpdateWanted) return;
     if (this.#cooldowns.has(app)) this.#cooldowns.holdChange(app);
     else this.#backlog.add(app);
   }

@@ -80,12 +80,13 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "sto
 function columnValue(column: Omit<Column, "name">, rawSql: string, isStored: boolean): Typed {
   const { needsCast = false, ...typeInfo } = column;
   if (isStored && isTime(typeInfo.type)) {
-    // Normalise stored times, because they come in many formats whose text does not sort chronologically.
+    // Times are stored in many formats, whose text does not sort chronologically. The field `sql` therefore reads the
+    // time in one standard format, while the field `stored` reads it as it was written.
     return { ...typeInfo, stored: rawSql, sql: `patina_time(${rawSql}, '${typeInfo.type}')` };
   }
   if (needsCast) {
     // A view's column such as `meta ->> 'cpus'` is text for PostgreSQL, but SQLite may compute a number. Like any JSON
-    // member, it is read as text, and `native` keeps the original value for use with numbers.
+    // member, it has two forms: `sql` reads it as text, and `native` without the cast, for use with numbers.
     return { ...typeInfo, sql: `CAST(${rawSql} AS TEXT)`, loose: "member", native: rawSql };
   }
   const isStoredText = isStored && typeInfo.type === "text";
@@ -105,15 +106,20 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
     }
     return oneColumnTable(`generate_series(${args.map((arg) => coerce(arg, "int8").sql).join()})`, "int8");
   }
+
+  // Arrays are represented as JSON, so `unnest` of a single array becomes `json_each`.
   const [first, second] = args;
   const arrayItemType = first === undefined ? undefined : itemOf(typeOf(first));
   if (call.name === "unnest" && arrayItemType !== undefined && second === undefined)
     return oneColumnTable(`json_each(${first?.sql})`, arrayItemType);
+
+  // SQLite's own table functions keep their names and columns.
   const table = /^(json_each|json_tree|pragma_\w+)$/.test(call.name) ? scope.context.tableOf(call.name) : undefined;
   if (table !== undefined) {
     const argumentsSql = args.map((arg) => withDefaultType(arg).sql).join();
     return aliased({ ...table, sql: `${table.sql}(${argumentsSql})` }, alias, scope, "stored");
   }
+
   // Any other function is a scalar one, and becomes a table with a single row. `fenced` keeps SQLite from evaluating
   // a function such as `random()` again wherever the column is used.
   const { sql, type } = withDefaultType(compile(call, scope));

@@ -1,9 +1,10 @@
 /**
  * A live query (a SQL subscription) with GROUP BY remembers which rows, or joined rows, are in each group. These are
- * its _matches_. When a row is deleted, only they can tell which group has to be recomputed.
+ * its _matches_. This file brings them up to date before a group is recomputed, which prevents the following race:
  *
- * Recomputing a group reads the database, which may have new rows that the query has not been notified of yet. This
- * file remembers those rows first. Otherwise a row could be counted and then deleted, and the count would stay wrong.
+ * 1. A task is inserted, but the query has not been notified yet, and so remembers no match for it.
+ * 2. The task's group is recomputed for another reason, and its count now includes the task.
+ * 3. The task is deleted. Without a match, the query cannot tell which group to recompute, so the count stays wrong.
  */
 import { must } from "@patina/base";
 import type { GroupStatements } from "../plan/keyed-plan.js";
@@ -16,17 +17,17 @@ export function syncGroups<Query>(
   statements: GroupStatements,
   groups: Set<string>,
 ): "synced" | "needs-whole-run" {
-  // The loop also visits the groups that it adds.
+  // Added groups will be recomputed too, so this loop also visits them.
   for (const group of groups) {
     // `group` is the GROUP BY values as text. If they had invalid UTF-8, they cannot be looked up in SQLite again.
     if (isGarbled(group)) return "needs-whole-run";
-    const currentMatches = matches.read(statements, group);
-    const differing = symmetricDifference(matches.remembered.inGroup(group), currentMatches);
+    const matchesInDatabase = matches.read(statements, group);
+    const differing = symmetricDifference(matches.remembered.inGroup(group), matchesInDatabase);
     // Matches are reread by table row. In `tasks JOIN hosts`, every match has a task, so the first table is enough.
-    // `refresh` remembers a row's current matches, and returns the groups that it was in and is in now.
     const keys = new Set([...differing].map(firstSourceKey));
     for (const key of keys) {
       const firstTable = must(matches.remembered.sources[0], "a source");
+      // `refresh` remembers the row's current matches, and returns the groups that the row was in and is in now.
       for (const affectedGroup of matches.refresh(firstTable, key)) groups.add(affectedGroup);
     }
   }

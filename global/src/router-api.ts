@@ -1,6 +1,6 @@
 /**
- * Assembles a router's HTTP and WebSocket routes, for `global-tier.ts` to serve. The route modules take the in-memory
- * index under the name `rib`, and the authentication of publishers under the name `borders`.
+ * Assembles the HTTP and WebSocket routes of a router, a server that indexes which regions run each app. Regions
+ * publish their apps through these routes, clients look apps up, and operators inspect and repair the index.
  */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
@@ -19,22 +19,27 @@ import type { RouterDriver } from "./placement/router-driver.js";
 import { type Components, isSwitchedOff, type Lookups } from "./router-components.js";
 
 export function buildApi(components: Components, { routerDriver, watches }: Lookups) {
+  // `files` holds the switches with which an operator turns features off. `reloads` loads the index from the database.
   const { daemon, memoryIndex, publisherAuth, files, reloads, metrics } = components;
+  // The route modules call the in-memory index `rib`, and the authentication of publishing regions `borders`.
   const shared = { daemon, rib: memoryIndex, borders: publisherAuth };
   const routes = new Hono();
   addIndexRoutes(routes, { ...shared, metrics });
   addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib: memoryIndex, reloads });
   addRevokedHostsRoute(routes, daemon);
   addRetireRoute(routes, shared);
+  // These are the lookup routes. `routerDriver` fetches an app's instances from its regions, and caches them.
   const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, reloads });
   addMapRoutes(routes, { rib: memoryIndex, reloads, files }, daemon.events);
   addQueryRoutes(routes, { rib: memoryIndex, router: routerDriver.router, isOff: () => isSwitchedOff(files, "query") });
   serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
   return {
+    // Optional features, such as DNS, receive this context.
     context: featureContext({ ...shared, routes, files, reloads, routerDriver }),
     serveOptions: {
       sockets: webSocketRoutes(watches, routerDriver),
-      direct: lookupFastPath,
+      direct: lookupFastPath, // Answers repeated lookups before they reach Hono.
+      // Regions sign the requests in which they publish. This verifies those signatures.
       checkSigned: publicationCheck({ borders: publisherAuth, metrics }),
     },
   };

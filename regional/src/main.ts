@@ -71,6 +71,7 @@ function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
     schemaSql: builtInSchema(config.machine_owners),
+    // To spread the load, the routers' order depends on a key. With this key, the whole region uses the same order.
     globalApis: () => routers.inOrder(config.cluster.name),
     isStandalone: () => routers.isStandalone,
   } as const;
@@ -98,8 +99,9 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
 function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher, workerTracking }: Components) {
   const { address_column: addressColumn, only, keep: keepSeconds, spill: spills } = config.endpoints;
   const endpointRules = { addressColumn, only, spills };
-  // If an app's class (`serving` or `standby`) cannot be computed from its rows, the last published one is used.
+  // An app's class is `serving` or `standby`. If the reader cannot compute it, it uses the last published class.
   const appReader = new AppReader(daemon.database, (name) => publisher.lastClass(name));
+  // Answers lookups from the local database, and from a cache of what the routers report about other regions.
   const lookups = openWorkerView({
     daemon,
     appReader,
@@ -117,7 +119,7 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
     endpointRules,
     view: lookups.view,
     ownRegion: config.cluster.name,
-    routers: () => routers.inOrder(daemon.nodeId),
+    routers: () => routers.inOrder(daemon.nodeId), // With this key, each agent has its own order.
     followCatalog: catalogOnDemand(daemon, lookups.catalog),
     knownUnhealthyApps: serveHealth(routes, routeParts),
     standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },
@@ -129,8 +131,8 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
 /** What the features need in order to describe a fleet that consists of this region alone, without routers. */
 function standaloneRegion(daemon: Daemon, appReader: AppReader, routers: Routers) {
   return {
-    isStandalone: () => routers.isStandalone,
-    isWholeFleet: () => routers.isWholeFleet,
+    isStandalone: () => routers.isStandalone, // The settings say so, and this agent has heard of no router.
+    isWholeFleet: () => routers.isWholeFleet, // In addition, it has caught up, and its peers know no router either.
     appClasses: async () => appClasses(daemon, appReader),
   };
 }

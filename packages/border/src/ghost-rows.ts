@@ -9,8 +9,10 @@ import type { Row, Rows } from "./rows.js";
 import type { IndexRow } from "./summary-messages.js";
 
 /**
- * Adds the index's extra rows to `ownRows`, and returns the ghosts among them. The caller then removes the ghosts from
- * the index, which it can do only for rows that are in `ownRows`.
+ * An agent can withdraw only rows that are in `ownRows`. This function therefore adopts the index's extra rows, as if
+ * this agent had published them. It returns the ghosts among them, for the caller to withdraw.
+ *
+ * An agent publishes at most `appsMax` apps, and remembers up to `overflowMax` further ones in `appsOverLimit`.
  */
 export function adoptGhosts(
   indexRows: Iterable<IndexRow>,
@@ -20,12 +22,12 @@ export function adoptGhosts(
 ): Row[] {
   const ghosts: Row[] = [];
   for (const indexRow of indexRows) {
-    // Each row comes annotated with the time of the app's last change in this agent's own database.
+    // `latestLocalWrite` is not from the index. This agent has added it: the time of the app's last change here.
     const { app, class: appClass, detailHighWater: latestLocalWrite = 0n } = indexRow;
-    if (appClass === undefined) continue; // The index has already removed the app.
+    if (appClass === undefined) continue; // Neither `serving` nor `standby`, so the row is already withdrawn.
     if (ownRows.has(app)) continue;
     if (isNewerThanLocalData(indexRow)) continue; // The app may not have replicated to this agent yet.
-    // An agent publishes at most `appsMax` apps. The rows that are added here may exceed that by `overflowMax`.
+    // Adopted rows may exceed `appsMax`, but not both limits together.
     if (ownRows.size >= appsMax + overflowMax) break;
     // An app that this agent left out only because of `appsMax` is no ghost. Another agent had room to publish it, so
     // it keeps its row, and moves from `appsOverLimit` to `ownRows`.

@@ -1,13 +1,9 @@
 /**
- * Generates entries of the table that tells users which Consul features Patina supports (`boundary.ts`). They are
- * derived from the rules of the parsers, so that the two cannot disagree. The two sides use different words:
+ * Generates entries of the table that tells users which Consul features Patina supports (`boundary.ts`). An entry is
+ * `carried` (supported), `harmless` (ignored without affecting lookups) or `unsupported`.
  *
- *   the parser's rule for a field              the entry in the table
- *   `followed` or `of-kind`: it is honoured    `carried`, which means supported
- *   `reported`: it is ignored with a warning   `unsupported`, or `harmless` if no lookup is affected
- *   `refused`: the definition is rejected      `unsupported`
- *
- * For example, the parsers refuse the field `udp`, so `UDP` is listed as unsupported, with their reason.
+ * The entries are derived from the parsers' rules, so that the two cannot disagree. For example, the parsers refuse the
+ * field `udp`, so `UDP` is listed as unsupported, with their reason.
  */
 import { type Fields, plainKey } from "./fields.js";
 import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
@@ -43,17 +39,20 @@ export function fieldEntries(fields: Fields): Entries {
 
 function fieldEntry(key: string, handling: Fields[string]): Entry {
   if (handling.kind === "followed") {
-    // Of the fields that are always honoured, only `Weights` comes with a note.
+    // The parser always honours the field. Among such fields, only `Weights` comes with a note.
     const note = key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "";
     return carried(note);
   }
+  // The parser honours the field in one kind of check, like `TCPUseTLS` in a TCP check.
   if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
   if (handling.kind === "reported") {
-    // For example, `DeregisterCriticalServiceAfter` is ignored only in files, and works in an HTTP request.
+    // The parser ignores the field with a warning, but perhaps only in files. `DeregisterCriticalServiceAfter`, for
+    // example, works in an HTTP request, and so counts as supported.
     const { only: ignoredOnlyIn } = handling;
     const worksInRequests = ignoredOnlyIn !== undefined && !ignoredOnlyIn.includes("request");
     if (worksInRequests) return carried(`only in a request, since ${handling.why}`);
   }
+  // The remaining fields are ignored even in requests (`reported`), or make the definition invalid (`refused`).
   const treatment = HARMLESS_FIELDS.includes(key) ? harmless(handling.why) : unsupported(handling.why);
   return { ...treatment, reaction: handling.kind };
 }

@@ -2,10 +2,9 @@
  * Keeps a restore from reverting the cluster's administration together with its data. For example, a token that was
  * revoked today must stay revoked when yesterday's checkpoint is restored.
  *
- * A restore first rebuilds the checkpoint as a database file, the "image". This file then edits the image, so that it
- * has today's members, tokens, events and "orders" (drains and removals of workers). The cluster restarts from the
- * result, which begins its next "generation". The edits are ordinary writes, so they can be uploaded as an incremental
- * checkpoint.
+ * A restore first rebuilds the checkpoint as a database file, the "image". This module writes today's administrative
+ * state into the image, and the cluster starts its next generation from the result. The edits are ordinary writes, so
+ * they can be uploaded as an incremental checkpoint.
  */
 import { hlcToMs, type RowWrite } from "@patina/base";
 import type { OrderKind } from "@patina/endpoints";
@@ -25,7 +24,7 @@ export interface CarriedOverState extends Editor {
   readonly members: ReadonlySet<string>;
   /** The rows of all valid tokens; undefined to keep those of the image. */
   readonly tokens: readonly RowWrite["values"][] | undefined;
-  /** The rows of the current drains and removals, or undefined to keep those in the image. */
+  /** The current orders, which are drains and removals of workers, or undefined to keep those in the image. */
   readonly orders?: readonly RowWrite["values"][] | undefined;
   /** The rows of the current event log, including the event for this restore. */
   readonly events?: readonly RowWrite[];
@@ -41,7 +40,8 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
 function carryOver(database: ReplicatedDatabase, state: CarriedOverState): string {
   const { members, events = [], isCopy, wallMs } = state;
   const { validTokenIds, tokenWrites } = compareTokens(database, state);
-  // This must be read first, because the commit below deletes these nodes from the image's members.
+  // Each absent member gets a record which says that the restore dropped it. Find these members now, because the first
+  // commit deletes their rows.
   const absentNodes = isCopy ? [] : nodesLostSinceCheckpoint(database, members);
   commitRows(database, wallMs, [
     ...deletionsOfObsoleteRecords(database, state, validTokenIds),
@@ -54,9 +54,9 @@ function carryOver(database: ReplicatedDatabase, state: CarriedOverState): strin
   return database.origin;
 }
 
-/** Returns the members that have no recorded departure in the checkpoint, but are not running during the restore. */
+/** Returns the checkpoint's members that are not running during the restore. */
 function nodesLostSinceCheckpoint(image: ReplicatedDatabase, runningNow: ReadonlySet<string>): string[] {
-  const membersAtCheckpoint = image.members.voters();
+  const membersAtCheckpoint = image.members.voters(); // All members without a recorded departure.
   return membersAtCheckpoint.filter((node) => !runningNow.has(node));
 }
 
@@ -77,7 +77,7 @@ function compareTokens(
 
 /**
  * Returns deletions for the rows of Patina's own tables that must not survive the restore. A row's key tells its kind,
- * and each kind has a policy. For example, a member's row is kept `if-running`, and that of its departure is `deleted`.
+ * and each kind has a policy that says whether to keep it.
  */
 function deletionsOfObsoleteRecords(
   database: ReplicatedDatabase,
@@ -85,11 +85,12 @@ function deletionsOfObsoleteRecords(
   validTokenIds: ReadonlySet<string>,
 ): RowWrite[] {
   const isKeptUnder: Record<RestorePolicy, (key: string) => boolean> = {
-    "as-checkpointed": () => true,
-    "in-same-store": () => !isCopy,
-    "if-running": (node) => members.has(node),
-    deleted: () => false,
-    // In these tables, only tokens and their related records have the last two policies.
+    "as-checkpointed": () => true, // Restored like user data.
+    "in-same-store": () => !isCopy, // For example, the record of the latest checkpoint.
+    "if-running": (node) => members.has(node), // A member's row.
+    deleted: () => false, // For example, the record of a member's departure.
+    // Tokens and revocations are taken from today's replicas: from the latest (`present`), or from any (`in-any-copy`).
+    // The caller has already collected both kinds in `tokens`, so they are treated alike here.
     present: (id) => validTokenIds.has(id),
     "in-any-copy": (id) => validTokenIds.has(id),
   };

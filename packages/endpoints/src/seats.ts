@@ -8,7 +8,7 @@
 import { estimateDemand, type SizedRegion } from "./traffic-demand.js";
 
 export interface Candidate extends SizedRegion {
-  /** How many machines are working, out of `fullSize`. */
+  /** How many machines are working, out of the `fullSize` that are meant to serve in this region. */
   readonly capacity: number;
   /** How many machines can be tried if none is known to work, including unreachable ones. */
   readonly lastResortCapacity: number;
@@ -17,21 +17,24 @@ export interface Candidate extends SizedRegion {
 
 interface Seats {
   readonly seats: number;
+  /** A further region stands in for a nearer one that is partly unhealthy (`spill`) or unreachable (`for-lost`). */
   readonly reason: "nearest" | "spill" | "for-lost" | "last-resort";
 }
 
 /** `regions` are in the client's order of preference. The result omits those that get no traffic. */
 export function assignSeats(regions: readonly Candidate[]): Map<Candidate, Seats> {
+  // A region is lost while it is unreachable, and briefly after its return.
   const [nearest, ...further] = regions.filter(({ capacity, isLost }) => capacity > 0 && !isLost);
   if (nearest === undefined) return failOpen(regions);
 
   const seatsByRegion = new Map<Candidate, Seats>();
   seatsByRegion.set(nearest, { seats: nearest.capacity, reason: "nearest" });
   let totalSeats = nearest.capacity;
+  // `normalSize` is the number of machines that would serve this client if nothing had failed.
   const { normalSize, reason } = estimateDemand(regions, nearest);
   for (const region of further) {
-    // A region needs current data to take extra traffic, unless the nearest region has none either. That happens while
-    // the global index is down, and a tiny nearest region must not then get all of an unreachable region's traffic.
+    // Skip a region with stale data, unless the nearest region's data is stale too, as in an outage of the global
+    // index. Skipping all further regions then could leave a tiny nearest region with all of a lost region's traffic.
     if (region.hasStaleData && !nearest.hasStaleData) continue;
     const missingSeats = targetTotalSeats(normalSize, region) - totalSeats;
     const seats = Math.min(region.capacity, missingSeats);

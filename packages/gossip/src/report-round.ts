@@ -15,27 +15,24 @@ export class ReportRound {
   readonly heldByAny = new Map<OriginId, number>();
   /** The replicas that have reported. Every replica is also a writer, so it has an `OriginId`. */
   readonly #reported = new Set<OriginId>();
-  /** The previous report. In an idle cluster, every report is the same object, so repeats can be skipped. */
+  /** The last full report that was merged, or undefined before the first. */
   #last: Holdings | undefined;
-  /** A live view of this member's holdings. It is set by the first partial report, and read again by `end`. */
+  /** A live view of this member's holdings. It is set only if a replica has reported just its differences from them. */
   #ownHoldings: HeldVersions | undefined;
 
+  /** Records a full report, which lists every origin. */
   note(replica: OriginId, holdings: Holdings): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
     this.#mergeFullReport(holdings);
   }
 
-  /**
-   * Records a partial report: the replica holds `listed`, and for all other origins the same as this member (`mine`).
-   *
-   * `mine` is merged only twice per round: at the first partial report, and in `end`. Holdings only grow, so if it has
-   * 5 versions of an origin at first and 8 at the end, every partial report in between meant 5 to 8. Counting 5 for
-   * `heldByAll` and 8 for `heldByAny` can only delay a purge, so it is safe.
-   */
+  /** Records a partial report: the replica has `listed`, and for all other origins the same as this member (`mine`). */
   noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
+    // Merge `mine` only for the first partial report. Holdings only grow, so later merges could not lower `heldByAll`.
+    // They could raise `heldByAny`, which `end` makes up for.
     if (this.#ownHoldings === undefined) this.#mergeFullReport(mine.all());
     this.#ownHoldings = mine;
     for (const [origin, holding] of listed) {
@@ -44,7 +41,10 @@ export class ReportRound {
     }
   }
 
-  /** Completes the result. If any report was partial, this adds the upper bound for its unlisted origins. */
+  /**
+   * Completes the result. If any report was partial, this raises `heldByAny` to what this member holds now. That may be
+   * more than any report meant, which is safe, because it can only delay the purge of tombstones.
+   */
   end(): this {
     if (this.#ownHoldings !== undefined) this.#mergeFullReport(this.#ownHoldings.all());
     return this;
@@ -52,7 +52,7 @@ export class ReportRound {
 
   /** Merges a complete report. The first report sets `heldByAll`, and later reports can only lower it. */
   #mergeFullReport(holdings: Holdings): void {
-    if (holdings === this.#last) return;
+    if (holdings === this.#last) return; // In an idle cluster, every report is the same object.
     const isFirst = this.#last === undefined;
     this.#last = holdings;
     for (const [origin, holding] of holdings) {

@@ -25,7 +25,10 @@ export interface QueryTargets {
    * They can still resolve an app, because they query their own routers, and flag an incomplete result.
    */
   readonly kind: "routers" | "standalone" | "workers";
-  /** For `workers`, the reason why they may not know the whole fleet. Undefined if none of them reported its setup. */
+  /**
+   * For `workers`, the reason why they may not know the whole fleet. Undefined if none of them answered the request for
+   * its setup, which says whether its fleet is standalone and which routers it uses.
+   */
   readonly partialViewError?: AppError;
 }
 
@@ -74,11 +77,12 @@ export async function wholeFleetTargets(fleet: Fleet): Promise<QueryTargets> {
   if (targets.kind === "routers" || targets.kind === "standalone") return targets;
   if (targets.partialViewError !== undefined) throw targets.partialViewError;
 
-  // It is unknown whether the fleet is standalone, as no worker reported its setup. Ask again to learn the cause.
+  // Only one case is left: every request for a worker's setup has failed. Ask once more, and this time keep the error.
   const agent = await findAgent(targets.agents, targets.what);
   const setup = await agent.call(API.getFleet).catch(asAppError);
   if (setup instanceof AppError) {
-    // A `discover` token cannot read the setup. On the routes that it can use, workers do this check themselves.
+    // A token that is limited to lookups cannot read the setup. It is safe to continue, because on the routes that such
+    // a token can use, a worker checks by itself whether it knows the whole fleet.
     if (isDenied(setup)) return targets;
     throw setup;
   }

@@ -20,38 +20,41 @@ const SPELLINGS_MAX = 64;
 const NOTHING = emptyBytes();
 
 /**
- * Both tables are used as sorted sets. Each key is a quoted lower-case name, followed by an app that the name leads to.
+ * Both tables are sorted sets of keys. A key is a quoted lower-case name followed by an app, so a prefix search finds
+ * all apps for that name.
  */
 export class AppNames {
+  /** Has the key `"shop"Shop` for the app `Shop`. */
   readonly #capitalized = new NameTable();
-  readonly #appsBelow = new NameTable();
+  /** Has the key `"shop"api.shop` for the app `api.shop`. */
+  readonly #byParentName = new NameTable();
 
-  set(app: string, isThere: boolean): void {
+  set(app: string, appExists: boolean): void {
     if (app.length > APP_CHARS_MAX) return; // No caller can ask for it.
     const lower = app.toLowerCase();
     // An empty value adds the key to a table, and undefined removes it.
-    const value = isThere ? NOTHING : undefined;
-    for (const name of namesAbove(lower)) this.#appsBelow.set(keyOf(name) + app, value);
-    if (lower !== app) this.#capitalized.set(keyOf(lower) + app, value);
+    const value = appExists ? NOTHING : undefined;
+    for (const name of parentNames(lower)) this.#byParentName.set(keyPrefix(name) + app, value);
+    if (lower !== app) this.#capitalized.set(keyPrefix(lower) + app, value);
   }
 
   /** Undefined if the name stands for nothing else. */
   spellingsOf(lower: string): Spellings | undefined {
     const others = appsOf(this.#capitalized, lower, SPELLINGS_MAX);
-    const isAbove = appsOf(this.#appsBelow, lower, 1).length > 0;
+    const isAbove = appsOf(this.#byParentName, lower, 1).length > 0;
     if (others.length === 0 && !isAbove) return undefined;
     return { ...(others.length === 0 ? {} : { others }), ...(isAbove ? { isAbove } : {}) };
   }
 }
 
 /** Quotes the name, so that a prefix search for `web` does not match the keys of `web2`. */
-function keyOf(lower: string): string {
+function keyPrefix(lower: string): string {
   return JSON.stringify(lower);
 }
 
 function appsOf(table: NameTable, lower: string, count: number): string[] {
   if (table.size === 0) return [];
-  const start = keyOf(lower);
+  const start = keyPrefix(lower);
   // `names` returns the keys from `start` on. Most names have no entry, which reading a single key reveals.
   if (table.names(start, 1)[0]?.startsWith(start) !== true) return [];
   return table.names(start, count).flatMap((key) => (key.startsWith(start) ? key.slice(start.length) : []));
@@ -60,21 +63,21 @@ function appsOf(table: NameTable, lower: string, count: number): string[] {
 /** The other names whose spellings depend on this app. */
 export function relatedNames(app: string): string[] {
   const lower = app.toLowerCase();
-  return lower === app ? namesAbove(lower) : [lower, ...namesAbove(lower)];
+  return lower === app ? parentNames(lower) : [lower, ...parentNames(lower)];
 }
 
 /** For `a.b.c`, returns `b.c` and `c`. */
-function namesAbove(lower: string): string[] {
+function parentNames(lower: string): string[] {
   return lower.includes(".") ? [...lower.matchAll(/\./g)].map(({ index }) => lower.slice(index + 1)) : [];
 }
 
 /**
- * Chooses the app for a case-insensitive lookup: the exact name, or else the lower-case name, or else the first name
- * with capitals.
+ * Chooses the app for a case-insensitive lookup. For `SHOP`, it prefers the app `SHOP`, then `shop`, and then the first
+ * other spelling, such as `Shop`. If none exists, it returns `shop`.
  */
-export function appNamed(name: string, hasLower: boolean, { others = [] }: Spellings = {}): string {
+export function appNamed(name: string, lowerCaseAppExists: boolean, { others = [] }: Spellings = {}): string {
   if (others.includes(name)) return name;
-  return (hasLower ? undefined : others[0]) ?? name.toLowerCase();
+  return (lowerCaseAppExists ? undefined : others[0]) ?? name.toLowerCase();
 }
 
 /** Combines what two sources know about the same name. */

@@ -11,11 +11,12 @@ import { hasHealthyMachine, reportedMachines } from "./reported-machines.js";
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
-  // The app may also have started in a region that the index is out of date about, such as one with an overdue
-  // heartbeat. These "fallback" regions matter only if no healthy machine has been found elsewhere.
+  // A "fallback" region may run the app without the index knowing, for example because its heartbeat is overdue. Such
+  // regions must respond only if no healthy machine was found elsewhere. That way, one broken region does not make
+  // every result incomplete, but an app that has moved there is not overlooked.
   const isFallbackNeeded = hasFallbackRegions(plan) && needsFallback(plan, answers);
-  // A region that says it lacks the app is left out. An unreachable one goes into `missing`, and also stays in
-  // `regions`, as last known or as the index has it, with its age.
+  // `regions` omits those that say they lack the app. `missing` names the unreachable regions, which also stay in
+  // `regions` with their last known state or their index entry, and its age.
   const { regions, missing } = collectRegions(plan, firstByRegion(answers), isFallbackNeeded, now);
 
   // For read-your-writes, a client can name a write in `wait`. One of the regions must then confirm that it has it.
@@ -23,6 +24,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   const lacksAwaitedWrite = awaitsWrite && !answers.some(includesAwaitedWrite);
   // `plan.complete` means that no region outside the plan can have the app.
   const hasEveryPossibleRegionResponded = plan.complete && missing.length === 0;
+  // The placement is complete if it lacks no region, no awaited write and no machine data.
   const complete = hasEveryPossibleRegionResponded && !lacksAwaitedWrite && regions.every(isWhole);
   const resultIfEmpty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : resultIfEmpty;
@@ -30,10 +32,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   return awaitsWrite ? { ...placement, hasWaited: !lacksAwaitedWrite } : placement;
 }
 
-/**
- * Whether the fallback regions must respond too. Always requiring them would let one broken region make every result
- * incomplete, and never doing so would hide an app that has moved there.
- */
+/** True if none of the regions in `asks` has reported a healthy machine. */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
   return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
@@ -65,7 +64,7 @@ export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
 export function isUnchanged(before: Placement, after: Placement): boolean {
   if (!before.complete || !after.complete || before.regions.length !== after.regions.length) return false;
   return before.regions.every((placed, at) => {
-    const other = after.regions[at] ?? placed;
+    const other = after.regions[at] ?? placed; // The lengths are equal, so `??` only satisfies the compiler.
     const fields = Object.keys(placed) as (keyof PlacedRegion)[];
     return fields.length === Object.keys(other).length && fields.every((it) => placed[it] === other[it]);
   });

@@ -5,25 +5,27 @@
  */
 
 /**
- * A pause between two heartbeats counts for at most this long, because a rival may have gone unnoticed during a longer
- * one.
+ * The most that one pause between heartbeats adds to an agent's time as sole publisher. During a longer pause, the
+ * router may have missed a rival's heartbeats.
  */
 const PAUSE_COUNTED_MS_MAX = 30_000;
 /** Rival publishers send equally often, so neither sends more than this many heartbeats in a row. */
 const BEATS_IN_TURN_MAX = 2;
-/** The changes of publisher that prove a rivalry. A mere restart causes two: a failover, and the switch back. */
+/** This many changes of publisher prove a rivalry: A → B → A → B. A mere restart of A causes two: A → B → A. */
 const CHANGES_MIN = 3;
 
 /** The heartbeats that one agent has sent in a row. */
 interface Run {
+  /** The agent's URL, which identifies it. */
   readonly api: string | undefined;
   /** When the latest heartbeat arrived. */
   readonly heardMs: number;
   /** How long this agent has been the sole publisher. */
   readonly forMs: number;
   readonly beats: number;
-  /** The previous publisher. `changes` counts how often the two have alternated. */
+  /** The URL of the previous publisher. */
   readonly former: string | undefined;
+  /** How many times in a row publishing has passed between these two agents. */
   readonly changes: number;
 }
 
@@ -49,14 +51,14 @@ export class Publishers {
       return;
     }
     // The publisher has changed. That is an alternation if the previous publisher is back after only a few heartbeats.
-    const isBack = run !== undefined && run.former === api && run.beats <= BEATS_IN_TURN_MAX;
+    const isAlternation = run !== undefined && run.former === api && run.beats <= BEATS_IN_TURN_MAX;
     this.#runs.set(region, {
       api,
       heardMs,
       forMs: 0,
       beats: 1,
       former: run?.api,
-      changes: isBack ? run.changes + 1 : 1,
+      changes: isAlternation ? run.changes + 1 : 1,
     });
   }
 

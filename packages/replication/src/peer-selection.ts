@@ -57,8 +57,8 @@ export class PeerSelection {
 
   /** Remembers a member that is not in the member list, unless it left cleanly. Only the latest ones are kept. */
   noteFormer(member: Member): void {
-    // Save the member as suspect, so that membership contacts its address after a restart. A saved dead member would be
-    // added to the member list again, as if it had just died.
+    // After a restart, membership contacts the members that were saved as `suspect`. If this one were saved as `dead`,
+    // it would only be listed again, as if it had just died.
     if (member.state !== "left") this.#former.set(member.nodeId, { ...member, state: "suspect" });
     const [oldest] = this.#former.keys();
     if (this.#former.size > this.#config.membership.forgottenMax && oldest !== undefined) this.#former.delete(oldest);
@@ -104,7 +104,7 @@ export class PeerSelection {
     return this.up().size > 0;
   }
 
-  /** The live members, including suspected ones. */
+  /** The members that are up, which means that their state is either `alive` or `suspect`. */
   up(): ReadonlyMap<NodeId, Member> {
     return (this.#up ??= new Map([...this.#members].filter(([, member]) => isUp(member))));
   }
@@ -112,7 +112,7 @@ export class PeerSelection {
   // Choosing peers.
 
   /**
-   * The members that may hold writes which this node's own disk has lost: all that are live or `enlisted` in the member
+   * The members that may hold writes which this node's own disk has lost: all that are up or `enlisted` in the member
    * table. In a large cluster, those that this member keeps a stream to are enough.
    */
   confirmingMembers(enlisted: readonly NodeId[]): NodeId[] {
@@ -120,12 +120,10 @@ export class PeerSelection {
     return [...new Set([...enlisted, ...this.up().keys()])].filter((node) => node !== this.#node);
   }
 
-  /**
-   * The peers for anti-entropy, preferring fit ones. A replica that is missing data on which its rows depend uses all
-   * peers, because its repair may need the rows of every member.
-   */
+  /** The peers for anti-entropy, preferring fit ones. */
   syncPeers(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
+    // If this replica is known to lack rows, it uses unfit peers too, because it may need the rows of every member.
     if (!this.#database.isComplete) return reachable;
     const fit = reachable.filter((node) => this.isFit(node));
     return fit.length > 0 ? fit : reachable;
@@ -143,13 +141,13 @@ export class PeerSelection {
   isMissed(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
     if (state === "suspect") return true;
-    const isAlive = isUpFor("work", state);
+    const isAlive = isUpFor("work", state); // True only for the state `alive`.
     return isAlive && this.#disconnected.has(node) && this.#delivery.keepsStreamTo(node);
   }
 
   /**
-   * When each live member was last heard from. For a member without a permanent stream, membership is trusted, and the
-   * result is the current time.
+   * When each member that is up last sent a frame. No frames are expected from a member without a permanent stream, so
+   * that member counts as heard just now.
    */
   lastHeardOfLive({ monotonicMs }: Now): Map<NodeId, number> {
     const up = [...this.up().keys()];

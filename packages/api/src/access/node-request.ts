@@ -43,7 +43,7 @@ export function quickRequestOf({ rawHeaders, socket }: IncomingMessage, anonymou
   const headers: Record<string, string | undefined> = {};
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? "";
-    // These are the lengths of `host`, `origin`, `user-agent` and `authorization`.
+    // Skip most headers by length. Only `host` (4), `origin` (6), `user-agent` (10) and `authorization` (13) matter.
     if (name.length === 4 || name.length === 6 || name.length === 10 || name.length === 13) {
       headers[name.toLowerCase()] = rawHeaders[i + 1];
     }
@@ -53,6 +53,7 @@ export function quickRequestOf({ rawHeaders, socket }: IncomingMessage, anonymou
   const to = socket.localAddress;
   const userAgent = headers["user-agent"];
   const certificate = certificateOf(socket);
+  // The fast path asks the guard only whether this caller may look up every app, which needs no `url` or `held`.
   return { method: "GET", url: "", host, origin, userAgent, authorization, certificate, from, to, anonymous, socket };
 }
 

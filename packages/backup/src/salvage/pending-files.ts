@@ -33,8 +33,8 @@ export function findPendingFiles(nodeDir: string): PendingFile[] {
 }
 
 /**
- * Lists the pending files in one directory. Only `salvage.ndjson` belongs to the rollback to `generation`. Other files
- * were already there when the directory was moved aside, and still count as a problem.
+ * Lists the pending files in one directory. `generation` identifies the rollback that moved the directory aside, and is
+ * null for the current data directory.
  */
 function pendingIn(dir: string, generation: number | null): PendingFile[] {
   const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
@@ -44,6 +44,8 @@ function pendingIn(dir: string, generation: number | null): PendingFile[] {
     if (stats === undefined || !stats.isFile() || stats.size === 0) return [];
     const version = `${stats.size} ${stats.mtime.toISOString()}\n`;
     if (unlessUnreadable(() => readFileSync(`${path}.dismissed`, "utf8")) === version) return [];
+    // The rollback wrote only `salvage.ndjson`. Any other file was already there, and gets `rollback: null`, so that it
+    // is still reported as an unintended loss of rows.
     return [{ path, version, bytes: stats.size, rollback: name === "salvage.ndjson" ? generation : null }];
   });
 }

@@ -10,8 +10,8 @@ import type { UpkeepOptions } from "./upkeep-options.js";
 const CLAIM_TTL_MS = 10 * 60_000;
 
 /**
- * If a replacement base fails its test too, the next one waits this long. Otherwise agents would fill a store that
- * damages everything with bases.
+ * If a replacement base has not passed a test restore, the next replacement waits this long. The store may be damaging
+ * every upload, and agents must not fill it with useless bases.
  */
 const UNVERIFIED_CLAIM_TTL_MS = 6 * 3_600_000;
 
@@ -23,13 +23,13 @@ export async function claimRepair(
   { objects, cluster, self: by }: UpkeepOptions,
   { base, verified }: AnnouncedCheckpoints,
 ): Promise<boolean> {
-  // The claim is named after the time of the last successful test restore. Once a repair has passed its test, later
-  // damage thus gets a claim with a new name, and need not wait for the old claim to expire.
-  const claimName = verified?.atMs ?? 0;
+  // Members compete for one claim per period. Here, each successful test restore starts a period, and its time serves
+  // as the period's number. Damage that appears after a successful repair thus need not wait for the old claim.
+  const periodNumber = verified?.atMs ?? 0;
   const newestBase = { takenAtMs: partsOfId(base ?? "")?.takenAtMs ?? 0, hasPassedTest: verified?.manifest === base };
   return claimPeriod(objects, cluster.name, {
     work: "repair",
-    period: claimName,
+    period: periodNumber,
     generation: cluster.generation,
     by,
     // If the claim already exists, this member can win only after it has expired.

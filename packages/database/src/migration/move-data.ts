@@ -1,8 +1,8 @@
 /**
  * Takes data out of users' tables during a schema migration, without deleting it. Replicas compare the hashes of their
  * rows, so each row must keep its content and its `clock` (timestamp and hash). The data therefore moves to side tables
- * that users do not see: whole rows to the "unknown rows" (`_patina_aside`), and single values to the "unknown columns"
- * (`_patina_extras`).
+ * that users do not see (`UnknownData`). The row archive (`_patina_aside`) takes whole rows, and the value archive
+ * (`_patina_extras`) takes single values.
  *
  * Data moves out when its table or column has to be recreated, or when a dropped name is in use again. For example, if
  * the column `port` is dropped and later added again, the old column's values must not appear in the new one.
@@ -20,38 +20,39 @@ import type { Drop } from "../tables/schema-history.js";
 import { quoteName } from "../sql/tokens.js";
 import { prepareColumnStatements } from "./column-statements.js";
 
-/** Moves all rows to the unknown rows, and drops the table. */
+/** Moves all rows to the row archive, and drops the table. */
 export function moveTableOut(
   db: Database,
   table: Table,
-  { columns: unknownColumns, rows: unknownRows }: UnknownData,
+  { columns: valueArchive, rows: rowArchive }: UnknownData,
 ): void {
-  for (const { keyBytes, values, clock, unknownColumns: unknownValues } of [...eachRow(db, table, unknownColumns)]) {
+  for (const { keyBytes, values, clock, unknownColumns: archivedValues } of [...eachRow(db, table, valueArchive)]) {
     const rowClock = must(clock, "the clock of a row that the engine wrote");
-    unknownRows.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, unknownValues) });
-    unknownColumns.put(db, table.name, keyBytes, []); // These values are now part of the encoded row.
+    rowArchive.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, archivedValues) });
+    valueArchive.put(db, table.name, keyBytes, []); // These values are now part of the encoded row.
   }
   db.exec(`DROP TABLE ${quoteName(table.rowsTable)}`);
 }
 
-/** Moves a column's values to the unknown columns of their rows, and drops the column. */
+/** Moves a column's values to the value archive, and drops the column. */
 export function moveColumnOut(
   db: Database,
   table: Table,
   name: string,
-  { columns: unknownColumns }: UnknownData,
+  { columns: valueArchive }: UnknownData,
 ): void {
   const index = table.values.findIndex((column) => column.name === name);
   const stored = table.values[index];
+  // `table.values` omits generated columns, which have no values to keep.
   if (stored !== undefined) {
-    const allRows = [...eachRow(db, table, unknownColumns)];
-    for (const { keyBytes, values, unknownColumns: unknownValues } of allRows) {
+    const allRows = [...eachRow(db, table, valueArchive)];
+    for (const { keyBytes, values, unknownColumns: archivedValues } of allRows) {
       const value = values[index] ?? null;
       if (isSameValue(value, stored.defaultValue)) continue; // An encoded row omits defaults.
-      unknownColumns.put(db, table.name, keyBytes, withUnknownColumn(unknownValues, [name, value]));
+      valueArchive.put(db, table.name, keyBytes, withValue(archivedValues, [name, value]));
     }
   }
-  // A column that has left the schema is stored under a reserved name.
+  // The name in the SQLite file differs from `name` if the column is hidden: no longer in the schema, but still stored.
   const nameInFile = stored?.column ?? name;
   db.exec(`ALTER TABLE ${quoteName(table.rowsTable)} DROP COLUMN ${quoteName(nameInFile)}`);
 }
@@ -70,21 +71,21 @@ export function moveStaleDataOut(
   for (const { name, before: droppedAt, shownFrom: addedAgainAt } of drops) {
     const [table, column] = splitName(name);
     const rows = tables.get(table);
-    if (rows === undefined || rows.table.isHidden) continue;
+    if (rows === undefined || rows.table.isHidden) continue; // Users cannot see this table anyway.
     if (column === undefined) moveStaleRowsOut(db, rows, droppedAt, unknownData);
     else moveStaleValuesOut(db, rows.table, column, addedAgainAt, unknownData);
   }
 }
 
-function moveStaleRowsOut(db: Database, rows: TableRows, before: Hlc, { rows: unknownRows }: UnknownData): void {
+function moveStaleRowsOut(db: Database, rows: TableRows, before: Hlc, { rows: rowArchive }: UnknownData): void {
   const { table } = rows;
   for (const key of keysBefore(db, table, before)) {
     const keyBytes = encodeKey(key);
-    const { values, clock, unknownColumns } = must(rows.read(key, keyBytes), "a row just found");
+    const { values, clock, unknownColumns: archivedValues } = must(rows.read(key, keyBytes), "a row just found");
     if (clock === undefined) continue; // The row was inserted directly into the file. An integrity check reports it.
     rows.delete(key);
     rows.clearUnknown(keyBytes);
-    unknownRows.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, unknownColumns) });
+    rowArchive.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, archivedValues) });
   }
 }
 
@@ -93,7 +94,7 @@ function moveStaleValuesOut(
   table: Table,
   name: string,
   before: Hlc,
-  { columns: unknownColumns }: UnknownData,
+  { columns: valueArchive }: UnknownData,
 ): void {
   const column = table.values.find((it) => it.name === name && !it.isHidden);
   if (column === undefined) return;
@@ -101,8 +102,8 @@ function moveStaleValuesOut(
   for (const key of keysBefore(db, table, before, column)) {
     const keyBytes = encodeKey(key);
     const value = statements.read.get(...key) as SqlValue;
-    const unknownValues = unknownColumns.read(db, table.name, keyBytes);
-    unknownColumns.put(db, table.name, keyBytes, withUnknownColumn(unknownValues, [name, value]));
+    const archivedValues = valueArchive.read(db, table.name, keyBytes);
+    valueArchive.put(db, table.name, keyBytes, withValue(archivedValues, [name, value]));
     statements.write.run(column.defaultValue, ...key);
   }
 }
@@ -120,6 +121,6 @@ function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn):
 }
 
 /** Adds a value, or replaces the one of the same name. */
-function withUnknownColumn(unknownColumns: readonly UnknownColumn[], extra: UnknownColumn): UnknownColumn[] {
-  return [...unknownColumns.filter(([name]) => name !== extra[0]), extra].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+function withValue(archivedValues: readonly UnknownColumn[], extra: UnknownColumn): UnknownColumn[] {
+  return [...archivedValues.filter(([name]) => name !== extra[0]), extra].sort((a, b) => (a[0] < b[0] ? -1 : 1));
 }

@@ -42,7 +42,7 @@ export class RewritePolicy {
   /** `automaticRemovals` record when the region removed an unreachable host, and which rows it deleted then. */
   decide(saved: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
     const tableRows = this.#context.engine.rows.get(saved.table);
-    const key = decodeKey(saved.key, saved.key.length);
+    const key = decodeKey(saved.key, saved.key.length); // The second argument is only a size limit.
     // The row cannot be rewritten if its table is gone, or now has a different primary key.
     if (tableRows?.table.key.length !== key.length) return "forget";
 
@@ -55,17 +55,22 @@ export class RewritePolicy {
     return isDeleted ? this.#undoDeletionByRemoval(lost, automaticRemovals) : "forget";
   }
 
-  /** Machine m1 ran on iad-1, which was removed, and now runs here. Then iad-1 reconnects, and overwrites m1's row. */
+  /**
+   * Restores a row that a removed host has overwritten. For example:
+   *
+   * 1. iad-1 is cut off from the region, and is removed.
+   * 2. Its machine m1 starts on this host, which writes m1's row.
+   * 3. iad-1 is still running, and writes that row too. When it reconnects, this "late" write replaces ours.
+   */
   #undoWriteOfRemovedHost(lost: LostRow, lastWrite: Clock | undefined): RowWrite | undefined {
     const { tableRows, saved, isFromThisHost } = lost;
     if (!isFromThisHost || lastWrite === undefined) return undefined;
-    // A write is "late" if its host had already been removed when we wrote the row, and so no longer owned the row.
     if (!isLateWriteOfRemovedHost(this.#context, this.#workerNames, { tableRows, saved, lastWrite })) return undefined;
     // Take the row back from the removed host (`claim`), unless the row has changed again after that host's write.
     return { table: saved.table, values: savedValues(lost), claim: true, unlessAfter: lastWrite.hlc };
   }
 
-  /** This host was unreachable for too long, so the region removed it and deleted its rows. But it is still running. */
+  /** Restores a row that the region deleted when it removed this host, which was unreachable but still running. */
   #undoDeletionByRemoval(lost: LostRow, automaticRemovals: readonly DropRecord[]): Decision {
     const { saved, tombstone } = lost;
     // A removal has caused the deletion if its record lists the row's key, and matches the deletion's timestamp.
@@ -78,7 +83,7 @@ export class RewritePolicy {
     return "forget";
   }
 
-  /** The saved row may instead be from an earlier host that had our worker's name. */
+  /** False, for example, for a row from an earlier host that had our worker's name. */
   #wasWrittenByThisHost({ hlc, origin }: KeptRow): boolean {
     if (origin === null) return false; // The copy was taken from a database that a restore has replaced.
     return this.#workerRows.isOwn({ hlc, origin });

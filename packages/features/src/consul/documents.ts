@@ -17,9 +17,9 @@ import {
 } from "@patina/endpoints";
 
 /**
- * A machine of an app. Among the inherited fields, `isUsed` says whether lookups return the machine, and `reason` says
- * why it is out of service, if it is. A machine has both when Patina "fails open" to it: the app has no healthy
- * machines, so lookups return this one although its worker or registrar is unreachable.
+ * A machine of an app. It inherits `reason`, which says why the machine is out of service, if it is. Lookups may still
+ * return such a machine (`isUsed`): if an app has no healthy machines, Patina "fails open" to those whose worker or
+ * registrar (health checker) is unreachable.
  */
 export interface Instance extends ListedMachine {
   readonly app: string;
@@ -37,7 +37,8 @@ export function nodeName({ worker, host }: NodeFacts): string {
 export function nodeOf(instance: NodeFacts) {
   const { region, nodeHost: host = instance.host } = instance;
   const name = nodeName(instance);
-  // Clients expect tagged addresses for an IP family. If the worker has a host name, use the machine's address.
+  // Clients expect entries such as `lan_ipv4`, which `tagged` builds from an address's IP family and a value. If the
+  // worker is known only by a host name, the machine's address stands in.
   const ip = isIpv4(host) || isIpv6(host) ? host : instance.host;
   const TaggedAddresses = { lan: host, wan: host, ...tagged(ip, ip) };
   return {
@@ -47,7 +48,7 @@ export function nodeOf(instance: NodeFacts) {
     Datacenter: region,
     TaggedAddresses,
     Meta: { region },
-    ...INDEXES,
+    ...INDEXES, // `CreateIndex` and `ModifyIndex`.
   };
 }
 
@@ -94,8 +95,8 @@ export function healthEntryOf(instance: Instance): object {
   return { Node: nodeOf(instance), Service: serviceOf(instance), Checks };
 }
 
-/** These reasons fail the service's check and not the node's, since another app of that node may still get traffic. */
-function failsServiceCheck(
+/** These reasons fail only the service's check. The node's check passes, since its other apps may still get traffic. */
+function affectsOnlyService(
   reason: Instance["reason"],
 ): reason is "registrar-down" | "region-lost" | "former-host" | "unconfirmed" {
   return (
@@ -106,8 +107,8 @@ function failsServiceCheck(
 /** Builds the node's `serfHealth` check, which says whether the worker is in service. */
 export function workerCheck(instance: NodeFacts) {
   const { reason } = instance;
-  const isUp = reason === undefined || failsServiceCheck(reason);
-  if (isUp) return serfCheck(instance, "passing", "Agent alive and reachable");
+  const isNodeHealthy = reason === undefined || affectsOnlyService(reason);
+  if (isNodeHealthy) return serfCheck(instance, "passing", "Agent alive and reachable");
   if (reason === "worker-down") return serfCheck(instance, "critical", "Agent not live or unreachable");
   return serfCheck(instance, "critical", `Out: ${REASON_TEXTS[reason]}`);
 }
@@ -121,14 +122,14 @@ export function stateCheck(instance: Instance) {
   const { reason, check: checkMessage } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
   const check = checkOf(nodeName(instance), `service:${service.id}`, serviceStatus(instance), service);
-  const why = checkMessage ?? (failsServiceCheck(reason) ? REASON_TEXTS[reason] : undefined);
+  const why = checkMessage ?? (affectsOnlyService(reason) ? REASON_TEXTS[reason] : undefined);
   const Output = outputOf(instance) + (why === undefined ? "" : `: ${why}`);
   return { ...check, Output };
 }
 
 function serviceStatus({ isStarted, isUsed, reason }: Instance): "passing" | "warning" | "critical" {
   // If Patina fails open to the machine, its check is only a warning, so that proxies still use it.
-  if (failsServiceCheck(reason)) return isUsed ? "warning" : "critical";
+  if (affectsOnlyService(reason)) return isUsed ? "warning" : "critical";
   return isStarted ? "passing" : "critical";
 }
 

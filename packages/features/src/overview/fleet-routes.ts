@@ -13,11 +13,11 @@ import type { OverviewData } from "./overview-data.js";
 export interface FleetRoutesParts {
   readonly data: () => Promise<OverviewData>;
   /**
-   * The setting `ui.enabled`. Only the routes that read the object store need it, because `patina status` uses the
-   * others.
+   * Whether the dashboard is enabled (`ui.enabled`). Only the two routes about restores require this, because
+   * `patina status` uses the others.
    */
   readonly isPageOn: boolean;
-  /** Throws if this agent cannot answer for the fleet. */
+  /** Throws if this agent is a worker whose fleet is not standalone, and so cannot answer for the fleet. */
   readonly assertAnswers?: () => void;
 }
 
@@ -26,8 +26,8 @@ export function addFleetRoutes(routes: Hono, parts: FleetRoutesParts): void {
     parts.assertAnswers?.();
     return parts.data();
   };
-  const ifPageOn = async <T>(load: () => Promise<T>): Promise<T> => {
-    parts.assertAnswers?.();
+  const ifDashboardOn = async <T>(load: () => Promise<T>): Promise<T> => {
+    parts.assertAnswers?.(); // Checked here too, so that its error takes priority over the dashboard's.
     assertDashboardEnabled(parts.isPageOn);
     return load();
   };
@@ -43,11 +43,11 @@ export function addFleetRoutes(routes: Hono, parts: FleetRoutesParts): void {
   serve(
     routes,
     API.listRegionRestorePoints,
-    async (c) => await (await ifPageOn(data)).backups.restorePoints(c.req.param("region")),
+    async (c) => await (await ifDashboardOn(data)).backups.restorePoints(c.req.param("region")),
   );
   serve(
     routes,
     API.previewRegionRestore,
-    async (c) => await (await ifPageOn(data)).backups.preview(c.req.param("region"), c.req.param("id")),
+    async (c) => await (await ifDashboardOn(data)).backups.preview(c.req.param("region"), c.req.param("id")),
   );
 }

@@ -12,8 +12,8 @@ import { groupsOf, isSharedHost, ROUTER_USER, USER } from "./agent-user.js";
 /** These patterns match paths relative to /etc/patina: those that any agent reads, and those of the router. */
 const FOR_AGENTS = /^tls\b|\.toml$/;
 const FOR_THE_ROUTER = /^global\.|^tls\/(global|regions)(\/|$)/;
-/** Both agents need permission to traverse these directories. */
-const COMMON = ["", "tls"];
+/** The directories that both agents must be able to enter. The empty path is /etc/patina itself. */
+const COMMON_DIRECTORIES = ["", "tls"];
 const GROUP_BITS = 0o070;
 const OTHERS_BITS = 0o007;
 
@@ -30,10 +30,11 @@ export function grantAgentsReadAccess(etc: string): void {
   for (const name of ["", ...names]) {
     const path = join(etc, name);
     const stats = statSync(path);
-    // The group may read each file, and enter each directory. On a shared host, everyone may enter the common ones.
+    // Apply `g+rx` to a directory, and `g+r` to a file.
     let mode = (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040);
-    if (isShared && COMMON.includes(name)) mode |= 0o001;
-    // Local settings may contain secrets. Keys are private already, and programs may need the certificates.
+    // On a shared host, the agents have different groups, so the common directories get `o+x`. Settings may contain
+    // secrets, so they get `o-rwx`. Keys are private already, and other programs may need the certificates.
+    if (isShared && COMMON_DIRECTORIES.includes(name)) mode |= 0o001;
     else if (isShared && name.endsWith(".toml")) mode &= ~OTHERS_BITS;
     chownSync(path, stats.uid, FOR_THE_ROUTER.test(name) ? routerGid : workerGid);
     chmodSync(path, mode);
@@ -42,7 +43,8 @@ export function grantAgentsReadAccess(etc: string): void {
 
 /**
  * Makes the environment files private, since they may hold secrets. systemd reads them as root, so no agent needs
- * access. Group access is tolerated unless two agents share the host.
+ * access. Group access is tolerated unless two agents share the host. Returns a note for the operator about each file
+ * that was too open.
  */
 export function restrictEnvironmentFiles(etc: string, isShared = isSharedHost()): Finding[] {
   const forbidden = isShared ? GROUP_BITS | OTHERS_BITS : OTHERS_BITS;

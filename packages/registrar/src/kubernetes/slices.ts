@@ -65,7 +65,7 @@ export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string
       problems.add(`${WEIGHT_KEY} of the Service ${service} is ignored: ${WEIGHT_ADVICE}`);
     const podsOrProblem = podsIn(slice, weightTags(weight));
     if (typeof podsOrProblem === "string") problems.add(podsOrProblem);
-    else for (const pod of podsOrProblem) pods.set(pod.id, better(pods.get(pod.id) ?? pod, pod));
+    else for (const pod of podsOrProblem) pods.set(pod.id, preferred(pods.get(pod.id) ?? pod, pod));
   }
   return { services: [...pods.values()], problems: [...problems] };
 }
@@ -130,12 +130,12 @@ function choosePort(ports: readonly Port[], wanted: string | undefined): Port | 
   return USUAL_PORTS.flatMap((usual) => ports.find(({ name }) => name === usual) ?? [])[0];
 }
 
-/**
- * Chooses between two entries for one pod. It prefers one that is serving, then one that is not terminating, and then
- * IPv4. The result does not depend on the order of the slices.
- */
-function better(a: DiscoveredService, b: DiscoveredService): DiscoveredService {
-  // Ranks are compared as text, and the lower one wins. A stopped pod that is not failing is terminating.
+/** Chooses between two entries for one pod. The result does not depend on the order of the slices. */
+function preferred(a: DiscoveredService, b: DiscoveredService): DiscoveredService {
+  // A rank is a text such as "0 1 false 10.0.0.7 80", and the one that sorts first wins. Its parts prefer:
+  // 1. a serving pod to a stopped one;
+  // 2. among stopped pods, a failing one to a terminating one;
+  // 3. IPv4 to IPv6, whose addresses contain ":". The address and port break any remaining tie.
   const rank = ({ state, isFailing, host, port }: DiscoveredService): string =>
     `${state === "started" ? 0 : 1} ${isFailing === true ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
   return a === b || rank(a) <= rank(b) ? a : b;

@@ -52,7 +52,12 @@ export interface ReconciliationParts {
 export class Reconciliation {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
+  /** Purges the records of deleted rows (tombstones), once comparisons show that every member has them on disk. */
   readonly #tombstoneGc: TombstoneGc;
+  /**
+   * Detects that this member's disk was reset to an old copy, in which case peers hold writes of this member that it
+   * lacks itself. After a restart, local writes wait until comparisons have ruled that out.
+   */
   readonly #diskCheck: StaleDiskCheck;
   /** Decides when to merge, from what each comparison shows about the peer. */
   readonly #planner: MergePlanner;
@@ -118,8 +123,8 @@ export class Reconciliation {
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
-    // Before a peer purges tombstones, it must know which versions are on disk (durable) here. If its own versions
-    // differ, the hash cannot tell it that, so it gets a separate report.
+    // To purge tombstones, the peer must know which versions are on our disk (durable). A peer with the same versions
+    // learns that from the `sum`. Any other peer needs a separate report.
     const durableReport = this.#peersWithSameVersions.has(peer) ? [] : this.#reports.durable(peer);
     return [this.wakeForRound(), this.#reports.sum(peer, INVITING_REPLY), ...durableReport];
   }
@@ -162,7 +167,7 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     this.#peersWithSameVersions.add(from);
     this.#planner.noteEqualHoldings(from);
-    // For purging tombstones, record that the peer has all of this member's versions on disk, without exceptions.
+    // If the peer has these versions on disk, tell the tombstone collector. No exceptions are passed, as all are equal.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [
       ...this.#caughtUp.announce(from, now), // Emits the `synced` event.
@@ -170,8 +175,7 @@ export class Reconciliation {
       // Full reports are costly, so only one peer at a time is asked for one. Now compare with those that had to wait.
       ...this.#receiver.resumePostponedPeers(from),
     ];
-    // If this member's disk had been restored from an old copy, peers would have writes of this member that it lacks.
-    // This peer has none, and no response from it is pending, so it confirms at once that the disk is current.
+    // The peer's holdings equal ours, so there is nothing to fetch, and it confirms at once that our disk is current.
     const awaitsResponse = false;
     this.#diskCheck.onHoldings(from, this.#database.held, awaitsResponse, now);
     const ours = this.#database.comparableDigest();
@@ -228,8 +232,8 @@ export class Reconciliation {
   // Step 5: handle the response to the request.
 
   /**
-   * Handles a `repairing` frame, which lists each writer's highest version on which the peer's rows depend. If this
-   * member lacks the version that is listed as its own, its disk is an old copy.
+   * Handles a `repairing` frame, which lists, by writer, the highest version on which the peer's rows depend. The disk
+   * check gets this member's own entry, which may name a write that the disk has lost.
    */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
     this.dependencies.onReceived(dependencies);

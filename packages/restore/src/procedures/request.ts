@@ -24,8 +24,9 @@ export interface RestoreCluster {
    *   a damaged one.
    */
   readonly mode: "restore" | "replace" | "rollback";
+  /** The default reason to record in the object store. It also helps to recognise this request when it is resumed. */
   readonly reason: string;
-  /** Who requested the restore and why, for the event log. */
+  /** Who requested the restore, for the event log. If they gave a reason, it is recorded instead of the default. */
   readonly asked?: Pick<EventStart, "action" | "by" | "user" | "reason">;
   readonly isDryRun?: boolean;
   /** Called with the plan before anything is changed. It can throw to cancel the restore. */
@@ -68,6 +69,7 @@ export type SchemaNote = z.infer<typeof schemaNoteSchema>;
 /** The state that the cluster will have after the restore. */
 export const planSchema = z.object({
   cluster: z.string(),
+  /** The cluster's new generation, a number that each restore increases. */
   generation: z.number(),
   /** The id of the restored checkpoint, or null if the global index is rebuilt from the regions. */
   checkpoint: z.string().nullable(),
@@ -84,10 +86,12 @@ export const planSchema = z.object({
   takenAt: z.string().nullable(),
   /** The checkpoint's age. Any writes made since it was taken are lost. */
   lostSeconds: z.number(),
-  /** The number of bases and deltas, their size, and their size in the store. */
+  /** The number of full and incremental checkpoints to download. */
   checkpoints: z.number(),
+  /** Their total size, before and after compression. */
   bytes: z.number(),
   storedBytes: z.number(),
+  /** A hash of all rows. */
   digest: z.string(),
   /** The number of rows in each table after the restore. */
   rows: counts,
@@ -120,8 +124,8 @@ export interface RestoredCluster extends RestorePlan {
   /** The running routers that did not serve the restored data in time. */
   readonly routersBehind: readonly string[];
   /**
-   * Set if this run resumed a restore that an earlier run had committed. `followed` means that the agents had already
-   * switched too.
+   * Set if this run resumed an interrupted restore. With `opened`, the earlier run had only committed the restore. With
+   * `followed`, the agents had also switched to the restored data.
    */
   readonly resumed?: "opened" | "followed";
 }

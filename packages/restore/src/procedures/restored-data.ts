@@ -28,7 +28,7 @@ export interface RestoredData {
   readonly damaged: readonly Damaged[];
   /** The ids of checkpoints that were skipped, for example because their host was revoked. */
   readonly refused: readonly string[];
-  /** True if timestamps from the future were lowered to the present. */
+  /** True if a checkpoint had future timestamps, which were lowered to the present. Never set for a rebuilt index. */
   readonly isRestamped: boolean;
   /** What happened to the user's global tables. It is set only for a rebuilt index. */
   readonly ownTables?: OwnTables;
@@ -42,7 +42,7 @@ export async function withCheckpointData<T>(
   running: readonly RunningAgent[],
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
-  const prefix = testRestorePrefix();
+  const tempDirPrefix = testRestorePrefix(); // Real restores use the same temporary location as test restores.
   const objects = otherFleet === undefined ? fleetStore : readOnly(otherFleet, cluster);
   // A restore goes on with an older checkpoint, but a rollback never substitutes one.
   const onDamaged = ({ checkpoint, reason }: Damaged): void => {
@@ -53,9 +53,9 @@ export async function withCheckpointData<T>(
     });
   };
   const revoked = await revokedHostsOf(running, cluster);
-  const wanted = { objects, cluster, which, prefix, revoked, say };
-  return withRestoredState({ ...wanted, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) => {
-    const isRestamped = await bringToPresent(wanted, state, await presentMs(fleetStore));
+  const request = { objects, cluster, which, prefix: tempDirPrefix, revoked, say };
+  return withRestoredState({ ...request, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) => {
+    const isRestamped = await bringToPresent(request, state, await presentMs(fleetStore));
     return use({ ...state, isRestamped });
   });
 }
@@ -72,7 +72,7 @@ export async function withRebuiltIndex<T>(
     const database = join(dir, DATABASE_FILE);
     const ownTables = await createWithOwnTables(database, restore, fleetStore, running);
     const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await fleetStore.now()));
-    // This lowers any future timestamps, and then writes the index rows to the database.
+    // This call writes the index rows to the database. It first lowers any future timestamps in the user's tables.
     restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(fleetStore) });
     return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false, ownTables });
   } finally {

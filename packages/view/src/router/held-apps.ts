@@ -1,11 +1,7 @@
 /**
- * Counts the subscriptions that a router holds on behalf of its workers ("readers"), and shares its capacity fairly
- * between them. While there is plenty of room, any worker may subscribe to more apps. The last part is reserved for
- * workers with few subscriptions. As a result, neither lookups of unknown names nor one worker's many apps make the
- * router reject another worker's app.
- *
- * For example, with `appsMax` at 200,000, a worker that has 100 subscriptions is refused a new app once the router has
- * 180,000. A worker that has 10 unknown names is refused another once the router has 20,000 of those.
+ * Counts the subscriptions that a router holds on behalf of its workers ("readers"), and shares its capacity
+ * (`appsMax`) fairly between them. While there is plenty of room, any worker may subscribe to more apps. When room gets
+ * short, each worker is limited to a quota, so that one worker's many apps or mistyped names cannot crowd out the rest.
  */
 import { AppError, must } from "@patina/base";
 import type { ViewConfig } from "../config.js";
@@ -32,11 +28,10 @@ interface Share {
   readonly names: Set<string>;
 }
 
-/** The fraction of `appsMax` that unknown names may take before workers are limited to their quota. */
+/** Once unknown names take this fraction of `appsMax`, a worker that has `QUOTA.names` of them gets no more. */
 const NAMES_PART = 0.1;
-/** The fraction of `appsMax` that all subscriptions together may take before workers are limited to their quota. */
+/** Once all subscriptions take this fraction of `appsMax`, a worker that has `QUOTA.apps` of them gets no more. */
 const OPEN_PART = 0.9;
-/** What each worker may still subscribe to once those fractions are used up. */
 const QUOTA = { names: 10, apps: 100 };
 
 export class HeldApps {
@@ -92,11 +87,11 @@ export class HeldApps {
     const isNearlyFull = total >= appsMax * OPEN_PART;
     if (isNearlyFull && share.apps >= QUOTA.apps) refuse("apps");
     if (!isUnknownName || this.#unknownNames.size < appsMax * NAMES_PART) return;
-    // Count the worker's names that are still unknown, and forget those that have since become apps.
-    let names = 0;
+    // The router has too many unknown names, so that quota applies. Names that have since become apps do not count.
+    let stillUnknownCount = 0;
     for (const name of share.names) {
       if (!this.#unknownNames.has(name)) share.names.delete(name);
-      else if (++names >= QUOTA.names) refuse("unknown names");
+      else if (++stillUnknownCount >= QUOTA.names) refuse("unknown names");
     }
   }
 

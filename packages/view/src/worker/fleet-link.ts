@@ -50,14 +50,16 @@ export function createFleetLink(
   });
 }
 
-/** Whether the app's cached state is still usable, but could not be fetched again because no router is responding. */
+/** Whether the app's cached state dates from before an outage of the routers, but is still recent enough to use. */
 export function hasOnlyLastKnownState({ mirror }: Link<FleetPart>, app: string, options: FleetLinkOptions): boolean {
   const { clock, linkConfig, keepMs } = options;
   const entry = mirror.get(app);
   if (entry?.part === undefined) return false;
-  const { regions, names: otherSpellings } = entry.part;
-  const isUnknownApp = regions.length === 0 && otherSpellings === undefined;
+  // A name without regions can still lead to apps. In DNS, for example, `shop` also finds the app `Shop`.
+  const { regions, names: relatedAppNames } = entry.part;
+  const isUnknownApp = regions.length === 0 && relatedAppNames === undefined;
   if (isUnknownApp) return false;
   const ageMs = mirror.ageMs(entry, clock.monotonicMs());
+  // A responding router keeps the age low. After `failAfterMs` without a response, the link counts as failed.
   return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
 }

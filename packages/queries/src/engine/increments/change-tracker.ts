@@ -1,14 +1,9 @@
 /**
- * Keeps a live query (a SQL subscription) up to date between two _whole runs_, which execute its full SQL. After each
- * run, `LiveQuery` chooses one of two modes:
+ * Keeps a live query (a SQL subscription) up to date after a whole run, which executes its full SQL. The caller chooses
+ * one of two modes:
  *
- * - `trackKeys`: the query is updated _by key_. If host 2 changes under `tasks JOIN hosts`, only the rows with host 2
- *   are reread. For that, the run must collect the _matches_: the keys that it joined, such as (task 7, host 2).
- * - `trackTables`: the run collected no matches, so any change of the query's tables needs another whole run.
- *
- * Updates by key block the thread that all queries share, so they have a deadline. If two of them fail within
- * `wholeForMs`, or a run could not collect the matches, updates by key are _suspended_ for `wholeForMs`. Meanwhile,
- * runs do not try to collect matches.
+ * - `trackKeys` updates the result by key. If host 2 changes under `tasks JOIN hosts`, only its rows are reread.
+ * - `trackTables` is the fallback, in which any change to the query's tables needs another whole run.
  */
 import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "../changed-keys.js";
@@ -52,11 +47,12 @@ export class ChangeTracker<Query> {
     this.#timeBudget = new TimeShare(context.limits.sliceMs);
   }
 
-  /** The number of matches in memory. */
+  /** The number of matches in memory. A match is a combination of keys that the query joined: (task 7, host 2). */
   get matchCount(): number {
     return this.#keyUpdater?.size ?? 0;
   }
 
+  /** Whether updates by key are paused after a problem. Meanwhile, whole runs do not try to collect matches. */
   get isSuspended(): boolean {
     return this.#context.nowMs() < this.#suspendedUntilMs;
   }
@@ -80,12 +76,11 @@ export class ChangeTracker<Query> {
     for (const match of allMatches) yield this.#keyUpdater?.add(match);
   }
 
-  /**
-   * Registers the query for every change of these tables, with no key columns and no row filter (`equalities`). A
-   * suspension that has already begun is not extended, so that updates by key eventually get another try.
-   */
+  /** Call this after a run that collected no matches, without which the query cannot be updated by key. */
   trackTables(tables: readonly string[]): void {
+    // Suspend updates by key. A running suspension is not extended, so that they eventually get another try.
     if (!this.isSuspended) this.#suspend();
+    // With no key columns and no row filter (`equalities`), an entry applies to every change of its table.
     this.#indexEntries = tables.map((table) => ({ query: this.#query, table, key: [], equalities: undefined }));
     for (const use of this.#indexEntries) this.#context.index.add(use);
   }
@@ -94,12 +89,13 @@ export class ChangeTracker<Query> {
   readUpdates(changes: readonly TableKeys[]): RowUpdates | "needs-whole-run" {
     const { deadline, nowMs, limits } = this.#context;
     const keyCount = changes.reduce((sum, { keys }) => sum + keys.length, 0);
+    // An update blocks the thread that all queries share, so it has a deadline.
     deadline.untilMs = this.#timeBudget.begin(nowMs(), keyCount);
     try {
       return this.#keyUpdater?.update(changes) ?? "needs-whole-run";
     } catch {
       // The update timed out, or a statement failed; the whole run will show whether the query itself is at fault. A
-      // single failure may be due to a busy host, so only a second one suspends updates by key.
+      // single failure may be due to a busy host, so it takes two within `wholeForMs` to suspend updates by key.
       const hasFailedRecently = nowMs() - this.#lastFailureMs < limits.wholeForMs;
       if (hasFailedRecently) this.#suspend();
       this.#lastFailureMs = nowMs();
@@ -113,9 +109,11 @@ export class ChangeTracker<Query> {
   stop(): void {
     this.#keyUpdater?.close();
     this.#keyUpdater = undefined;
+    // These entries cover whole tables, so there are no row keys to remove with them.
     for (const use of this.#indexEntries.splice(0)) this.#context.index.remove(use, []);
   }
 
+  /** Limits the query to whole runs for the next `wholeForMs`. */
   #suspend(): void {
     this.#suspendedUntilMs = this.#context.nowMs() + this.#context.limits.wholeForMs;
   }

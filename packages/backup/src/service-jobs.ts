@@ -48,7 +48,7 @@ export class BackupJobs {
 
   async runAndAnnounceDrill(id: string): Promise<Proof> {
     const { driver, database, log } = this.#context.options;
-    await this.#context.ownership.permit();
+    await this.#context.ownership.permit(); // Throws if the object store belongs to another fleet.
     const proof = await this.#drillRunner.run(id);
     this.#context.status.onDrilled(proof);
     await announceVerified(driver, database, proof);
@@ -71,9 +71,10 @@ export class BackupJobs {
       ...this.#context.options,
       authority: () => currentIdentity().issuer, // The CA of this agent's certificate.
       deltas: this.deltaThread,
+      // Checkpoints pause while this agent and a peer have the same transactions, but different rows.
       divergence: watchDivergence(driver, this.#context.clock),
       takeBase: async (request) => {
-        // The child process opens the store without the write guard, so check the ownership here, bypassing its cache.
+        // The child process does not check which fleet owns the store, so ask here, without using a cached result.
         await this.#context.ownership.permit("afresh");
         const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
         return this.#context.status.watchBase(checkpointId);

@@ -34,7 +34,7 @@ export class CheckpointStatus {
   readonly #backlog: Backlog;
   readonly #baseFailures: BaseFailures;
   /** The checkpoints that were dated in the future at the last measurement. */
-  #datedAhead: readonly string[] = [];
+  #knownFutureIds: readonly string[] = [];
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
   /** This agent's last failure to take a checkpoint. It is obsolete once another checkpoint is the newest. */
@@ -53,13 +53,14 @@ export class CheckpointStatus {
    */
   measure(): CheckpointStats {
     const nowMs = this.#clock.estimateMs();
-    const notes = this.#notesUpTo(nowMs);
-    // A note of the level `verified` announces a successful test restore ("drill") rather than a new checkpoint.
-    const newest = notes
+    const announcements = this.#announcementsUpTo(nowMs);
+    // The level `verified` announces a successful test restore ("drill") rather than a new checkpoint.
+    const newest = announcements
       .filter(({ level }) => level !== "verified")
       .toSorted((a, b) => a.atMs - b.atMs)
       .at(-1);
-    const verified = notes.find(({ level }) => level === "verified");
+    const verified = announcements.find(({ level }) => level === "verified");
+    // An announcement's `manifest` is the checkpoint's id, which contains the time at which it was taken.
     const verifiedAtMs = verified === undefined ? undefined : partsOfId(verified.manifest)?.takenAtMs;
     this.#backlog.update(newest, nowMs);
     const { changedAtMs } = this.#backlog;
@@ -115,6 +116,7 @@ export class CheckpointStatus {
 
   #failureIfBehindBy(seconds: number): string | undefined {
     const failure = this.#failedCheckpoint;
+    // There is nothing to report if no attempt has failed, or if any member has taken a checkpoint since.
     if (failure?.newestThen !== this.#backlog.checkpointId) return undefined;
     return this.measure().behindSeconds > seconds ? failure.reason : undefined;
   }
@@ -124,18 +126,18 @@ export class CheckpointStatus {
    * clock was set forward, so the clock is read again. Otherwise its estimate would lag for up to an hour, and every
    * checkpoint would be ignored meanwhile.
    */
-  #notesUpTo(nowMs: number): CheckpointNote[] {
-    const notes = this.#database.checkpoints.list();
-    const ahead = notes.map(({ manifest }) => manifest).filter((manifest) => isDatedAhead(manifest, nowMs));
-    if (ahead.some((manifest) => !this.#datedAhead.includes(manifest))) this.#clock.invalidate();
-    this.#datedAhead = ahead;
-    return notes.filter(({ manifest }) => !ahead.includes(manifest));
+  #announcementsUpTo(nowMs: number): CheckpointNote[] {
+    const announcements = this.#database.checkpoints.list();
+    const futureIds = announcements.map(({ manifest: id }) => id).filter((id) => isDatedAhead(id, nowMs));
+    if (futureIds.some((id) => !this.#knownFutureIds.includes(id))) this.#clock.invalidate();
+    this.#knownFutureIds = futureIds;
+    return announcements.filter(({ manifest: id }) => !futureIds.includes(id));
   }
 }
 
 /** A checkpoint with a wrong, future date does not count as the newest. */
-function isDatedAhead(manifest: string, nowMs: number): boolean {
-  return isFutureDated(partsOfId(manifest)?.takenAtMs ?? 0, nowMs);
+function isDatedAhead(id: string, nowMs: number): boolean {
+  return isFutureDated(partsOfId(id)?.takenAtMs ?? 0, nowMs);
 }
 
 /** Returns Infinity if the event never happened. */

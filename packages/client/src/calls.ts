@@ -40,12 +40,12 @@ export interface Call<T> extends Ask {
   readonly isWrite?: true;
   /**
    * Set only for app lookups, which return to a preferred agent once it has recovered. It says whether that agent's
-   * result, `tried`, is at least as good as the current agent's.
+   * result is at least as good as the current agent's.
    */
-  readonly isNoWorse?: (tried: T, present: T) => boolean;
+  readonly isNoWorse?: (preferredResult: T, currentResult: T) => boolean;
   /** The HTTP statuses from 300 up that count as results rather than errors. */
   readonly accept?: readonly number[];
-  /** Like `accept`, but sees the whole response, and also overrules an error such as `not-ready` in its body. */
+  /** Returns true to take an error response as a result. Unlike `accept`, it works even if the agent is not ready. */
   readonly isAnswer?: (answer: Answer) => boolean;
   /**
    * A custom rule for whether to try the next agent after this error. It replaces the default rules, including those
@@ -95,7 +95,7 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       throw writeError(error);
     }
 
-    // 3. Demote a failing agent. A denial is only remembered, because it may be a mistake that all agents reject.
+    // 3. Demote a failing agent. One that denied the request keeps its place for now, since the token may be wrong.
     if (!isAborted && isAgentFailing) agents.demote(url);
     else if (isDenied) denyingUrls.push(url);
     signal?.throwIfAborted();
@@ -119,14 +119,14 @@ export async function callAt<T>(caller: Caller, url: string, request: Call<T>, w
  * Repeats a lookup in the background at the agents that are preferred to the one that responded, to find out whether
  * they have recovered.
  */
-function probePreferredAgents<T>(caller: Caller, answeringUrl: string, request: Call<T>, present: T): void {
+function probePreferredAgents<T>(caller: Caller, answeringUrl: string, request: Call<T>, currentResult: T): void {
   const { preference } = caller.agents;
   preference.noteAnswer(answeringUrl);
   // Drop the call's signal, because the application may abort it as soon as it has its result.
   const backgroundCaller = { ...caller, signal: undefined };
   void preference.retryFailedAgentsBefore(answeringUrl, async (url) => {
     const outcome = await askOne(backgroundCaller, url, request, TRIAL_WITHIN_MS);
-    return "value" in outcome && request.isNoWorse?.(outcome.value, present) === true;
+    return "value" in outcome && request.isNoWorse?.(outcome.value, currentResult) === true;
   });
 }
 
@@ -170,7 +170,7 @@ function failureIn<T>(answer: Answer, url: string, request: Call<T>): Failure | 
   if (isAgentUnreadyOrOverloaded) return { error, mayHaveRun: false }; // This holds even for a status in `accept`.
   if (request.accept?.includes(answer.status) === true) return undefined;
   if (!usesDefaultFailover(request)) return { error, mayHaveRun: true };
-  // Only a denial by an agent proves that nothing ran. A proxy's error (code `http`) does not.
+  // If the agent itself denied access, nothing ran. The same status from a proxy (code `http`) does not prove that.
   const isDeniedByAgent = isDenial(error) && error.code !== "http";
   return { error, mayHaveRun: !isDeniedByAgent };
 }

@@ -50,13 +50,13 @@ export class DatabaseUpkeep {
     return repaired;
   }
 
-  /** Runs one small batch of housekeeping. Returns whether work may be left, as it is after a failed batch. */
+  /** Runs one small batch of housekeeping. Returns whether another batch is needed. */
   sweep(): boolean {
     try {
       return this.#reportingFailure(() => !this.#database.refusesWrites && this.#database.maintain(SWEEP_ENTRIES));
     } catch (thrown) {
-      // If the database was busy, the work is retried soon. Any other failure has already been emitted.
       if (!(thrown instanceof AppError)) throw thrown;
+      // The database was busy, or has failed, which `#reportingFailure` has reported. Either way, the work remains.
       return true;
     }
   }

@@ -44,12 +44,14 @@ export function readConsulName(labels: readonly string[]): ConsulName | undefine
 
 /** Reads the labels after the app. For `service.fra.dc`, the scope is the region `fra`, and `labelCount` is 3. */
 function readSuffix(labels: readonly string[]): { scope: ConsulName["scope"]; labelCount: number } | undefined {
+  // `service.fra.dc` means the same as `service.fra`, so step over that `dc`, and look at the two labels before it.
   const hasDcLabel = labels.at(-1) === "dc" && labels.at(-3) === "service";
-  const ignoredCount = hasDcLabel ? 1 : 0;
-  const last = labels.at(-1 - ignoredCount) ?? "";
-  const secondLast = labels.at(-2 - ignoredCount);
-  if (last === "service") return { scope: "own", labelCount: 1 + ignoredCount };
-  if (last === "query") return { scope: "shared", labelCount: 1 + ignoredCount };
-  if (secondLast === "service") return { scope: { region: last }, labelCount: 2 + ignoredCount };
+  const dcLabelCount = hasDcLabel ? 1 : 0;
+  const last = labels.at(-1 - dcLabelCount) ?? "";
+  const secondLast = labels.at(-2 - dcLabelCount);
+  // The name now ends in `service`, in `query`, or in `service.REGION`.
+  if (last === "service") return { scope: "own", labelCount: 1 + dcLabelCount };
+  if (last === "query") return { scope: "shared", labelCount: 1 + dcLabelCount };
+  if (secondLast === "service") return { scope: { region: last }, labelCount: 2 + dcLabelCount };
   return undefined;
 }

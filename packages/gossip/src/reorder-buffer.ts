@@ -125,18 +125,18 @@ export class ReorderBuffer {
   }
 
   /**
-   * `next` to `last` is the first range that the database lacks: 5 to 6 if it has 1–4 and 7–9, or 5 to Infinity if it
-   * has only 1–4. This removes and returns the versions of that range. It stops at a missing version, after about
-   * `turnBytes`, when the slice is full, or before a change whose timestamp (`hlc`) is after `latest`.
+   * Removes and returns consecutive versions to fill the database's first gap, from `next` to `gapEnd`. That gap is 5
+   * to 6 if the database has 1–4 and 7–9, or 5 to Infinity if it has only 1–4.
    */
-  take(next: number, last: number, { turnBytes, roomBytes, isFirst }: TurnLimits, latest: Hlc): Turn {
+  take(next: number, gapEnd: number, { turnBytes, roomBytes, isFirst }: TurnLimits, latest: Hlc): Turn {
     const arrivals: Arrival[] = [];
     let version = next;
     let bytes = 0;
     let early: Change | undefined;
     let hitSizeLimit = false;
-    while (version <= last) {
+    while (version <= gapEnd) {
       const change = this.#changes.get(version);
+      // `latest` is the latest acceptable timestamp (`hlc`). A change from further in the future has to wait.
       if (change !== undefined && change.hlc > latest) {
         early = change;
         break;
@@ -156,14 +156,14 @@ export class ReorderBuffer {
       const emptySpan = this.#emptySpanAt(version);
       if (emptySpan === undefined) break; // The version has not arrived yet.
       const [, spanEnd] = emptySpan;
-      const lastEmpty = Math.min(spanEnd, last);
+      const lastEmpty = Math.min(spanEnd, gapEnd);
       arrivals.push({ kind: "empty", empty: { origin: this.origin, versions: Ranges.of(version, lastEmpty) } });
       version = lastEmpty + 1;
     }
     this.forgetBelow(version);
     const wasCutShort = hitSizeLimit && this.#isBuffered(version);
-    // The buffer cannot tell which version is needed after `last`, so anything that remains may then be ready.
-    const more = version > last ? !this.isEmpty : wasCutShort;
+    // If the gap is filled, anything left may fit the next gap. If not, another turn helps only after a size limit.
+    const more = version > gapEnd ? !this.isEmpty : wasCutShort;
     return { arrivals, bytes, early, next: version, more };
   }
 

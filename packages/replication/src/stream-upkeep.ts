@@ -34,6 +34,7 @@ export class StreamUpkeep {
   /** Updates the streams. A large cluster waits briefly, so that one update covers many members that join at once. */
   updateStreamsSoon(): Effect[] {
     const { config, peers } = this.#components;
+    // The members are counted here, because `isRelayed` still reflects the previous update.
     if (peers.count <= config.gossip.directMembersMax) return this.updateStreams();
     if (this.#isStreamUpdateDue) return [];
     this.#isStreamUpdateDue = true;
@@ -43,18 +44,20 @@ export class StreamUpkeep {
   updateStreams(): Effect[] {
     const { delivery, peers, replica } = this.#components;
     this.#isStreamUpdateDue = false;
+    // A member is fit to pass changes on unless it is lagging or flapping.
     const effects = delivery.updateStreams(peers.up(), (node) => peers.isFit(node));
     replica.isRelayed = delivery.isRelayed;
     return effects;
   }
 
   /**
-   * In a large cluster, opens a temporary stream to the next member that has no permanent one. An agent that still has
-   * to catch up skips this, because these streams are too short-lived for catching up.
+   * In a large cluster, opens a temporary stream to the next member that has no permanent one, so that every pair of
+   * members compares its data now and then. `slowdown` is the factor by which an overloaded host does this less often.
    */
   rotateTemporaryStream(hasSynced: boolean, slowdown: number, now: Now): Effect[] {
     const { delivery, peers, rotatingSync } = this.#components;
     const keepsStreamTo = (node: NodeId): boolean => delivery.keepsStreamTo(node);
+    // An agent that still has to catch up skips this, because these streams are too short-lived for catching up.
     if (!delivery.isRelayed || !hasSynced) return rotatingSync.end(keepsStreamTo);
     return rotatingSync.next(peers.up(), keepsStreamTo, now, slowdown);
   }

@@ -18,7 +18,8 @@ export interface AgentSelection {
 
 export class RefreshScope {
   readonly #daemon: Pick<HostAgent, "database" | "nodeId">;
-  readonly #workers = new Set<string>();
+  /** A name stays here from one refresh to the next, until `skipUntilChanged` takes it out. */
+  readonly #namesToEvaluate = new Set<string>();
   #hasChangedNodes = false;
 
   constructor(daemon: Pick<HostAgent, "database" | "nodeId">) {
@@ -37,18 +38,19 @@ export class RefreshScope {
     const roster = new Set([...database.members.roster(), nodeId]);
     const formerNames = database.workers.formerNames();
     for (const node of roster) this.#includeWorkerOf(node);
-    for (const { worker } of formerNames) this.#workers.add(worker);
+    for (const { worker } of formerNames) this.#namesToEvaluate.add(worker);
+    // This agent's own name counts once the database has any node under it, even if that is not yet this node.
     const ownWorker = database.owners.self.worker;
-    if (database.workers.nodesNamed(ownWorker).length > 0) this.#workers.add(ownWorker);
-    return { roster, workers: this.#workers, formerNames };
+    if (database.workers.nodesNamed(ownWorker).length > 0) this.#namesToEvaluate.add(ownWorker);
+    return { roster, workers: this.#namesToEvaluate, formerNames };
   }
 
   includeAll(): void {
-    for (const worker of this.#daemon.database.workers.all().values()) this.#workers.add(worker);
+    for (const worker of this.#daemon.database.workers.all().values()) this.#namesToEvaluate.add(worker);
   }
 
   skipUntilChanged(worker: string): void {
-    this.#workers.delete(worker);
+    this.#namesToEvaluate.delete(worker);
   }
 
   noteChangedRow({ table, key }: ChangedRow): void {
@@ -60,7 +62,7 @@ export class RefreshScope {
     } else if (table === ORDERS.table) {
       // An order is an administrative record about a worker, such as a drain.
       const [worker, orderKind] = key;
-      if (orderKind === "removal") this.#workers.add(String(worker));
+      if (orderKind === "removal") this.#namesToEvaluate.add(String(worker));
     }
   }
 
@@ -71,7 +73,7 @@ export class RefreshScope {
 
   #includeWorkerOf(node: string): void {
     const worker = this.#daemon.database.workers.all().get(node);
-    if (worker !== undefined) this.#workers.add(worker);
+    if (worker !== undefined) this.#namesToEvaluate.add(worker);
   }
 }
 

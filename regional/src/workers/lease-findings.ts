@@ -40,9 +40,9 @@ export function watchLeases(
 }
 
 function describeHostLeases({ database }: HostAgent, availability: MachineAvailability): string | undefined {
-  const silent = expiredLeasesWithRows(database, availability, (source) => !isSchedulerLease(source));
-  if (silent.length === 0) return undefined;
-  const sources = silent.join(" and ");
+  const expired = expiredLeasesWithRows(database, availability, (source) => !isSchedulerLease(source));
+  if (expired.length === 0) return undefined;
+  const sources = expired.join(" and ");
   const remedy = database.refusesWrites
     ? "A registrar cannot write its changes until the disk is writable"
     : "Start the registrar on that host, or delete its rows by running `patina register --leave` there";
@@ -79,7 +79,8 @@ function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lif
   };
   // A silent lease is one that is not being renewed. It is either in its grace period, or has already expired.
   const renewedPrefixes = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
-  // It matters only if some row has its prefix, and none of the `renewedPrefixes`.
+  // Leases can overlap, as with `k8s/prod/` for a cluster and `k8s/prod/web/` for one namespace. A silent lease matters
+  // only if it has a row that no renewed lease covers.
   const hasUncoveredRows = ({ source }: RegistrarState): boolean =>
     withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), renewedPrefixes).length > 0;
   const silent = leases.filter((it) => isSilent(it) && isReportedHere(it)).filter(hasUncoveredRows);

@@ -27,7 +27,8 @@ export interface CurrentGeneration {
  * relies on the objects' keys rather than their content, so that a damaged object cannot prevent the restore.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  const highestRecorded = await recordedOrSpareGeneration(objects, cluster); // A spare copy of a record counts too.
+  // A number must never be reused, so this spends two extra requests on records that survive only as spare copies.
+  const highestRecorded = await recordedOrSpareGeneration(objects, cluster);
   return highestCheckpointGeneration(objects, cluster, highestRecorded);
 }
 

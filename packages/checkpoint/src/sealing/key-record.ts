@@ -49,7 +49,7 @@ export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Arra
   const current = must(ring.keys[0], "a current key");
   const nonce = Buffer.from(entropy(12));
   const cipher = createCipheriv("aes-256-gcm", Buffer.from(current.key, "hex"), nonce);
-  cipher.setAAD(boundTo(ring, ring.mode, current.id));
+  cipher.setAAD(authenticatedData(ring, ring.mode, current.id));
   const wrapped = Buffer.concat([cipher.update(key), cipher.final(), cipher.getAuthTag()]).toString("hex");
   return canonicalBytes({ fmt: 1, mode: ring.mode, by: current.id, nonce: nonce.toString("hex"), wrapped });
 }
@@ -64,7 +64,7 @@ export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
   const wrapped = Buffer.from(record.wrapped, "hex");
   try {
     const decipher = createDecipheriv("aes-256-gcm", Buffer.from(wrapping.key, "hex"), Buffer.from(nonce, "hex"));
-    decipher.setAAD(boundTo(ring, mode, by)).setAuthTag(wrapped.subarray(32));
+    decipher.setAAD(authenticatedData(ring, mode, by)).setAuthTag(wrapped.subarray(32));
     const key = Buffer.concat([decipher.update(wrapped.subarray(0, 32)), decipher.final()]);
     return { kind: "opened", by, mode, key };
   } catch {
@@ -88,10 +88,10 @@ export function repairFlippedBit(bytes: Uint8Array, ring: KeyRing): Opened | und
 }
 
 /**
- * Returns the additional authenticated data of a record. It covers the ring's `names`, without which the store's
- * objects cannot be found.
+ * A record opens only if these values are the same as when it was written. `ring.names` is the secret from which the
+ * names of encrypted objects are derived. A key file with the wrong secret could find no objects, so it must fail here.
  */
-function boundTo(ring: KeyRing, mode: string, by: string): Buffer {
+function authenticatedData(ring: KeyRing, mode: string, by: string): Buffer {
   return Buffer.from(canonicalJson({ by, fmt: 1, mode, names: sha256Hex(ring.names) }));
 }
 

@@ -1,7 +1,8 @@
 /**
- * Stores and looks up links of the hash chains that cover each writer's transactions (see `hash-chain.ts`). A database
- * keeps the links of its own latest versions, and members compare them when they connect. If a peer knows a different
- * link for the same version, another copy of this database has been writing under the same id.
+ * Remembers recent hashes of this database's history, so that a cloned database can be detected. A database numbers its
+ * transactions as versions. A _link_ is a version number together with `chain`, a hash of that transaction and all
+ * before it. Members compare links when they connect. If a peer has another hash for one of our versions, a second copy
+ * of this database has been writing under the same id.
  */
 import type { OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -42,8 +43,8 @@ export class Chains {
   }
 
   /**
-   * Returns the link of an origin's latest version. It is undefined if a peer rebuilt that version from its rows,
-   * because only a change with its original bytes carries a link.
+   * Returns the link of an origin's latest version. The hash covers the transaction's original bytes, so the link is
+   * undefined if we missed the original, and a peer later sent us only the rows that remained of it.
    */
   latest(origin: OriginId): Link | undefined {
     const link = this.#parts.origins.link(origin);

@@ -16,21 +16,24 @@ import { quoteName } from "../sql/tokens.js";
 import { dropRecordsOfWorker, hashKey } from "./row-drop-records.js";
 
 export function saveFormerRows(former: Database, restored: DatabaseContext, worker: string): void {
-  const { engine, plain: db } = restored;
-  const records = dropRecordsOfWorker(db, worker);
+  const { engine, plain: restoredDb } = restored;
+  const records = dropRecordsOfWorker(restoredDb, worker);
   if (records.length === 0) return;
   for (const rows of engine.rows.values()) {
     const { table } = rows;
-    for (const [hlc, ...values] of readFormerRows(former, db, rows, worker)) {
+    for (const [hlc, ...values] of readFormerRows(former, restoredDb, rows, worker)) {
       // `splice` takes the key columns out, which leaves only the row's other values.
       const key = encodeKey(values.splice(0, table.key.length));
       const record = records.findLast(({ hashes }) => hashes.has(hashKey(table.name, key)));
       if (record === undefined) continue;
-      keep(db, {
+      keep(restoredDb, {
         table: table.name,
         key,
-        epoch: 0, // The ownership epoch is irrelevant, because only a record that names this host brings the row back.
-        // The restore has reverted the host's writes since the drop, so the saved row is dated before the drop.
+        // The count of owner changes matters only for rows lost in another host's removal. Rows that are saved here
+        // come back only if the drop record names this host.
+        epoch: 0,
+        // A row is rewritten only if it was dropped after its last write. The restore has reverted any write since the
+        // drop, so move such a timestamp (`hlc`) to just before the drop.
         hlc: hlc < record.hlc ? hlc : record.hlc - 1n,
         origin: null, // Marks a row from a replaced database.
         state: encodeState(table, values),

@@ -1,8 +1,8 @@
 /**
- * A replica that lacks some rows repairs itself by merging a peer's rows. This decides whether that peer was enough.
+ * A replica that lacks some rows repairs itself by merging a peer's rows. This decides whether that peer had them all.
  *
- * Rows go missing because an old transaction (a version) is sent without the rows that were overwritten since. Any of
- * our versions may have arrived like that, so the peer must have had them all, and lacked no rows itself.
+ * Rows go missing like this: transaction (version) 3 of host A writes a row, and version 9 of host B overwrites it. A's
+ * version is then sent without that row, so a replica that never gets B's version never gets the row.
  */
 import { type Heads, withVersions, type Holdings, holdsUpTo, NO_HOLDING } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
@@ -12,7 +12,7 @@ import { appliedIn } from "./held.js";
 interface PeerState {
   /** The versions that the peer had, for each writer (origin). */
   readonly holdings: Holdings;
-  /** If the peer was sent a version without a row that B's version 9 has overwritten, it depends on B up to 9. */
+  /** The versions that the peer needs in order to have all its rows. In the example, those are B's versions up to 9. */
   readonly dependencies: Heads;
 }
 
@@ -39,6 +39,7 @@ export class FullCopyCheck {
     this.#requiredVersions ??= appliedIn(this.#database);
   }
 
+  /** Any of our versions may have omitted rows, so the peer must have had every one, and lacked no rows itself. */
   passes(peer: PeerState): boolean {
     if (!this.#lackedNoRows(peer)) return false;
     // If the list was discarded during the merge, require everything that we have now.

@@ -32,8 +32,9 @@ export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number)
 }
 
 /**
- * A heartbeat row for an unreachable region, which commands need in order to find it. The generation from the old index
- * is not kept: if it were wrongly high, routers would reject the region's publications.
+ * A heartbeat row for an unreachable region, which commands need in order to find it. Its generation, a number that
+ * rises with each restore of the region, is reset to 1. If the old index had it too high, routers would otherwise
+ * reject the region's publications.
  */
 function unreachableRegionRow(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs: number): RowWrite {
   return heartbeatRow(fleet, region, { generation: 1, apps: 0 }, Math.min(heartbeatMs, wallMs));
@@ -41,7 +42,7 @@ function unreachableRegionRow(fleet: Fleet, { region, heartbeatMs }: KnownRegion
 
 async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
   const client = await findRegionAgent(fleet, region);
-  const { generation } = await client.call(API.getBorder);
+  const { generation } = await client.call(API.getBorder); // The status of the region's publishing to the index.
   const { apps } = await client.call(API.listRegionApps, { timeoutMs: LIST_WITHIN_MS });
   const rows = apps
     .filter(({ app }) => appNameProblem(app) === undefined)
@@ -57,10 +58,11 @@ function heartbeatRow(
   fleet: Fleet,
   region: string,
   facts: { generation: number; apps: number },
-  atMs: number,
+  lastHeardMs: number,
 ): RowWrite {
   const agents = agentsOf(fleet, region);
   const apis = agents.slice(0, APIS_MAX).map(({ api }) => api);
   const beat = { ...facts, highWater: EARLIEST, apis, agents: agents.length, location: undefined };
-  return heartbeatWrite(region, beat, Number(EARLIEST), atMs);
+  // The row has two times: `EARLIEST` decides conflicts between writes, and the other gives the heartbeat's age.
+  return heartbeatWrite(region, beat, Number(EARLIEST), lastHeardMs);
 }

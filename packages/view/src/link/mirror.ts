@@ -18,7 +18,7 @@ export interface MirrorEntry<Part> extends EntryAge {
   atMs: number;
   /** True if the app is subscribed by name (`follow`), and not only as one of all apps (`followAll`). */
   isFollowed: boolean;
-  /** Since when whole rows have been wanted. Undefined while short records (only the endpoint columns) are enough. */
+  /** Since when all columns of the app's rows have been wanted. Undefined while the endpoint columns are enough. */
   rowsSinceMs: number | undefined;
 }
 
@@ -87,21 +87,21 @@ export class Mirror<Part> extends MirrorAges {
 
   // 1. Subscribing.
 
-  follows(app: string, wantsRows: boolean): boolean {
+  follows(app: string, wantsAllColumns: boolean): boolean {
     const entry = this.entries.get(app);
     if (entry?.isFollowed !== true) return false;
-    const followsRows = entry.rowsSinceMs !== undefined;
-    return followsRows === wantsRows;
+    const followsAllColumns = entry.rowsSinceMs !== undefined;
+    return followsAllColumns === wantsAllColumns;
   }
 
   /**
-   * Subscribes to an app, or switches it between whole rows and short records. The present part stays until the new
-   * format arrives.
+   * Subscribes to an app, or switches it between all columns and only the endpoint columns. The present part stays
+   * until the new format arrives.
    */
-  follow(app: string, wantsRows: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
+  follow(app: string, wantsAllColumns: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
     const entry = this.entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
-    entry.rowsSinceMs = wantsRows ? nowMs : undefined;
+    entry.rowsSinceMs = wantsAllColumns ? nowMs : undefined;
     // Start from what an earlier process saved. Its part is set separately, so that its machines are counted.
     if (saved !== undefined) {
       Object.assign(entry, { ...saved, part: undefined });
@@ -146,6 +146,7 @@ export class Mirror<Part> extends MirrorAges {
 
   #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
     if (entry.isFollowed) return;
+    // A part without a size, such as one which says that the app does not exist, is not worth keeping.
     const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
     if (belongsInListOfAllApps) return;
     this.#setPartAndCount(entry, undefined);
@@ -153,8 +154,8 @@ export class Mirror<Part> extends MirrorAges {
   }
 
   #sendFollow(app: string): void {
-    const wantsRows = this.entries.get(app)?.rowsSinceMs !== undefined;
-    this.#sendToPrimary?.(wantsRows ? { follow: app, rows: true } : { follow: app });
+    const wantsAllColumns = this.entries.get(app)?.rowsSinceMs !== undefined;
+    this.#sendToPrimary?.(wantsAllColumns ? { follow: app, rows: true } : { follow: app });
   }
 
   // 2. Storing what the primary sends.
@@ -254,7 +255,7 @@ export class Mirror<Part> extends MirrorAges {
     this.notify(app);
   }
 
-  /** Handles the end of a load of all apps. Any app that the agent has not sent no longer exists. */
+  /** Call it when the primary reports that it has sent all its apps. A cached app that it has not sent is gone. */
   takeWhole(): void {
     if (!this.#followsAllApps) return;
     this.isWhole = true;

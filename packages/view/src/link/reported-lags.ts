@@ -9,12 +9,13 @@ type Entries = ReadonlyMap<string, { lateSinceMs: number | undefined }>;
 
 export class ReportedLags {
   lateApps: readonly string[] = [];
-  /** On a worker, how much further behind than the rest of the cache each slow region is. */
+  /** How far each slow region is behind the rest of the cache. Only a sender that covers many regions reports this. */
   extraMsByRegion: ReadonlyMap<string, number> | undefined;
 
   /**
-   * `slow` has pairs of a region and its lag behind the time that this response confirms. If an earlier response has
-   * already confirmed a later time, the cache is `cacheAheadMs` ahead, and each region is that much further behind it.
+   * `slow` has pairs of a region and its lag. For example, a response says "current up to 5000, but syd lags by 600",
+   * so syd is current up to 4400. `cacheAheadMs` is normally 0. If an earlier response had already confirmed 5100, it
+   * is 100, and syd is 700 behind the cache.
    */
   replaceSlowRegions(slow: AgentStatus["slow"], cacheAheadMs: number): void {
     this.extraMsByRegion = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + cacheAheadMs)]));

@@ -61,10 +61,10 @@ export class Resolver {
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
     this.#trySubscribe(plan);
-    // Ask the regions in `asks` first, and those in `fallback` only if the first have no healthy machine. The third
-    // argument says whether an earlier round has found the app, which a region reports with the outcome `here`.
+    // Ask the regions in `asks` first, and those in `fallback` only if the first have no healthy machine.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
       if (!mustAskFallback(plan, answers)) return finish(answers);
+      // If some region has the app (`here`), there is already a result, so the second round skips unresponsive regions.
       const progress = answers.some(({ outcome }) => outcome === "here") ? "found" : "not-found";
       this.#asker.askAll(plan, plan.fallback, progress, (more) => finish([...answers, ...more]));
     });
@@ -83,6 +83,7 @@ export class Resolver {
 
     const placement = mergeAnswers(plan, answers, clock.now());
     const agesAt = this.#agesWhileValid(app, placement, snapshot, plan.keptMaxMs);
+    // `agesAt` updates only the ages, so the placement is reusable only if every region is labelled as cached.
     const isEntirelyFromCache = placement.regions.every((region) => region.source === "kept");
     return isEntirelyFromCache ? { placement, agesAt } : undefined;
   }

@@ -1,9 +1,7 @@
 /**
- * Builds the status with which a router answers its workers' pings. A worker derives the age of its apps from the lags,
- * and prefers a router that has the complete map of apps to regions (it is not `behind`), and few `unreached` regions.
- *
- * Working links share one lag, apart from slow ones. If the links to iad, fra and syd lag by 100, 300 and 900 ms, the
- * status has `lag_ms: 300` and `slow: [["syd", 600]]`. A stale region's age is sent in each app's state instead.
+ * Builds the status with which a router answers its workers' pings. The router caches apps over one connection (link)
+ * to each region. The status says how far those links lag, so that a worker knows the age of its apps. It also lists
+ * the router's problems, so that a worker can prefer a better router.
  */
 import type { RegionLink } from "../sources/region-answers.js";
 import type { AgentStatus } from "../wire/messages.js";
@@ -18,6 +16,7 @@ const SHARED_LAG_MAX_MS = 400;
 export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   const allLinks = [...links.all()];
   const unreached = allLinks.filter(([region, link]) => {
+    // The link is down, or leads to an agent whose own data is stale. Such data's age is sent with each app, not here.
     const lacksCurrentAgent = link.failure !== undefined || link.staleness.sinceMs !== undefined;
     const lacksHeartbeats = links.unheard.all.includes(region);
     return lacksCurrentAgent || lacksHeartbeats;
@@ -27,14 +26,17 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   const { sharedMs, slow } = summariseLags(workingLinks, nowMs);
 
   const problems: { behind?: true; unreached?: number; slow?: typeof slow } = {};
-  if (!links.view.complete) problems.behind = true;
+  if (!links.view.complete) problems.behind = true; // The router's map of apps to regions is incomplete.
   if (unreached > 0) problems.unreached = unreached;
   if (slow.length > 0) problems.slow = slow;
   // Subscribers use `generation` to reject a region's data from before a restore. A router always sends 0.
   return { generation: 0, lag_ms: sharedMs, late: [...lagsOfLateApps(workingLinks, nowMs)], ...problems };
 }
 
-/** Returns the greatest lag among the fast links, and by how much each slow link exceeds it. */
+/**
+ * Returns the greatest lag among the fast links, and by how much each slow link exceeds it. If iad, fra and syd lag by
+ * 100, 300 and 900 ms, the result is `{ sharedMs: 300, slow: [["syd", 600]] }`.
+ */
 function summariseLags(links: readonly [region: string, link: RegionLink][], nowMs: number) {
   // A link's lag is the time since its cache (the mirror) was last confirmed to be current, or infinite before that.
   const lags = links
@@ -46,7 +48,7 @@ function summariseLags(links: readonly [region: string, link: RegionLink][], now
   return { sharedMs, slow };
 }
 
-/** An app whose changes take longer has its own lag, which is the greatest among its regions. */
+/** A single app can be further behind than its link. This returns each such app's greatest lag in any region. */
 function lagsOfLateApps(links: readonly [region: string, link: RegionLink][], nowMs: number): Map<string, number> {
   const lags = new Map<string, number>();
   for (const [, { mirror }] of links) {

@@ -38,7 +38,7 @@ export class OtherAgents {
   unknownAgents: readonly string[] = [];
   /** This agent started empty, and every response from a router has shown the region running without it. */
   mustJoin = false;
-  /** This agent started empty, and has not yet ruled out that the region exists without it. */
+  /** Like `mustJoin`, but for an agent that started empty, it is already true before the first response. */
   #isUnproven: boolean;
   readonly #rivalPublisher = new RivalPublisher();
   #undividedAtMs = -Infinity;
@@ -60,16 +60,20 @@ export class OtherAgents {
   update(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
     this.unknownAgents = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;
+
+    // Does the region already exist without this agent?
     const regionSeemsToExist = this.unknownAgents.length > 0 && ageMs < LOST_AFTER_MS;
     this.mustJoin = this.#isUnproven && regionSeemsToExist && !hasPast;
-    // Once ruled out, the doubt never returns, even if unknown agents appear later.
+    // The first "no" is final, even if unknown agents appear later.
     if (!this.mustJoin) this.#isUnproven = false;
 
+    // Is this side the only one that publishes?
     const publisher = region?.apis[0];
     const isPublisherOnThisSide = publisher !== undefined && apis.has(publisher);
     const hasLongBeenSolePublisher = (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isPublisherOnThisSide && hasLongBeenSolePublisher ? nowMs : -Infinity;
 
+    // Which agent, if any, publishes from the other side?
     this.#rivalPublisher.update({ publisher, ageMs, alternatesWith: region?.rival }, apis, nowMs);
   }
 

@@ -29,8 +29,11 @@ export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival:
   if (isIdUsedByAnotherMachine(allRegions, candidate, appOfNote(arrival))) return false;
 
   // Only two regions need the note: the source of the last move, and the region in which the machine was created.
+  // The note in fra reads, for example, "here, from iad, by move 3".
   const { region: sourceRegion, number: moveNumber } = arrival.note;
+  // The source must record this very move, so a note about move 2 is not enough there.
   if (candidate.region === sourceRegion) return lastRecordedMove(candidate) < moveNumber;
+  // The first region only has to keep the row from being created again, and any unexpired note does that.
   if (candidate.region === firstRegionOf(arrival)) return !hasUnexpiredNote(candidate);
   return false;
 }

@@ -71,16 +71,16 @@ export class RegionParts {
   #read(app: string): AppReply<RegionPart> {
     const { daemon, appReader } = this.#inputs;
     const { database } = daemon;
-    const { name, generation } = database.cluster;
+    const { name, generation } = database.cluster; // The generation rises with each restore of the region.
     this.#startTrackingOnce();
     const { hasSynced } = daemon;
     this.#moveDeadlines.watch(database, app); // `#tick` announces the app again when such a deadline passes.
+    // The placement's `class` says whether the app is serving or on standby here. An unknown app has no placement.
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
       this.#oversized.forget(app);
       this.#rowCache.forget(app);
-      // An app's class says whether it is serving or on standby here. Null states that the app is absent, which only
-      // an agent that has caught up can know.
+      // `class: null` states that the app is absent, which only an agent that has caught up can know.
       if (!hasSynced) return { app, failure: `this agent has not caught up with region ${name} yet` };
       return { app, part: { generation, class: null, machines: [] } };
     }
@@ -92,10 +92,11 @@ export class RegionParts {
   #readMachines(app: string): Omit<RegionPart, "generation" | "class"> {
     const { daemon, availability, rules } = this.#inputs;
     const { database } = daemon;
-    // An oversized app loses the machines that do not fit into the cache, and then those beyond the list's limit.
+    // To fit a large app into memory, the cache may drop long values from its rows (`isShortened`), or omit machines.
     const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.listed(app);
     // The reasons not to use some of the machines, such as a worker that is down or drained.
     const unavailable = availability.about(cachedMachines, workerColumns(database));
+    // A reply has its own limit on the number of machines, so more of them may be omitted here.
     const machines = truncateMachines(
       { instances: cachedMachines, ...unavailable },
       defaultViewConfig.appMachinesMax,
@@ -112,7 +113,7 @@ export class RegionParts {
       ...(hostAddresses !== undefined && { nodes: hostAddresses }),
       ...(Object.keys(moves).length > 0 && { moves }),
       ...(leftOut > 0 && { left_out: leftOut }),
-      ...(isShortened && { shortened: true as const }), // The rows lack their long values, to save memory.
+      ...(isShortened && { shortened: true as const }),
       ...this.#ageFields(cachedMachines),
     };
   }
@@ -130,7 +131,7 @@ export class RegionParts {
     this.#startTrackingOnce();
     const behindMs = replicaLagMs(daemon);
     const late = this.#lateWorkers.of(machines, workerColumns(daemon.database));
-    // `late_workers` limits the age to those workers' machines, so it is omitted if the whole replica is behind.
+    // `late_workers` says that only those workers' rows are out of date. That is untrue if the whole replica is behind.
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
     return late.ageMs > 0 ? { age_ms: late.ageMs, late_workers: late.workers } : {};
   }

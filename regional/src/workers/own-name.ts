@@ -54,9 +54,12 @@ export class OwnName {
   get refusal(): AppError | undefined {
     const { daemon, workers } = this.#context;
     const ownState = workers.stateOf(daemon.nodeId);
+    // `writes` is false while this host waits for its name, which is either unrecorded or held by an older host.
+    // `isReplaced` means that this host was removed, and that a newer one has taken the name.
     const mayWrite = HOST_STATES[ownState].writes && !workers.isReplaced;
     if (mayWrite) return undefined;
 
+    // Choose the error. First, another host may have the name.
     const { nameConflict } = this;
     if (nameConflict !== undefined) return nameConflict;
     // The name is free, but not recorded yet. If the disk is the cause, let the write fail with the disk's own error.
@@ -71,6 +74,7 @@ export class OwnName {
     const olderNode = workers.olderNameHolder;
     if (olderNode === undefined) return undefined;
     const message = `the worker's name ${name} belongs to an older host, node ${olderNode}, so this agent takes no writes`;
+    // A running host will keep the name, so the error is permanent. Otherwise, the name may soon become free.
     if (this.runningDuplicates.includes(olderNode)) return new AppError("not-owner", message, { hint: RENAME });
     return new AppError("not-ready", message, {
       hint: `That host's agent may only be restarting. Wait a minute, or if it is gone, run \`patina workers remove ${shellWord(name)} --former\`.`,

@@ -116,16 +116,19 @@ async function importCorrosion(corrosion: string, options: ImportFlags & Destruc
   const fleet = await fleetOf(options);
   const connect = agentFinder(fleet, options);
   const event = new ReportedEvent(fleet, options.region ?? GLOBAL_CLUSTER, "import", `${corrosion}, with --prune`);
+  // `copyCorrosion` calls this only with `--prune`, before it writes anything. The audit event begins here, so none is
+  // recorded for a plain copy or a dry run.
   const confirm = async (deletions: ReadonlyMap<string, number>): Promise<boolean> => {
     const plan = [...deletions].map(
       ([name, rows]) => `copy ${name}, and delete its ${counted(rows, "row")} that Corrosion lacks`,
     );
-    const isReal = await announcePlan(options, plan);
-    if (isReal)
+    const shouldProceed = await announcePlan(options, plan);
+    if (shouldProceed)
       await event.begin("The rows that were already written are kept. Run the command again to copy the rest.");
-    return isReal;
+    return shouldProceed;
   };
   const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
+  // If the event has begun, `around` records whether the copy has succeeded.
   const copied = await event.around(async () => copyCorrosion(corrosion, connect, wanted));
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }

@@ -1,9 +1,10 @@
 /**
- * Loads and caches the secret key that signs or encrypts the backups in an object store. Callers get the key as a
- * `Seal`, the pair of functions that protect and open objects.
+ * Loads and caches the secret key that signs or encrypts the backups in an object store. A host gets it in two steps:
  *
- * The store itself holds copies of that key in small objects, the key records. To decrypt a record, a host needs the
- * operator's key file (a `KeyRing`). A key rotation changes the key file and the records, but never the store's key.
+ * 1. It reads the operator's key file (a `KeyRing`, or `ring`).
+ * 2. With that, it decrypts one of the key records, which are small objects in the store that each hold the key.
+ *
+ * Callers get the key as a `Seal`, the pair of functions that protect and open objects.
  */
 import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -50,8 +51,8 @@ export class SealCache {
   }
 
   /**
-   * The key file's content, which is available after the first read or write. Once it has opened the store, its `mode`
-   * (signed or encrypted) and `names` (the secret from which object names are derived) are fixed.
+   * The key file's content, which is available after the first read or write. Once the store has been opened, it can be
+   * replaced only by another key file for the same store.
    */
   get ring(): KeyRing {
     return must(this.#lastGoodKeyFile, "a key file that was read");
@@ -78,12 +79,15 @@ export class SealCache {
     return this.#findOtherRecordOrWriteOne(cached);
   }
 
+  /** Handles the loss of the record from which the cached key was read. */
   async #findOtherRecordOrWriteOne(cached: CachedKey): Promise<Seal> {
     this.#options.onKeyChanged?.();
     const ring = await this.#rereadKeyFile();
+    // `found` is the key from a record that opens with the key file, and `failed` lists the records that do not open.
     const { found, failed } = await searchStoreKey(this.#store, ring);
-    if (found !== undefined) return this.#cacheAndMakeSeal(found); // Another record opens with the key file.
-    // An agent whose key file missed a rotation keeps its seal, since a rotation does not change the store's key.
+    if (found !== undefined) return this.#cacheAndMakeSeal(found);
+    // A rotation changes the key file and the records, but never the store's key. An agent whose key file has missed
+    // the rotation can therefore keep its seal.
     if (needsOtherKeyFile(failed)) return cached.seal;
     // All records are gone or damaged.
     return this.#cacheAndMakeSeal(await this.#writeKeyBack(cached, ring, failed));
@@ -175,7 +179,7 @@ function areForSameStore({ mode, names: namingSecret }: KeyRing, other: KeyRing)
   return namingSecret === other.names && mode === other.mode;
 }
 
-/** `failed` are the key records that did not open. After a rotation, they need a key that an old key file lacks. */
+/** Whether a record was encrypted with a key that this key file lacks, as after a missed rotation. */
 function needsOtherKeyFile(failed: KeySearch["failed"]): boolean {
   return failed.some(({ reading }) => reading.kind === "unknown-key");
 }

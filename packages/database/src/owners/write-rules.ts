@@ -5,10 +5,11 @@
  *   the row belongs to             worker w may
  *   w                              change it, delete it, name another owner (a hand-over) or none (a release)
  *   no worker, or does not exist   change it, take it, create it for itself or without an owner
- *   another worker                 only claim it: w takes it over
+ *   another worker                 only take it over, with a write that asks for that (`isClaim`)
  *
- * A row's `epoch` counts its changes of owner, and a write with a higher epoch always wins. Its ownership `mark`
- * records the last write that the new owner had seen, so that the former owner can tell which of its writes were lost.
+ * A row's `epoch` counts its changes of owner, and a write with a higher epoch always wins. Its `mark` has two fields:
+ * - `cut` is the last write that the new owner had seen, so that the former owner can tell which writes it has lost.
+ * - `owner` is the last owner of a deleted row, which no longer has an owner column.
  */
 import { AppError, valueToJson } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -91,7 +92,8 @@ export class WriteRules {
   /** `currentOwner` is undefined if the row has no owner, or does not exist. */
   #assertAllowed(row: PendingRow, currentOwner: string | undefined, nextOwner: string | undefined): void {
     const { worker } = this.#self;
-    if (currentOwner === worker) return;
+    if (currentOwner === worker) return; // The owner may do anything.
+    // Another worker's row can only be claimed.
     if (currentOwner !== undefined && row.isClaim !== true) throw notOwner(row, currentOwner, "is");
     // Only the current owner may assign a row to another worker.
     if (nextOwner !== undefined && nextOwner !== worker) throw notOwner(row, nextOwner, "would be");
@@ -102,7 +104,7 @@ function isDeletion(row: PendingRow): boolean {
   return row.state === undefined;
 }
 
-/** Attaches the mark to a write. A deleted row has no owner column any more, so its mark also names the last owner. */
+/** Attaches the given `cut` to a write and, for a deletion, the last owner. With neither, the row needs no mark. */
 function withMark(row: PendingRow, mark: Pick<OwnershipMark, "cut"> | undefined): PendingRow {
   const owner = isDeletion(row) ? row.ownerBefore : undefined;
   const lastWriteSeen = mark?.cut;

@@ -25,7 +25,7 @@ export interface DropEvent {
 interface SchemaRow {
   /** A version's SQL. A record keeps its `recordText` in this column instead. */
   readonly sql: string;
-  /** A version's list of dropped names. The value is true if that drop has a record. */
+  /** A version's dropped names, each with whether its drop also has a record, as in `"machines.note" => true`. */
   readonly listed: ReadonlyMap<string, boolean>;
   /** When the row was written. */
   readonly hlc: Hlc;
@@ -42,7 +42,7 @@ export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
   const dropsInForce = new Map<string, DropInForce>();
   for (const version of versions) {
     for (const [name, drop] of dropsInForce) {
-      const event = eventIfNameReturns(name, drop, version);
+      const event = eventIfDropEnds(name, drop, version);
       if (event === undefined) continue;
       events.push(event);
       dropsInForce.delete(name);
@@ -62,13 +62,16 @@ interface DropInForce {
   readonly hasRecord: boolean;
 }
 
-/** Returns undefined if the name stays dropped in this version. */
-function eventIfNameReturns(name: string, drop: DropInForce, { listed, sql, hlc }: SchemaRow): DropEvent | undefined {
+/**
+ * Suppose that version 5 lists `machines.note` as dropped, and version 8 no longer does. This returns the event for
+ * version 8, or undefined if the name stays dropped.
+ */
+function eventIfDropEnds(name: string, drop: DropInForce, { listed, sql, hlc }: SchemaRow): DropEvent | undefined {
   if (listed.has(name)) return undefined;
-  // The name has left the list. If its drop has no record, date that drop to this version, so that everything written
-  // until now is erased, and the name starts out empty.
+  // Without a record, no event has reported the drop yet. Reporting it with the time of version 8 erases everything
+  // written until then, so the new `note` starts out empty.
   if (!drop.hasRecord) return { kind: "dropped", name, hlc };
-  // The record already dates the drop, so only the name's return to the schema is left to report.
+  // The record has already reported the drop, which ends only if version 8 really defines `note` again.
   return usesName(sql, name) ? { kind: "added", name, hlc } : undefined;
 }
 

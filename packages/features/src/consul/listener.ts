@@ -62,7 +62,7 @@ async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): P
     route: "Consul's API",
     // A token that is limited to some apps must cover this app.
     app: appInPath(catalog, c.req.path),
-    // True makes `auth` skip that check, which suits the paths that concern no app.
+    // True means "the route itself checks the apps that it touches", so `auth` does not. These paths touch none.
     checksApps: APP_INDEPENDENT_PATHS.test(c.req.path),
   } as const;
   return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, requiredAccess);

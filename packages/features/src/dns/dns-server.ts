@@ -25,8 +25,8 @@ export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
 }
 
 /**
- * A held query gets SERVFAIL once this many later queries have been held. Failing the oldest query instead of the
- * newest means that a flood of queries for one slow name cannot lock out other names.
+ * Limits the number of held queries. A query is evicted, and gets SERVFAIL, once this many later ones have been held.
+ * Evicting the oldest instead of the newest means that a flood of queries for one slow name cannot lock out others.
  */
 const WAITING_MAX = 10_000;
 /**
@@ -112,8 +112,8 @@ export class DnsServer {
     const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
-      // Hold the query until the stall ends. A failed query is dropped instead, because it may just have been pushed
-      // out by `#hold`, and holding it again would push out the next.
+      // Hold the query until the stall ends. A failed query is dropped instead: it may just have been evicted because
+      // of `WAITING_MAX`, and holding it again would evict the next one, and so on.
       if (awaited !== WAIT_FAILED) this.#hold(pending);
       return;
     }
@@ -129,9 +129,9 @@ export class DnsServer {
   #hold(pending: PendingQuery): number {
     const ticket = ++this.#lastTicket;
     this.#heldQueries.set(ticket, pending);
-    pending.caller.countWaiting?.(1);
-    const overdueTicket = ticket - WAITING_MAX;
-    this.#retry(overdueTicket, WAIT_FAILED);
+    pending.caller.countWaiting?.(1); // A TCP connection counts its held queries.
+    const evictedTicket = ticket - WAITING_MAX;
+    this.#retry(evictedTicket, WAIT_FAILED);
     return ticket;
   }
 

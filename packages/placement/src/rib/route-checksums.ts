@@ -16,7 +16,10 @@ export class RouteChecksums {
   readonly #fib: Fib;
   /** Lists the invalid rows that were kept out of the map. */
   readonly #quarantine: Quarantine;
-  /** For each region, the hash buckets of all other rows that were kept out. */
+  /**
+   * A row is also kept out if an operator has switched it off, or if it is invalid while the quarantine is full. Of
+   * these "ignored" rows, only the hash buckets are remembered, by region.
+   */
   #ignoredBuckets = new Map<string, Set<number>>();
 
   constructor(fib: Fib, quarantine: Quarantine) {
@@ -47,13 +50,16 @@ export class RouteChecksums {
   }
 }
 
-/** Whether the row is a valid route with the same checksum as the route that is already in the map. */
+/**
+ * Whether a stored row is a valid route with the same checksum as the route that the map keeps in its place. Ignoring
+ * such a row hides nothing from the region, so the caller can skip `noteIgnoredRow`.
+ */
 export function hasSameChecksum(
   validation: Validated<Route | RegionState>,
-  retainedState: Route | RegionState | undefined,
+  stateInMap: Route | RegionState | undefined,
 ): boolean {
-  if ("bad" in validation || retainedState === undefined) return false;
+  if ("bad" in validation || stateInMap === undefined) return false;
   // Only routes have a `class` (serving or standby). The checksum also covers `generation`, which a restore increases.
-  if (!("class" in validation.good) || !("class" in retainedState)) return false;
-  return validation.good.class === retainedState.class && validation.good.generation === retainedState.generation;
+  if (!("class" in validation.good) || !("class" in stateInMap)) return false;
+  return validation.good.class === stateInMap.class && validation.good.generation === stateInMap.generation;
 }

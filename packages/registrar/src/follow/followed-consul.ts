@@ -42,8 +42,10 @@ export class FollowedConsul implements Source {
     const rows = await this.#readRows();
     try {
       const entries = await this.#runExclusively(async () => {
-        // Fail at once. Waiting again for a hanging Consul would keep the registrar's lease alive for longer.
+        // Do not wait again for a hanging Consul. Until this call fails, the registrar keeps renewing its lease, which
+        // tells the agent that the rows are current.
         if (this.#failure !== undefined) throw this.#failure;
+        // Poll until each row's service is confirmed as present or gone. Otherwise a restart would delete every row.
         await this.#confirmed.resolveRows(rows);
         return this.#confirmed.entries;
       });
@@ -72,6 +74,7 @@ export class FollowedConsul implements Source {
       const result = await this.#runExclusively(update);
       if (result !== previousResult) onChanged();
       previousResult = result;
+      // `isSettled` is false while a change awaits confirmation by the next poll, which has its own delay.
       const pauseMs = this.#confirmed.isSettled || this.#failure !== undefined ? POLL_EVERY_MS : CONFIRM_AFTER_MS;
       await delay(pauseMs, 0, { signal }).catch(() => undefined); // An abort ends the pause.
     }

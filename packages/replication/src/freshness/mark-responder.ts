@@ -11,17 +11,17 @@ import type { Lapses } from "./lapses.js";
 import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
 import type { Freshness } from "./verdict.js";
 
-/** Later than any real revision, so that no writer counts as recent until two rounds have passed. */
-const NO_ROUND_YET = Infinity;
+/** The initial value of the remembered revisions, with which no writer counts as having written lately. */
+const LATER_THAN_ANY_REVISION = Infinity;
 
 export class MarkResponder {
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
-  /** Expired leases that agents could not write to their databases. These responses spread that news instead. */
+  /** A lapse is a lease's expiry that an agent could not write to its database. These responses spread it instead. */
   readonly #lapses: Lapses;
   /** Earlier values of the database's revision, which changes whenever it gains transactions. */
-  #revisionAtLastRound = NO_ROUND_YET;
-  #revisionTwoRoundsAgo = NO_ROUND_YET;
+  #revisionAtLastRound = LATER_THAN_ANY_REVISION;
+  #revisionTwoRoundsAgo = LATER_THAN_ANY_REVISION;
 
   constructor(agent: MeasuringAgent, members: MeasuredMembers, lapses: Lapses) {
     this.#agent = agent;
@@ -44,7 +44,8 @@ export class MarkResponder {
     for (const node of askedAbout) if (this.#members.askable.has(node)) this.#members.askNextRound(node);
     const marks = this.#buildMarks(to, askedAbout, freshness, now);
 
-    // Name the recent writers, so that the peer can measure them ahead of their turn.
+    // The peer measures the members in turn. List those that have written lately, each with its latest transaction
+    // (`heads`), so that the peer can measure them sooner.
     const recentWriters = database.held.changedSince(this.#revisionTwoRoundsAgo).slice(0, MARKS_MAX);
     const heads = new Map(recentWriters.map((origin) => [origin, latestVersion(database, origin)]));
 
@@ -58,7 +59,10 @@ export class MarkResponder {
     return [...effects, ...streams.send(to, "control", encodeFrame({ kind: "lapses", stamp, lapses: forwarded }))];
   }
 
-  /** Returns marks for this member, for those asked about, and for those whose writes are overdue here (`late`). */
+  /**
+   * Returns marks for this member, for the members that the peer has asked about, and for the `late` members, whose
+   * writes should have arrived here by now but have not.
+   */
   #buildMarks(to: NodeId, askedAbout: readonly NodeId[], { late, staleSinceMs }: Freshness, now: Now): FreshnessMark[] {
     const { database } = this.#agent;
     // If this replica is itself behind (stale), it reports no late members, because healthy ones would look late too.
@@ -68,6 +72,7 @@ export class MarkResponder {
     const marks: FreshnessMark[] = [ownMark];
     for (const node of new Set([...askedAbout, ...lateMembers])) {
       if (marks.length > MARKS_MAX) break;
+      // Leave out the peer itself, and members that are down or not connected to this agent.
       if (node === to || !this.#members.askable.has(node)) continue;
       // Pass on the member's latest mark whose transaction has arrived here, with the age that the mark has by now.
       const proven = this.#members.watermarks.get(node)?.proven;

@@ -24,7 +24,7 @@ const LEGACY_LOSS_MARKER = VERSION_MAX;
 
 export class LostVersions {
   readonly #database: DatabasePort;
-  /** By origin, the latest dependency that the origin's own node could not supply. */
+  /** By origin, the version that was awaited when `checkWriter` found that the origin's own node cannot supply it. */
   readonly #unsupplied = new Map<OriginId, number>();
 
   constructor(database: DatabasePort) {
@@ -42,6 +42,7 @@ export class LostVersions {
     const isLost = (origin: OriginId, version: number): boolean => {
       if (version === LEGACY_LOSS_MARKER) return true;
       const isWriterGone = !memberOrigins.has(origin);
+      // A finding of `checkWriter` applies only while the replica is still waiting for that same version.
       return isWriterGone || version === this.#unsupplied.get(origin);
     };
     return new Map(missingDependencies(this.#database).filter(([origin, version]) => isLost(origin, version)));
@@ -58,8 +59,8 @@ export class LostVersions {
    * Checks whether a peer can supply the missing versions that its own node wrote. If not, it is running a different
    * database, so waiting is pointless even if the member table still lists that origin.
    *
-   * Such an entry may never be corrected. For example, if only this replica has received an entry from a short-lived
-   * clone of the peer, the real peer never learns that it has to replace the entry.
+   * The member table can stay wrong for ever. For example, a short-lived clone of the peer lists its own database
+   * there, and only this replica receives that write. The real peer then never learns that it has to correct the table.
    */
   checkWriter(peer: NodeId, peerHoldings: HoldingLookup): void {
     if (this.#database.isComplete) return this.#unsupplied.clear();

@@ -16,12 +16,15 @@ type FullReport = Extract<Frame, { kind: "holdings" }>;
 /** The usual report. It lists only the recently active writers, with one hash for the rest. */
 type ShortReport = Extract<Frame, { kind: "recent" }>;
 
-/** Requests the `listed` versions that are missing here. `buildAll` gives the peer's versions for all writers. */
+/**
+ * Requests the versions that the peer has and this member lacks. `listed` covers only the writers in the report. If the
+ * function needs the peer's versions for every writer, it calls `buildAll`.
+ */
 type FetchMissing = (listed: Holdings, buildAll: () => Holdings) => ReplicaEffect[];
 
 export class ReportReceiver {
   readonly #database: DatabasePort;
-  /** Purges the records of deleted rows. It needs to know which versions each peer has on disk (`isDurable`). */
+  /** Purges the records of deleted rows, once every peer has the deletions. */
   readonly #tombstoneGc: TombstoneGc;
   /** Builds this member's own reports. */
   readonly #reports: Reports;
@@ -43,6 +46,7 @@ export class ReportReceiver {
 
   onFull(from: NodeId, frame: FullReport, fetchMissing: FetchMissing): ReplicaEffect[] {
     const { holdings: theirs, isReply, isDurable } = frame;
+    // A durable report lists only versions that are on the peer's disk, so purging can rely on it.
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
     // If there is nothing to fetch, this peer's turn ends at once.
     const isPeerAhead = hasVersionsBeyond(theirs, this.#database.held);
@@ -57,6 +61,7 @@ export class ReportReceiver {
     const { holdings: listed, restHash, isReply, isDurable } = frame;
     const { held: ours } = this.#database;
     const ourRestHash = ours.hash(listed.keys()); // `hash` leaves out the given writers.
+    // Different hashes mean that the two sides differ in an unlisted writer. Only the full report shows in which.
     if (ourRestHash !== restHash) return this.#askForFullReport(from, frame, now);
 
     // The peer holds the same as this member, except for the listed writers.
@@ -72,6 +77,7 @@ export class ReportReceiver {
   #askForFullReport(peer: NodeId, { isReply, isDurable }: ShortReport, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(peer, now); // The peer has responded, even if its report was not enough.
     if (!this.#fullReports.mayAsk(peer, now)) return []; // It is another peer's turn, so this one is postponed.
+    // The full report takes the place of the short one, so it is requested with the same two flags.
     return [{ kind: "frame", to: peer, frame: { kind: "holdings-want", isReply, isDurable } }];
   }
 

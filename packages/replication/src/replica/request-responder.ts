@@ -46,8 +46,9 @@ export class RequestResponder {
   #allowedSteps(peer: NodeId): number {
     // Only one draft is kept for each peer, so a second request must be answered at once.
     if (this.#drafts.has(peer)) return SINGLE_STEP;
-    // The last step adds notes such as "you also need version 9, which overwrote a row of version 5". A replica that
-    // itself waits for such versions could drop a note between two steps, although the earlier step needs it.
+    // If version 9 has overwritten a row of version 5, then 5 is sent without that row, and the response must say "you
+    // also need 9". The list of such versions is read only at the last step. While this replica still awaits some of
+    // them itself, that list can shrink between steps, and might no longer cover what an earlier step has read.
     if (!this.#database.isComplete) return SINGLE_STEP;
     return this.#config.gossip.repairStepsMax;
   }

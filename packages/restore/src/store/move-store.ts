@@ -2,11 +2,11 @@
  * Implements `patina fleet move-store`, which moves a running fleet's checkpoints to another object store or key.
  * `fillNewStore` copies them, and `switchAgents` then points the agents at the new store.
  *
- * A single write commits the move: the move record in the old store. Before it, the fleet is unchanged. After it,
+ * A single write commits the move: the move marker in the old store. Before it, the fleet is unchanged. After it,
  * nobody uses the old store, and repeating the command finishes the work. The command keeps no state of its own,
- * because the move record and the new store's "arrival" record show how far it has come:
+ * because the marker and the new store's record of the incoming move (`arrival`) show how far it has come:
  *
- *   arrival   move record
+ *   arrival   move marker
  *   none      absent        nothing has happened yet
  *   begun     absent        checkpoints are being copied, while the agents keep using the old store
  *   begun     written       the move is committed: the agents pause, and the last checkpoints are copied
@@ -51,9 +51,9 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   const { fleet, from, to, say } = move;
   const oldStore = openObjectStore(from.url, STORE_OPTIONS);
   const newStore = openObjectStore(to.url, STORE_OPTIONS);
-  const moveRecord = await readMoveMarker(oldStore);
-  if (moveRecord?.to !== undefined && moveRecord.to !== newStore.url) throw movedError(oldStore, moveRecord);
-  const isCommitted = moveRecord !== undefined; // By an earlier run, which has then passed all checks below.
+  const moveMarker = await readMoveMarker(oldStore);
+  if (moveMarker?.to !== undefined && moveMarker.to !== newStore.url) throw movedError(oldStore, moveMarker);
+  const isCommitted = moveMarker !== undefined; // By an earlier run, which has then passed all checks below.
   const destination = {
     url: newStore.url,
     arrival: await readIncomingMove(newStore),
@@ -81,6 +81,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
     await refuseDamagedCopy(move, await openStore({ store: to.url, ring: to.ring }));
     await copy.pass(); // Catch up now, so that the final pass, during which checkpoints pause, is short.
     say("checking each agent's access");
+    // Repeat the checks on the agents, because the copy may have taken long, and the next step commits the move.
     await checkAccess(await readyAgents(move, oldWithKeys), to, newWithKeys);
   }
   say(`marking ${oldStore.url} as moved`);
@@ -100,9 +101,10 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
 export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ switched: number; left: LeftBehind[] }> {
   const { running, silent } = await surveyFleet(fleet);
   const hostsToSwitch = running.filter(({ store }) => store !== undefined && store !== to.url);
-  const next = openObjectStore(to.url, STORE_OPTIONS);
-  const isMoveUnfinished = hostsToSwitch.length > 0 || (await readIncomingMove(next)).state === "begun";
-  if (isMoveUnfinished) await ensureDoneRecord(next);
+  const newStore = openObjectStore(to.url, STORE_OPTIONS);
+  // Agents switch only if the arrival record says `done`. An interrupted run or an expiry rule can leave it otherwise.
+  const isMoveUnfinished = hostsToSwitch.length > 0 || (await readIncomingMove(newStore)).state === "begun";
+  if (isMoveUnfinished) await ensureDoneRecord(newStore);
   const failed = await mapLimited(hostsToSwitch, async (host): Promise<LeftBehind[]> => {
     const outcome = await requestStep(host, "switch", to).catch(asAppError);
     return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
@@ -112,26 +114,26 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
 }
 
 /** Sets the new store's arrival record to `done`, which lets agents switch. Throws if they must not switch. */
-async function ensureDoneRecord(next: ObjectStore): Promise<void> {
-  const arrival = await readIncomingMove(next);
-  const onwardMove = await readMoveMarker(next);
-  if (onwardMove !== undefined) throw movedError(next, onwardMove); // The fleet has moved on to a third store.
+async function ensureDoneRecord(newStore: ObjectStore): Promise<void> {
+  const arrival = await readIncomingMove(newStore);
+  const onwardMove = await readMoveMarker(newStore);
+  if (onwardMove !== undefined) throw movedError(newStore, onwardMove); // The fleet has moved on to a third store.
   if (arrival.state === "done") return;
   // A bucket's expiry rule may delete the record before an absent host returns. That is fine if there are checkpoints.
-  if (arrival.state === "none" && !(await hasCheckpoints(next))) {
+  if (arrival.state === "none" && !(await hasCheckpoints(newStore))) {
     throw new AppError(
       "store-differs",
-      `the fleet's directory names ${next.url}, which is empty, and agents use another store`,
+      `the fleet's directory names ${newStore.url}, which is empty, and agents use another store`,
       {
         hint: "Name the agents' store with `patina fleet init --checkpoints URL`, and run this command again.",
       },
     );
   }
-  // A `begun` record names the old store, whose move record shows whether the move was committed.
+  // A `begun` record names the old store, whose move marker shows whether the move was committed.
   if (arrival.from !== undefined) {
-    const moveRecord = await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS));
-    if (moveRecord === undefined) throw unfinishedMove(next, arrival);
+    const moveMarker = await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS));
+    if (moveMarker === undefined) throw unfinishedMove(newStore, arrival);
   }
   const oldStoreUrl = arrival.from ?? ""; // It is unknown if the arrival record has expired.
-  await recordIncomingMove(next, "done", oldStoreUrl);
+  await recordIncomingMove(newStore, "done", oldStoreUrl);
 }

@@ -38,11 +38,13 @@ export class Failover<Part> {
   switchTo(peer: Peer<Part>): void {
     const { peers, mirror, pinger } = this.#link;
     const outgoing = peers.primary;
-    peer.isUnlisted = false; // `peers` sets this flag if the cluster stops listing the primary's address.
+    // This flag marks a primary that its cluster has stopped listing. A new primary starts without it.
+    peer.isUnlisted = false;
     const isSwitchingBack = peer === this.#formerPrimary;
     if (isSwitchingBack) this.#formerPrimary = undefined;
     this.#setPrimary(peer);
     if (outgoing !== undefined) this.#disconnectOrKeep(outgoing);
+    // The apps are requested from the new primary in batches. A ping asks which have changed lately, so those go first.
     const hasAppsLeftToRequest = mirror.isResuming;
     if (hasAppsLeftToRequest) pinger.pingSoon();
   }
@@ -50,7 +52,7 @@ export class Failover<Part> {
   /** Disconnects the outgoing primary, unless its only fault was that it stopped responding. */
   #disconnectOrKeep(outgoing: Peer<Part>): void {
     if (outgoing.isBehind) return this.failPeer(outgoing, "it has not caught up");
-    // A flaw is a problem such as a stale replica, or a region that the agent cannot reach.
+    // An agent that has caught up can still have flaws, such as a lagging replica, or a region that it cannot reach.
     if (outgoing.flaws !== 0) return this.failPeer(outgoing, REPLACED);
     // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
     // be mistaken for the end of the next one.

@@ -27,14 +27,14 @@ export interface IndexParts {
   readonly daemon: Daemon;
   /** The router's in-memory copy of the index: each region's state (`regions`), and each app's regions (`fib`). */
   readonly rib: Rib;
-  /** Verifies a request's signature. In plaintext mode there is none, and the sender is undefined. */
+  /** Identifies a publisher ("border") by its request's signature. In plaintext mode, the sender is undefined. */
   readonly borders: PublisherAuth;
   readonly metrics: RouterMetrics;
 }
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   const { daemon, metrics, borders: publisherAuth } = parts;
-  const admission = new Admission();
+  const admission = new Admission(); // Has the rules that `assertAdmitted` applies.
   /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
   serve(app, API.getIndex, () => ({ rows_written: rowsWritten }));
@@ -113,13 +113,12 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
 };
 
 /**
- * Rejects the whole request if its region, or the number or timestamps of its rows, are not acceptable. `sender` is the
- * region that signed it.
+ * Rejects the whole request if its region, or the number or timestamps of its rows, are not acceptable.
  */
 function assertAdmitted(
   { daemon, rib: memoryIndex }: IndexParts,
   admission: Admission,
-  sender: string | undefined,
+  signingRegion: string | undefined,
   publication: Publication,
 ): void {
   const { region, sentMs } = publication;
@@ -131,7 +130,7 @@ function assertAdmitted(
   // The generation rises when a region is restored from a backup, so a lower one reveals a sender with obsolete data.
   const generation = memoryIndex.regions.get(region)?.generation ?? 0;
   const appCount = memoryIndex.fib.appsIn(region);
-  const refusal = admission.judge(sender, publication, { generation, rows: appCount, heartbeat }, systemNow());
+  const refusal = admission.judge(signingRegion, publication, { generation, rows: appCount, heartbeat }, systemNow());
   if (refusal === undefined) return;
   const hint = HINTS[refusal.code];
   throw new AppError(refusal.code, refusal.reason, hint === undefined ? {} : { hint });

@@ -41,7 +41,9 @@ export class TrustedClock {
   /** Whether other agents have agreed with that time. */
   #isConfirmed = false;
 
-  // An unconfirmed time may be in the future. Timestamps then use the earliest of these three clocks that is set.
+  // The next three fields are optional caps. While the agent's time is unconfirmed, and so may be in the future,
+  // timestamps are limited to the earliest cap.
+
   /** The time before the host's clock jumped, if the agent has followed the jump because it had nobody to ask. */
   #beforeJumpOffsetMs: number | undefined;
   /** During startup, the latest time that is known to have passed, for example from the agent's files. */
@@ -123,8 +125,9 @@ export class TrustedClock {
     const winner = candidatesByPreference.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
     if (winner !== undefined) return this.#adoptAsConfirmed(winner);
 
-    // Second, the agents' corrected times vote. The hosts may have jumped to 9:00, 11:00 and 12:00, while their agents
-    // all still say 10:00. One agreeing peer is not enough, since two clocks can be wrong in the same way.
+    // The system clocks have no majority: say they have jumped to 9:00, 11:00 and 12:00. The agents may all still say
+    // 10:00, so check whether most of them agree with this agent's time from before any jump (`steadyTime`).
+    // One agreeing peer is not enough, since two clocks can be wrong in the same way.
     const steadyTime = this.#beforeJumpOffsetMs ?? this.#agentOffsetMs;
     const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#adoptAsConfirmed(steadyTime);

@@ -13,8 +13,10 @@ export interface WaitingApp {
 }
 
 export class Overflow {
+  /** The most waiting apps that are remembered. This is separate from the region's limit of rows. */
   readonly #appsMax: number;
   readonly #apps = new Map<string, WaitingApp>();
+  /** Whether an app has ever been left out because `#apps` was full. */
   #hasForgotten = false;
 
   constructor(appsMax: number) {
@@ -22,8 +24,8 @@ export class Overflow {
   }
 
   /**
-   * The number of waiting apps. Once one could not be remembered, its deletion would go unnoticed, so the count then
-   * stays above the limit.
+   * The number of waiting apps. There is no way to tell when a forgotten app stops waiting, so once an app has been
+   * forgotten, this always reports more than `#appsMax`.
    */
   get size(): number {
     return this.#hasForgotten ? this.#appsMax + 1 : this.#apps.size;

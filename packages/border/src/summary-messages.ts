@@ -22,7 +22,10 @@ export interface IndexRow {
   readonly class: PlacementClass | undefined;
   /** The row's timestamp in the index, or 0 if the region has been restored from a backup since. */
   readonly highWater?: Hlc;
-  /** When the app last changed in this agent's own database. If that is before `highWater`, this agent is behind. */
+  /**
+   * Not from the index, but added for comparison: when the app last changed in this agent's own database. If the index
+   * has a later timestamp, this agent is behind.
+   */
   readonly detailHighWater?: Hlc;
   /** The row must be published again, even if its class is right. */
   readonly isOutdated?: boolean;
@@ -30,8 +33,8 @@ export interface IndexRow {
 
 export type SummaryInput =
   /**
-   * The app's present class, or undefined if the region lacks it. `deliberate` means that it was deleted on purpose,
-   * so its row is withdrawn without the usual delay.
+   * An app has been read from this agent's database. `class` is undefined if the app is gone. If it was deleted on
+   * purpose (`deliberate`), its row is withdrawn without the usual delay.
    */
   | {
       readonly kind: "observed";
@@ -41,8 +44,9 @@ export type SummaryInput =
       readonly deliberate?: boolean;
     }
   /**
-   * The rows to audit, which arrive regularly and after every `role` input. Removed rows are included, because a change
-   * with an earlier timestamp would lose against them. With `parts`, only those hash buckets of app names were read.
+   * The region's rows have been read from the index for an audit, as happens regularly and after every `role` input.
+   * Removed rows are included, because the index would ignore a repair with a timestamp before their removal.
+   * If only some apps were read, `parts` names their hash buckets.
    */
   | { readonly kind: "index"; readonly rows: readonly IndexRow[]; readonly parts?: IndexParts | undefined }
   /**

@@ -50,21 +50,21 @@ export function gapsOf({ complete, endpoints, missing = [], regions = [] }: List
 }
 
 /**
- * Whether `candidate` has no gap that `inUse` does not have too. Requiring no gaps at all would not work, because every
+ * Whether every gap of `candidate` is also a gap of `inUse`. Requiring no gaps at all would not work, because every
  * list is incomplete while a region is lost.
  */
 export function isNoWorse(candidate: Listing, inUse: Listing): boolean {
-  return gapsOf(candidate).every((gap) => mayHaveGap(inUse, gap));
+  return gapsOf(candidate).every((gap) => hasOrMayHaveGap(inUse, gap));
 }
 
-/** Whether the list has this gap, or may have it. */
-function mayHaveGap(list: Listing, gap: string): boolean {
+/** A list that lacks unknown regions may have more gaps than it names. */
+function hasOrMayHaveGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   if (gaps.includes(gap)) return true;
   const lacksUnknownRegions = gaps.includes(UNKNOWN_REGIONS);
   if (!lacksUnknownRegions || list.regions === undefined) return false;
-  // The list says, for example, "I have iad, and do not know what else exists". It may then have any gap, such as
-  // "fra" or `INCOMPLETE`, except for two: it does have iad, and it is a list.
+  // The list says, for example, "I have iad, and do not know what else exists". That rules out only the gaps "iad" and
+  // `NO_LIST`. Any other gap, such as "fra" or `INCOMPLETE`, is possible.
   const isListedRegion = list.regions.some(({ region }) => region === gap);
   return gap !== NO_LIST && !isListedRegion;
 }
@@ -97,11 +97,11 @@ function compareAges(candidate: Listing, inUse: Listing): Verdict {
   return coversAllRegions ? "better" : "same";
 }
 
-/** Whether the list in use has a gap that the candidate does not have. */
+/** Whether the candidate certainly has something that the list in use lacks. */
 function closesGap(candidate: Listing, inUse: Listing): boolean {
   // The candidate's response has no `regions`, and so cannot show stale ones. To be fair, ignore them on both sides.
   const comparableGaps = gapsOf({ ...inUse, regions: [] });
-  return comparableGaps.some((gap) => !mayHaveGap(candidate, gap));
+  return comparableGaps.some((gap) => !hasOrMayHaveGap(candidate, gap));
 }
 
 /**

@@ -42,7 +42,7 @@ export class HostPresences {
     // 3. In a minority, change `silent` to `doubted` for the hosts that may still be running.
     for (const host of hosts) {
       const { node } = host.agent;
-      // A silent host is uncertain at first, and becomes definitely down as time passes without a sign of life.
+      // A silent host may still be running (`isUncertain`) until it has shown no sign of life for long enough.
       this.definitelyDown.update(host, this.contactWith(node), this.isolation, nowMs);
       const isUncertain = host.presence === "silent" && this.definitelyDown.mayBeRunning(host, roll);
       if (isUncertain || TRANSIENT_PRESENCES.includes(host.presence)) this.mayChangeWithTime = true;
@@ -58,11 +58,12 @@ export class HostPresences {
     return { agent, presence: this.contactWith(agent.node).observe(facts, nowMs) };
   }
 
+  /** Whether a silent host that may still be running should get traffic. */
   #getsBenefitOfDoubt(node: string, nowMs: number): boolean {
     const { minoritySinceMs, roll } = this.isolation;
     if (minoritySinceMs === undefined) return false; // An agent in the majority trusts its own view.
-    // `byNode` still has the last update's result. A host that was not silent then is doubted without further evidence.
-    const previousPresence = this.byNode.get(node);
+    const previousPresence = this.byNode.get(node); // `update` has not overwritten this entry yet.
+    // If the host has only just fallen silent, or was doubted already, this agent's isolation is explanation enough.
     if (previousPresence !== "silent") return true;
     // This host lost its traffic before the agent noticed the minority, as happens when most hosts really die at once.
     // It gets its traffic back only if a router has seen it, or if no router responds in time.

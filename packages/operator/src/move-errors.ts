@@ -29,17 +29,17 @@ export async function cancelOrExplain(
   { isOpen, sent }: Progress,
 ): Promise<AppError> {
   const { code, message, hint, details, cause } = error;
-  const mayBeApplied = sent !== undefined && !isDefiniteRejection(error);
+  const mayStepHaveSucceeded = sent !== undefined && !isDefiniteRejection(error);
   // Every failed request to an agent is tagged with `asked_region`. Any other error already has a suitable hint.
   const isFailedRequest = details["asked_region"] !== undefined;
   if (!isFailedRequest) return error;
-  if (!isOpen && !mayBeApplied) return error; // The move has not begun.
+  if (!isOpen && !mayStepHaveSucceeded) return error; // The move has not begun.
   const withHint = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
-  // The step `arrive` writes the row at the destination, with a note that names the source region. If the note has
-  // `copied`, the step only restores a row that the destination lost after an earlier move, which cannot be cancelled.
-  const wasNewRowRejected = sent?.kind === "arrive" && !mayBeApplied;
-  if (wasNewRowRejected && sent.note.copied === undefined) {
+  // The step `arrive` writes the row at the destination. Its `note.region` is the region that the machine comes from.
+  const didDestinationReject = sent?.kind === "arrive" && !mayStepHaveSucceeded;
+  // With `copied`, the step was only recreating a row that was lost after an earlier move, which cannot be cancelled.
+  if (didDestinationReject && sent.note.copied === undefined) {
     const isCancelled = await tryToCancel(move);
     if (isCancelled) return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
   }

@@ -23,7 +23,10 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
    * endpoint needs a `share`, which is its fraction of the traffic.
    */
   readonly isPlain: boolean;
-  /** Every selected region that is known to have the app has reported its machines, now or earlier. */
+  /**
+   * Whether every selected region that is known to have the app has reported its machines, now or earlier. Unlike
+   * `complete`, this can be true although some of those machines were omitted.
+   */
   readonly isTold: boolean;
 }
 
@@ -48,8 +51,8 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   // If the list is empty only because `fra` has not responded, for example, the result is `unknown`, and the caller
   // keeps its previous list.
   const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, machines, endpoints, question, viewpoint);
-  // `missing` has the regions that the placement already lacked. `omissions` has those that this client's list lacks,
-  // for example because their data is older than its `max_age`. The result names each region once.
+  // A region can be `missing` for all clients, or omitted for this client, for example because its data is older than
+  // the client's `max_age`. Both kinds are reported as missing, without duplicates.
   const newlyMissing = omissions.filter((it) => !missing.some(({ region }) => region === it.region));
   return {
     app,
@@ -99,8 +102,8 @@ export function withEndpoints(
 }
 
 /**
- * Finishes a router's lookup. `plan` says which regions it has asked, and `answers` has their responses in any order.
- * They are merged into a placement, with endpoints in the plan's order of regions.
+ * Like `withEndpoints`, but first builds the placement from the `answers` of the regions that a router has asked.
+ * `plan` lists those regions. The endpoints follow the plan's order, whatever the order of the answers.
  *
  * `earlier` is a previous result for the same request. If nothing has changed, that same object is returned, so that
  * whatever was derived from it can be reused.

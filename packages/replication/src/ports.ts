@@ -51,7 +51,10 @@ export interface MembersPort {
 
 export type Departure = "left" | "dead";
 
-/** Manages tombstones, which are the records of deleted rows. */
+/**
+ * Manages tombstones, which are the records of deleted rows. A tombstone stops a late, older write from bringing its
+ * row back, and can be purged once every member has received the deletion.
+ */
 export interface DeletionsPort {
   /** Allows the tombstones that no member needs any more to be purged. */
   noteStable(
@@ -79,9 +82,12 @@ export interface DeletionsPort {
    * the same map object until more is purged.
    */
   forgotten(): Heads;
-  /** The latest timestamp of any purged tombstone: 10:00. It is 0 if there is none. */
+  /** The latest timestamp of any purged tombstone: 10:00, or 0 without any. No purged deletion affects a newer row. */
   readonly horizon: Hlc;
-  /** The versions that this replica held in full when it purged: `{ A: 40 }`. */
+  /**
+   * The versions that this replica held in full when it purged: `{ A: 40 }`. Any of them may have written the deleted
+   * row, so they are skipped when merging the rows of a peer that has missed the deletion.
+   */
   settled(): Heads;
 }
 

@@ -69,6 +69,7 @@ export class BorderDriver {
     // order.
     const routerUrls = (): string[] => routers.inOrder(region);
     const revokedHosts = new RevokedHosts(daemon);
+    // A router checks the time of each signed request, so its acceptance confirms this agent's clock.
     const onAccepted = (): void => daemon.confirmTime();
     this.#routerClient = new GlobalClient({
       apis: routerUrls,
@@ -82,6 +83,7 @@ export class BorderDriver {
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#regionReader = new DatabaseView(daemon);
+    // `globals` is the number of routers, which the state machine is told again whenever they change.
     this.#stateMachine = new Border({ view: this.#regionReader, generation, globals: routerUrls().length, config });
     this.#routers = routers;
     routers.onChanged(() => this.#dispatch({ kind: "globals", count: routerUrls().length }));
@@ -139,6 +141,7 @@ export class BorderDriver {
       case "read-sums":
       case "read-index":
         return this.#sendRequest(auditRequest(this.#routerClient, effect));
+      // Asks a router about the last heartbeat that it has from this region.
       case "read-standing":
         return this.#sendRequest(lastHeartbeatRequest(this.#routerClient, effect));
       case "wake":
@@ -198,8 +201,8 @@ export class BorderDriver {
   }
 
   /**
-   * The class to use when the SQL view `app_placement`, which computes classes, fails on an app's rows. An agent with a
-   * summary knows the last class. Any other assumes `standby`, so that it still lists the app's machines.
+   * The fallback for when the SQL that computes an app's class fails. An agent that tracks every app's class
+   * (`keepsSummary`) uses the last one. Other agents assume `standby`, so that they still list the app's machines.
    */
   lastClass(app: string): PlacementClass | undefined {
     const advertised = this.#stateMachine.advertised(app);

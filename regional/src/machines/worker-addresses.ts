@@ -27,21 +27,22 @@ export class WorkerAddresses {
     daemon.onEvent((event) => {
       if (!this.#isTracking) return;
       if (event.kind === "member") {
-        for (const worker of this.#learn([event.member])) onChanged(worker);
+        for (const worker of this.#recordAddresses([event.member])) onChanged(worker);
       } else if (event.kind === "changed" && event.rows.some(({ table }) => table === WORKERS_TABLE_NAME)) {
-        for (const worker of this.#learn(daemon.members())) onChanged(worker);
+        for (const worker of this.#recordAddresses(daemon.members())) onChanged(worker);
       }
     });
   }
 
   /**
-   * Returns the addresses of the workers that have a machine at a different address from their own, or undefined if
-   * there are none. Only the keys of `hosts` are used, which are the columns that hold a worker name.
+   * For a machine at 172.17.0.2 on the worker iad-1 at 10.0.0.1, returns `{ "iad-1": "10.0.0.1" }`. Workers whose
+   * machines all share their address are left out, and the result is undefined if none remains.
    */
   of(machines: readonly MachineRow[], hosts: DownWorkers, addressColumn: string): Record<string, string> | undefined {
-    if (!this.#isTracking) this.#learn(this.#daemon.members());
+    if (!this.#isTracking) this.#recordAddresses(this.#daemon.members());
     this.#isTracking = true;
     const found = new Map<string, string>();
+    // Only the keys of `hosts` matter here. They are the names of the columns that hold a machine's worker.
     for (const column of Object.keys(hosts)) {
       for (const { [column]: worker, [addressColumn]: address } of machines) {
         if (typeof worker !== "string" || found.has(worker)) continue;
@@ -55,21 +56,19 @@ export class WorkerAddresses {
     return found.size === 0 ? undefined : Object.fromEntries(found);
   }
 
-  /**
-   * Records the members' addresses, and returns the workers whose address has changed. Only a live member can replace a
-   * known address, so that a dead host does not override the host that has taken over its name.
-   */
-  #learn(members: ReturnType<Daemon["members"]>): string[] {
-    const hosts = this.#addressByWorker;
+  /** Records the members' addresses, and returns the workers whose address has changed. */
+  #recordAddresses(members: ReturnType<Daemon["members"]>): string[] {
+    const addressByWorker = this.#addressByWorker;
     const { workers, owners } = this.#daemon.database;
     return members.flatMap(({ nodeId, address, state }) => {
       const worker = workers.all().get(nodeId);
       const host = parseAddress(address)?.host;
       if (worker === undefined || host === undefined) return [];
-      if (hosts.get(worker) === host) return [];
+      if (addressByWorker.get(worker) === host) return [];
+      // A dead host must not override the host that has taken over its name. This agent's own address never changes.
       const mayReplace = isUpFor("work", state) && worker !== owners.self.worker;
-      if (hosts.has(worker) && !mayReplace) return [];
-      hosts.set(worker, host);
+      if (addressByWorker.has(worker) && !mayReplace) return [];
+      addressByWorker.set(worker, host);
       return worker;
     });
   }

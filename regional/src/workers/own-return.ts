@@ -33,6 +33,7 @@ export class OwnReturn {
       if (event.kind !== "changed") return;
       const mayBeRemoval = event.rows.some(({ table, kind }) => kind === "delete" || table === ORDERS.table);
       if (!mayBeRemoval) return;
+      // Only the first of several deletions needs to schedule the check.
       if (!this.#isCheckDue) setTimeout(() => this.tick(), GATHER_MS).unref();
       this.#isCheckDue = true;
     });
@@ -46,7 +47,7 @@ export class OwnReturn {
     if (!this.#isCheckDue || this.#isChecking) return;
     this.#isCheckDue = false;
     this.#isChecking = true;
-    void this.#checkForRemoval()
+    void this.#revertOrCompleteRemoval()
       .catch((err: unknown) => {
         this.#isCheckDue = true;
         this.#daemon.log.debug({ err }, "cannot record this worker's return yet");
@@ -54,7 +55,7 @@ export class OwnReturn {
       .finally(() => (this.#isChecking = false));
   }
 
-  async #checkForRemoval(): Promise<void> {
+  async #revertOrCompleteRemoval(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
     // An "order" is a replicated administrative record about a worker. `lifting` builds the write that cancels one.
@@ -63,15 +64,15 @@ export class OwnReturn {
     ];
 
     // Step 1. Bring back the rows that an automatic removal has deleted.
-    await this.#rescueRows();
+    await this.#rewriteDeletedRows();
 
     // Step 2. An operator's removal could not delete the rows that this host wrote during the partition. It has left a
     // `clearing` order, which asks this host to delete them.
     if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // If the operator has undone the removal through an agent of 0.2.0, the order remains, but no row may be deleted.
-      const isRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
+      // Delete nothing if the operator has undone the removal. An agent of 0.2.0 leaves the order behind in that case.
+      const isStillRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       // Other hosts may have used the same worker name, so select only this host's rows.
-      const rows = database.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
+      const rows = database.workerRows.of(worker).filter(({ nodes }) => isStillRemoved && nodes.includes(nodeId));
       for (const batch of inTransactions(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
       await writeRows(this.#daemon, writesToCancel(`clearing/${nodeId}`));
       if (rows.length > 0) {
@@ -84,7 +85,7 @@ export class OwnReturn {
       }
     }
 
-    // Step 3. Cancel the order that marks this host as absent. An automatic removal is a flag in it, so that ends too.
+    // Step 3. Cancel the `absence` order, which says that this host is away, and whether it was automatically removed.
     const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
     await writeRows(this.#daemon, writesToCancel(`absence/${nodeId}`));
@@ -93,7 +94,7 @@ export class OwnReturn {
   }
 
   /** Writes automatically deleted rows again, in batches, from the local copies that `droppedRows` has kept. */
-  async #rescueRows(): Promise<void> {
+  async #rewriteDeletedRows(): Promise<void> {
     const { database, log } = this.#daemon;
     let rescuedCount = 0;
     let failure: string | undefined;

@@ -40,7 +40,7 @@ export function disruptionIn(
   { region, says: report }: Explained["regions"][number],
   nowMs: number,
 ): Disruption | undefined {
-  // 1. Find the run of changes.
+  // 1. Find the disruption's changes. Like the history, `run` has the newest first.
   const startedState = stateThatGetsTraffic(report);
   const regionChanges = history.changes.filter((it) => it.region === region);
   const run = lastDisruption(regionChanges, startedState);
@@ -60,8 +60,9 @@ export function disruptionIn(
   const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
   const text = `${isTruncated ? "at least " : ""}${changedText(counts)} in ${region} ${when}`;
 
-  // 3. Judge it. An address change is routine if it restores the old address, and a removal if there are replacements.
+  // 3. Decide whether it looks like a mistake, and suggest how to undo it.
   const isRecent = agoMs <= RECENT_MS;
+  // Changing an address back to its old value is routine. So is removing machines that have been replaced.
   const isRoutine =
     counts.addressChanged > 0
       ? restoresAddress(newest, regionChanges)

@@ -49,8 +49,8 @@ export interface ClusterStatus {
 /**
  * Builds a cluster's status from the probes of its agents. A probe has no `readiness` if its agent did not respond.
  *
- * Through a tunnel, only some agents can be probed. The caller then merges another agent's report into the result, and
- * `reportedDown` says how many agents are down according to that report.
+ * If the command runs through a tunnel, it can probe only some agents, and relies on an agent's report about the rest.
+ * `reportedDown` says how many are down in that report. Here it only decides what is read from the backup store.
  */
 export async function gatherClusterStatus(
   fleet: Fleet,
@@ -92,10 +92,10 @@ export async function gatherClusterStatus(
   const facts = {
     cluster,
     agents,
-    isAllAsked: true, // `agents` comes from direct probes, so it includes the healthy ones, which a report may omit.
-    ...backupAtAgents,
+    isAllAsked: true, // Says that `agents` lists healthy agents too, and not only those with problems.
+    ...backupAtAgents, // The age of the backup, or why access was denied.
     ...memberFacts,
-    ...storeFacts,
+    ...storeFacts, // Why agents that are down cannot start, or why the store is unreadable.
     pendingRestore,
     ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings), // Set if the user's certificate is expiring.
   };

@@ -1,7 +1,11 @@
 /**
  * Tracks writes that are in the backup, but that this agent lacks. For example, a partitioned host keeps taking
  * checkpoints of writes that no other member has received. Such a series of checkpoints is a branch, and is represented
- * by its last checkpoint, the tip.
+ * by its last checkpoint, the tip. A branch has one of three statuses:
+ *
+ * - `awaited`: a member took the tip recently, and may still supply its writes.
+ * - `growing`: its host is no longer a member, but is still running and taking checkpoints.
+ * - `lost`: only a restore can bring the writes back.
  */
 import { tryReadManifest, type Manifest, tipsOf } from "@patina/checkpoint";
 import { readAwaited, writeAwaited } from "./awaited-file.js";
@@ -31,7 +35,7 @@ export class MissingBranches {
     return this.#tips;
   }
 
-  /** Replaces the branches with those that these checkpoints form. */
+  /** Replaces the branches with those that these checkpoints form, except for any that are known to be idle. */
   update(withMissingWrites: readonly Manifest[]): void {
     const tips = tipsOf(withMissingWrites).filter(({ id }) => this.#activityByTipId.get(id) !== "idle");
     this.#tips = tips.slice(0, BRANCHES_MAX);
@@ -55,12 +59,7 @@ export class MissingBranches {
     this.#activityByTipId = new Map(latestResults);
   }
 
-  /**
-   * Returns the tips whose writes are still missing, and which have this status:
-   * - `awaited`: a member took the tip recently, and may still supply its writes.
-   * - `growing`: its host is no longer a member, but is still running and taking checkpoints.
-   * - `lost`: only a restore can bring the writes back.
-   */
+  /** Returns the tips that have this status, and whose writes are still missing. */
   withStatus(status: MissingWritesStatus): Manifest[] {
     return this.#tips.filter((tip) => {
       // A branch is reported as growing or lost only after `findIdleBranches` has found that it changed rows.

@@ -16,10 +16,7 @@ export interface RevokedHost {
 
 /** The facts against which checkpoints are checked. */
 export interface Admission {
-  /**
-   * The store's time, and how far it is behind this host's clock. A slow store clock must not make correct timestamps
-   * seem to be in the future.
-   */
+  /** The object store's time, and how far it is behind this host's clock. */
   readonly clock: { readonly nowMs: number; readonly behindMs: number };
   /** Whether other members of the cluster are running. */
   readonly hasMembers: boolean;
@@ -42,15 +39,13 @@ export function isAhead(hlc: Hlc, nowMs: number): boolean {
   return isFutureDated(hlcToMs(hlc), nowMs);
 }
 
-/**
- * Returns the latest timestamp that a checkpoint may contain. Without running members, that is the present.
- *
- * With running members, it is the time at which the checkpoint was taken. Suppose that a host with a fast clock wrote a
- * row dated 13:00 into a checkpoint of 12:00, and that it is now 14:00. If the members accepted that write, they can
- * supply it themselves. If they did not, and deleted the row at 12:30, the restored write would win and bring it back.
- */
+/** Returns the latest timestamp that a checkpoint may contain. */
 export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: number): number {
+  // Suppose that a checkpoint from 12:00 has a row that a fast clock dated 13:00. Restoring that row would undo a
+  // deletion that the running members made at 12:30, so the limit is 12:00. Any such write that the members did accept
+  // can still come from them. Without running members, the limit is simply the present.
   const limitByStoreClockMs = hasMembers ? Math.min(takenAtMs, clock.nowMs) : clock.nowMs;
+  // Convert the limit to this host's clock, so that a slow store clock does not reject correct timestamps.
   return limitByStoreClockMs + clock.behindMs;
 }
 

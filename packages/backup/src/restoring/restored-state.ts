@@ -41,14 +41,14 @@ export async function withRestoredState<T>(
   restore: RestoreState,
   use: (state: RestoredState) => T | Promise<T>,
 ): Promise<T> {
-  // `search` finds checkpoints, and tracks the damaged ones. `guard` wraps it, and skips untrustworthy checkpoints.
+  // `search` finds checkpoints, and tracks the damaged ones. `guard` filters out the untrustworthy ones.
   const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
   const guard = await rejectingUntrusted(search, restore);
+  // Each pass tries the best checkpoints that are left, and returns if they can be restored.
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
-    // `use` has to run inside the `try`, while the temporary file exists. This flag tells its errors from a restore's.
     const attempt = { isRestored: false };
     try {
-      // Restore the first branch to a temporary file, and merge the other branches into it.
+      // Restore the first branch to a file, which exists only during the callback, and merge the others into it.
       return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
         await mergeBranches(database, branches, restore, guard);
         // A rejected branch may have the only copy of other members' writes, so its acceptable parts are merged too.
@@ -64,7 +64,7 @@ export async function withRestoredState<T>(
         });
       });
     } catch (thrown) {
-      if (attempt.isRestored) throw thrown;
+      if (attempt.isRestored) throw thrown; // A later step such as `use` has failed, so no checkpoint is to blame.
       guard.reject(branches, thrown); // The next attempt avoids the bad checkpoint. Unexpected errors are rethrown.
     }
   }

@@ -1,6 +1,9 @@
 /**
- * `ExpiryWatch` warns about an expiring token or certificate only if clients still use it shortly before it expires.
- * This file decides which uses to record, and which records lead to a warning.
+ * Decides which uses of a token or certificate to record, and which records lead to a warning about its expiry. Only
+ * credentials that clients still use get a warning.
+ *
+ * If warnings begin 10 days before the expiry, a use in the last 20 days counts as "shortly before" it. That period is
+ * twice as long so that jobs that run rarely are noticed in time.
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
 import { type ACCESS_RECORDS, type DetailsOf } from "@patina/database";
@@ -35,8 +38,8 @@ export function expiringInUse(
   const expiring: ExpiringCredential[] = [];
   for (const use of uses) {
     if (!wasShortlyBeforeExpiry(use)) continue;
-    const isTimeToWarn = isNearExpiry(use, nowMs);
-    if (!isTimeToWarn) continue;
+    const hasWarningPeriodBegun = isNearExpiry(use, nowMs);
+    if (!hasWarningPeriodBegun) continue;
     if (use.kind === "token") {
       const wasExtendedOrRevoked = tokenValidity(tokens, use.id)?.endMs !== use.endMs;
       if (!wasExtendedOrRevoked) expiring.push(use);
@@ -67,10 +70,6 @@ export function tokenValidity(
   return isValidApartFromExpiry ? { name, fromMs, endMs } : undefined;
 }
 
-/**
- * "Shortly" is twice the warning period, so that rare jobs are noticed in time. If warnings begin 10 days before the
- * expiry, any use in the last 20 days counts.
- */
 function wasShortlyBeforeExpiry(use: UseRecord): boolean {
   return countsAsUse(use, use.at);
 }

@@ -34,18 +34,19 @@ export class CheapWrites {
     this.#findTable = find;
   }
 
-  /** Whether the whole transaction may begin in this thread. */
+  /** Whether the transaction is cheap enough, both to parse and to execute, to start on the main thread. */
   includes(statements: readonly Statement[]): boolean {
-    const freeToRepeat = new Set<string>();
+    const parsedOnlyOnce = new Set<string>();
     let charsToParse = 0;
     let bytesToCopy = 0;
     for (const statement of statements) {
       const { sql } = statement;
-      // Limit the work of parsing. Repeating a statement adds none, unless its cost depends on its parameters.
-      if (!freeToRepeat.has(sql)) charsToParse += sql.length;
+      // Limit the work of parsing. A statement that is repeated 1,000 times normally counts once.
+      if (!parsedOnlyOnce.has(sql)) charsToParse += sql.length;
       if (sql.length > STATEMENT_CHARS_MAX || charsToParse > TRANSACTION_CHARS_MAX) return false;
+      // The cost of `name LIKE ?` depends on its parameter, so such a statement is parsed and counted every time.
       const isCostKnownFromText = this.#copiesWithoutParameters(sql) !== UNBOUNDED;
-      if (isCostKnownFromText) freeToRepeat.add(sql);
+      if (isCostKnownFromText) parsedOnlyOnce.add(sql);
 
       // Limit the work of executing. UNBOUNDED is infinite, and so always exceeds the limit.
       bytesToCopy += this.copiesOf(statement) * sizeOf(statement);

@@ -3,8 +3,8 @@
  * and all members adopt the latest one. If two members apply the same version number at once, they write the same row,
  * so the later write wins everywhere and the other member can see that it lost.
  *
- * The history also tells which tables and columns were dropped and when, which decides what data must be erased. A
- * version lists the dropped names. A drop usually also has a row of its own, its record, in case that version loses.
+ * Each version also lists the dropped tables and columns, whose data must be erased. Because a concurrent version could
+ * overwrite that list, a drop is usually also saved in a separate row, called a record.
  */
 import type { Hlc, NodeId, RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -55,18 +55,21 @@ export interface Drop {
   /** The timestamp of the drop. Older data is erased, however late it arrives. */
   readonly before: Hlc;
   /**
-   * The timestamp at which the column was first added again after the drop, or that of the drop if it never was. A row
-   * written between the two can still carry an old value, because its writer had not yet received the drop. Such values
-   * are not shown.
+   * Values from before this timestamp are hidden. If a column is dropped at 10:00 and added again at 10:05, this is
+   * 10:05, because a member that had not received the drop may have written old values in between. If the column was
+   * never added again, this equals `before`.
    */
   readonly shownFrom: Hlc;
-  /** The latest version lists the name as dropped, so no schema uses it. */
+  /** Whether the latest version still lists the name as dropped. It does not once a schema reuses the name. */
   readonly isDropped: boolean;
 }
 
 export interface Drops {
   readonly names: readonly Drop[];
-  /** Whether this member has adopted the latest schema. If so, a dropped name that is visible here has been reused. */
+  /**
+   * Whether this member's tables already follow the latest version. Only then does a table or column with a dropped
+   * name prove that the name was reused.
+   */
   readonly isAdopted: boolean;
 }
 

@@ -45,13 +45,14 @@ export class EmptiedAppFinder {
 
   /** Call this regularly. Otherwise the first `patina status` after 10,000 apps have stopped would time out. */
   async readAhead(nowMs: number): Promise<void> {
-    if (this.#journal.sequence.last - this.#readUpTo > UNREAD_CHANGES_MAX) await this.#read(nowMs - EMPTIED_SHOWN_MS);
+    if (this.#journal.sequence.last - this.#readUpTo > UNREAD_CHANGES_MAX)
+      await this.#startOrJoinRead(nowMs - EMPTIED_SHOWN_MS);
   }
 
   async find(nowMs: number): Promise<Answer<Api["listEmptiedApps"]>> {
     const sinceMs = nowMs - EMPTIED_SHOWN_MS;
     await this.#reading; // A read that is under way does not include the latest changes.
-    await this.#read(sinceMs);
+    await this.#startOrJoinRead(sinceMs);
     const apps = [];
     for (const [app, { machines, atMs, endpointsLeft }] of this.#losses.byApp) {
       if (atMs >= sinceMs && endpointsLeft === "none")
@@ -60,10 +61,11 @@ export class EmptiedAppFinder {
     // `coveredMs` says how far back the journal is complete, so that a router can prefer the agent that knows most.
     const gap = this.#journal.gaps().findLast(({ from, to }) => to - from > HARMLESS_GAP_MS);
     const coveredMs = nowMs - Math.max(sinceMs, this.#journal.completeSinceMs, gap?.to ?? 0);
+    // `isWhole` is about this class instead of the journal: it is false if `LIMITS` made it skip changes or apps.
     return { apps, isWhole: this.#losses.isCompleteSince(sinceMs), coveredMs };
   }
 
-  async #read(sinceMs: number): Promise<void> {
+  async #startOrJoinRead(sinceMs: number): Promise<void> {
     const reading = this.#reading ?? this.#catchUp(sinceMs).finally(() => (this.#reading = undefined));
     this.#reading = reading;
     await reading;
@@ -87,7 +89,7 @@ export class EmptiedAppFinder {
       await slices.next();
     }
 
-    // 3. Forget old candidates, and check whether the new ones have any endpoint left.
+    // 3. Forget old candidates, and check whether the new ones have any endpoint left. Pause regularly here too.
     let rowsSincePause = 0;
     for (const [app, loss] of this.#losses.byApp) {
       const isExpired = loss.atMs < sinceMs;

@@ -37,7 +37,7 @@ export interface RegionTargets {
 }
 
 /** The weights of one priority add up to this. */
-const WHOLE = 1_000_000;
+const TOTAL_WEIGHT = 1_000_000;
 
 /**
  * The regions that share the traffic all get the first priority, and each other region gets a priority of its own. No
@@ -49,6 +49,7 @@ export function weightedLocalities(regions: readonly RegionTargets[], list: Call
   const withTraffic = regions.filter(({ region }) => shares.has(region));
   const fallbacks = regions.filter(({ region }) => !shares.has(region));
   const levels = [withTraffic, ...fallbacks.map((it) => [it])].filter((level) => level.length > 0);
+  // A fallback region is alone in its priority, so its share is 1.
   return levels.flatMap((level, priority) =>
     level.flatMap((it) => regionLocalities(it, priority, shares.get(it.region) ?? 1)),
   );
@@ -59,8 +60,9 @@ function regionLocalities({ region, targets }: RegionTargets, priority: number, 
   const healthy = targets.filter(({ isHealthy }) => isHealthy);
   if (healthy.length === 0) return [{ region, priority, weight: 1, targets: [] }];
   const unhealthy = targets.filter(({ isHealthy }) => !isHealthy).map((it) => ({ ...it, weight: 1 }));
-  const groups = groupByMachineWeight(healthy, share);
+  const groups = scaleAndGroupByMachineWeight(healthy, share);
   return [...groups].map(([machineWeight, group], at) => {
+    // A locality weighs as much as its healthy targets together, and those all have the same weight.
     const weight = group.length * (group[0]?.weight ?? 1);
     // The region's unhealthy machines are listed once, in its first locality.
     const listed = at === 0 ? [...group, ...unhealthy] : group;
@@ -70,9 +72,12 @@ function regionLocalities({ region, targets }: RegionTargets, priority: number, 
   });
 }
 
-/** Groups the targets by their machines' weights, and scales the weights so that they add up to the region's share. */
-function groupByMachineWeight(targets: RegionTargets["targets"], share: number): Map<number, Target[]> {
-  const scale = (WHOLE * share) / targets.reduce((sum, it) => sum + it.weight, 0);
+/**
+ * The map's keys are the machines' original weights. Its targets have their xDS weights instead, which add up to the
+ * region's share of `TOTAL_WEIGHT`.
+ */
+function scaleAndGroupByMachineWeight(targets: RegionTargets["targets"], share: number): Map<number, Target[]> {
+  const scale = (TOTAL_WEIGHT * share) / targets.reduce((sum, it) => sum + it.weight, 0);
   const groups = new Map<number, Target[]>();
   for (const target of targets) {
     const group = groups.get(target.weight) ?? [];

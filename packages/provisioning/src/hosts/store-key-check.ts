@@ -17,7 +17,7 @@ interface FleetFiles {
   readonly dir: string;
   readonly keys: StoreKeys;
   read(): FleetPlan;
-  /** Saves the plan, which includes step 3. */
+  /** Saves the plan, and sets its `sealed_store` if there is a key (step 3). */
   write(plan: FleetPlan): void;
   /** Performs steps 2 and 3. */
   adoptKey(store: string): void;
@@ -43,13 +43,14 @@ export function repairAndReadStoreKey(fleet: FleetFiles): KeyRing | undefined {
   const planRecordsKey = isSameStore(plan.sealed_store, configuredUrl);
   const hasKey = currentKey !== undefined;
   if (planRecordsKey && !hasKey) throw lostKey(fleet, normalisedUrl);
-  if (hasKey && !planRecordsKey) fleet.write(fleet.read()); // Version 0.4.0 omits step 3.
+  // Only step 3 is missing, as after a command of 0.4.0. Saving the unchanged plan fills in `sealed_store`.
+  if (hasKey && !planRecordsKey) fleet.write(fleet.read());
   return currentKey;
 }
 
 /**
- * Whether the prepared key has become the current one, which may have been rotated since. Only `names` is compared. It
- * is not a list, but the one secret string in a key ring that no rotation changes.
+ * Whether the prepared key has become the current one, which may have been rotated since. `names` is a secret string
+ * that no rotation changes, so it identifies the key.
  */
 function isAdopted(preparedKey: KeyRing, currentKey: KeyRing | undefined): boolean {
   return preparedKey.names === currentKey?.names;

@@ -47,17 +47,17 @@ export async function startService(
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
-  // The first unit is the agent's. The loop below updates `currentService`, so that an error names the right unit.
+  // An error message names the service that was being set up. At first that is the agent's, whose unit comes first.
   let [{ service: currentService }] = unitsOf(cluster, changes);
   const agentService = currentService;
-  // An agent without data waits for its backup store. If that takes too long, the other units are queued before this
-  // error is thrown.
+  // Set if the agent waits too long for its backup store. It is thrown last, so that the other units still get queued.
   let storeWaitError: AppError | undefined;
   const writableDirs = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
-    // A drop-in opens the agent's sandbox to these directories. If it changes, `isNew` makes the agent restart.
+    // A systemd drop-in file opens the agent's sandbox to its data and program directories.
     const programDirs = [dirname(process.execPath), resolve(home)];
     const hasNewPaths = installDropIn(agentService, dropInText(writableDirs, programDirs));
+    // Each unit has the `systemctl` arguments that `start` it. With `isNew`, they restart a running agent.
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
     grantAgentsReadAccess(etc);
     createMissingDirs(writableDirs, intendedUserOf(agentService));

@@ -1,9 +1,6 @@
 /**
- * Works out how far this replica lags behind the other members, and publishes the result. The terms are:
- *
- *                      one member's writes   the whole replica
- *   behind             late                  stale
- *   not catching up    stalled               stuck
+ * Works out how far this replica lags behind the other members, and publishes the result. A member is "late"
+ * if this replica is behind on that member's writes. The replica is "stale" if it is behind as a whole.
  *
  * The input is a watermark for each member: the time up to which this replica has all that member's writes
  * (`currentAtMs`). `FreshnessMonitor` measures these in rounds of about a second.
@@ -51,13 +48,13 @@ export class LagEvaluator {
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
     // The whole replica is stale if most members are late, or if it has failed to fetch what a third member offers.
     const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#weightOfLatePeer() });
-    // Peers also report on their own replicas: whether they are stale or stuck.
+    // Each peer also reports whether its own replica is stale, or even stuck, which means that it is not catching up.
     const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
     const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
     return this.publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
   }
 
-  /** How many members a late peer stands for. If 20 of 100 members are direct peers, it is 2 * 100 / 20. */
+  /** How many members a late peer stands for. In a sample of 20 out of 100, that is 5, times the margin. */
   #weightOfLatePeer(): number {
     const { peers, delivery } = this.#agent;
     const isLargeCluster = delivery.isRelayed;
@@ -90,6 +87,7 @@ export class LagEvaluator {
         kind: reachabilityOf(this.#agent, node, watermark, this.#members.askable),
         // Whether a third member has the missing writes, which puts the fault on this replica.
         isOffered: couldHaveFetchedElsewhere(watermark, circumstances),
+        // Whether this replica has stopped catching up with the member's writes.
         isStalled: msWithoutProgress >= this.#agent.config.stalledAfterMs * this.slowdown,
       });
     }

@@ -23,18 +23,19 @@ export class DuplicatePeerDetector {
   }
 
   /**
-   * Handles a `start` frame, in which a peer announces its boot number, and rejects the streams of older processes.
-   * `member` is the failure detector's record of the peer.
+   * Handles the frame in which a peer announces its boot number, which increases with every start of its process.
+   * `member` is the failure detector's record of the node's latest known process.
    */
   onStart(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, member: Member | undefined): Effect[] {
     const starts = this.#starts.get(node) ?? new Map<StreamId, ProcessStart>();
     this.#starts.set(node, starts.set(stream, { boot, address }));
     const latest = [...starts.values()].reduce((a, b) => (isLater(b, a) ? b : a));
     const olderStreams = [...starts].filter(([, start]) => isLater(latest, start));
+    // If several processes are connected, tell the older ones that a later process is running (`true`).
     if (olderStreams.length > 0)
       return olderStreams.flatMap(([olderStream]) => this.#refuse(olderStream, node, latest, true));
-    // If a later process of the node has died or left, this one must restart with a greater boot number. Otherwise its
-    // datagrams would be ignored for ever.
+    // A later process may also have run and exited (`false`). The connected process must then restart with a greater
+    // boot number, or its datagrams would be ignored for ever.
     const isOlderThanGoneProcess = member !== undefined && isGone(member) && member.boot > boot;
     return isOlderThanGoneProcess ? this.#refuse(stream, node, member, false) : [];
   }
@@ -45,7 +46,7 @@ export class DuplicatePeerDetector {
     if (starts?.size === 0) this.#starts.delete(node);
   }
 
-  /** Whether a frame on this stream shows that the member is alive. It does not if it comes from an older process. */
+  /** A frame shows that the member is alive, unless its stream is known to belong to an older process. */
   isSignOfLife(stream: StreamId, member: Member | undefined): boolean {
     const start = member === undefined ? undefined : this.#starts.get(member.nodeId)?.get(stream);
     return start === undefined || member === undefined || start.boot >= member.boot;
@@ -64,7 +65,7 @@ export class DuplicatePeerDetector {
 
 /**
  * Whether `a` started after `b`. The address breaks ties, so that all members choose the same winner even if two copies
- * started in the same millisecond.
+ * have the same boot number.
  */
 export function isLater(a: ProcessStart, b: ProcessStart): boolean {
   return a.boot === b.boot ? a.address > b.address : a.boot > b.boot;

@@ -49,17 +49,17 @@ export async function refuseUnusedStore(
   if (!isThisFleetsKey) return;
   await refuseEmptyStore(storeToRotate, UNCHANGED);
 
-  // The URL is not one of the fleet's, but may be another URL for the same store. Only an agent that has the key can
-  // prove that, in which case `causes` is undefined.
+  // The URL is not one of the fleet's, but may be an alias for its store. Only an agent with the key can prove that, so
+  // pick one such agent for each store that is in use.
   const holderByStore = new Map(keyHolders.map((it) => [it.store ?? "", it]));
-  const causes =
+  const objections =
     keyHolders.length === 0
       ? [`its directory names ${stores.join(", ") || "no store"}, and no agent shows that this is the same`]
       : await whyOtherStore(storeToRotate, holderByStore);
-  if (causes === undefined) return;
+  if (objections === undefined) return; // An agent does use this store.
   throw new AppError(
     "store-differs",
-    `the fleet of this key file does not use ${storeToRotate.url}: ${causes.join("; ")}`,
+    `the fleet of this key file does not use ${storeToRotate.url}: ${objections.join("; ")}`,
     {
       hint: UNCHANGED,
     },

@@ -1,7 +1,7 @@
 /**
  * Before a restore replaces an agent's data, the agent saves its rows. `patina salvage replay` writes them back, except
- * where the live row is newer. This file prepares one table's saved rows for that. They come from the temporary table
- * `rows`, which has each row's latest saved state as JSON, and the timestamp of that state (`at`).
+ * where the live row is newer. This file prepares one table's saved rows for that, with special care for machines (app
+ * instances) that have moved between regions.
  */
 import { toValues } from "@patina/api";
 import { ACTIONS, endOfMs } from "@patina/backup";
@@ -13,16 +13,18 @@ import type { LiveCluster } from "../rewrite/live-cluster.js";
 import { hasMovedAway } from "./moved-away.js";
 import { recreationTimes } from "./recreation-times.js";
 
-/** Returns the rows as they should be after the replay, and the rules for writing them. */
+/**
+ * Returns the rows as they should be after the replay, and the rules for writing them. `db` has a temporary table,
+ * `rows`, with each saved row as JSON and the time of its last write (`at`).
+ */
 export async function wantedTable(
   db: Database,
   { name: thisRegion, reader }: LiveCluster,
   table: TableSchema,
 ): Promise<WantedTable> {
-  // A region keeps a JSON note about each machine (app instance) that has moved to or from another region.
+  // The region keeps a JSON note about each machine's move. Read the notes, and when each was last updated.
   const [noteById, noteTimeById] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
-  // If a restore loses the row of a machine that has moved here, the row is recreated from an old copy. The notes tell
-  // when that happened.
+  // If the restore lost a machine that had moved here, its row is recreated with old values but a new timestamp.
   const recreationTimeById = recreationTimes(noteById, noteTimeById);
   const selectRowTime = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
   const savedRowTimeOf = (id: string): number | undefined => selectRowTime.get(table.name, JSON.stringify([id]));
@@ -31,8 +33,8 @@ export async function wantedTable(
     rows: wantedRows(db, table, recreationTimeById),
     actions: ACTIONS, // A replay may insert, update and delete rows.
     mayHandOver: true, // It may also change a row's owner.
-    // If this returns true, the saved row is skipped: its machine has since moved away, and two regions would list it.
-    // The row's timestamp tells that machine from a new one that has reused its id.
+    // Skip the saved row of a machine that has since moved away, or two regions would list it. The row's time is
+    // needed because a row from after the move may belong to a new machine with the same id.
     isLaterMove: (id, noteJson) => hasMovedAway(noteJson, thisRegion, () => savedRowTimeOf(id)),
   };
 }
@@ -46,8 +48,7 @@ function* wantedRows(
     const { values: json, deleted, at: savedRowTime, epoch } = JSON.parse(text) as SalvagedRow;
     const values = toValues(json);
     const key = table.key.map((name) => values[name] ?? null);
-    // A saved row from 11:00 may overwrite a live row from up to 11:00. But a live row that was recreated at 12:00 from
-    // an old copy only looks newer, so the limit then rises to 12:00.
+    // The saved row may overwrite a live row that is no newer than itself, or a recreated one, which only looks newer.
     const machineId = String(key[0]);
     const recreatedAtMs = recreationTimeById.get(machineId) ?? 0;
     const overwriteUntilMs = Math.max(Date.parse(savedRowTime), recreatedAtMs);

@@ -27,6 +27,7 @@ export class RegionListing {
   /** Pauses the subscription after the region has turned out to have too many machines. */
   readonly #backoff: OversizeBackoff;
   #status: RegionStatus = "loading";
+  /** Follows from the status, except that an `unknown` region can be listed while it is loading again. */
   #isListed = true;
 
   constructor(link: RegionLink, nowMs: number, keepMs: number, onListedChange: () => void) {
@@ -69,7 +70,7 @@ export class RegionListing {
     } else if (hasEveryApp) {
       this.#setStatus("known");
     } else {
-      this.#updateWhileAppsAreMissing();
+      this.#updateDuringLoad();
     }
   }
 
@@ -79,7 +80,7 @@ export class RegionListing {
     this.#link.followAll(true);
   }
 
-  #updateWhileAppsAreMissing(): void {
+  #updateDuringLoad(): void {
     // A response does not count if its agent is behind the rest of its region.
     const isResponding = this.#link.failure === undefined && !this.#link.isBehind;
     if (this.#status === "loading" && !isResponding) return this.#setStatus("unknown");
@@ -93,7 +94,8 @@ export class RegionListing {
   /** Unlists a region that has too many machines, and unsubscribes from it. `update` retries after a long pause. */
   refuse(nowMs: number): void {
     this.#backoff.pause(nowMs);
-    // The region gets the status that an unreachable one would have: `unknown` at first, and `lost` after `keepMs`.
+    // To clients, the region looks unreachable. Those that need a complete list get errors at first (`unknown`), and
+    // do without the region (`lost`) if it is still too large `keepMs` after it was added.
     const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;
     this.#setStatus(isNewRegion ? "unknown" : "lost");
     this.#link.followAll(false);

@@ -16,8 +16,11 @@ import { Transfers } from "./transfers.js";
 import type { TurnKind, Turns, TurnTaker } from "./turns.js";
 import { UpdateQueue } from "./update-queue.js";
 
+/** Inherits `topics`, which announces each app's changes to all outboxes, and may delay them to throttle the app. */
 export interface OutboxContext extends SubscriptionContext {
+  /** The scheduler. After `turns.ask`, it calls this outbox's `takeTurn`. */
   readonly turns: Turns;
+  /** The connection to the subscriber. */
   readonly output: FeedOutput;
   /** Disconnects the subscriber. */
   readonly end: () => void;
@@ -145,7 +148,7 @@ export class Outbox implements TopicReader, TurnTaker {
   /** Sends an app's pending update without waiting for a turn, because the subscriber asks for its current state. */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
-    // `topics` announces changes to all outboxes, and may be throttling this app.
+    // If a change of this app is being throttled, have it queued now.
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sender.sendApp(app);
     if (this.subscriptions.get(app) === undefined) return "unfollowed"; // It was rejected just now.
@@ -161,7 +164,10 @@ export class Outbox implements TopicReader, TurnTaker {
     return this.#queue.lagMs(nowMs);
   }
 
-  /** The delayed apps, each with the time of its oldest unsent change. An app may appear several times. */
+  /**
+   * The delayed apps, each with the time of its oldest unsent change: those that were queued after throttling, those in
+   * a transfer, and those that are still being throttled. An app may appear several times.
+   */
   *lateApps(): Iterable<readonly [string, number]> {
     yield* this.#queue.lateChanges;
     for (const [app, { sinceMs }] of this.#transfers.byApp) yield [app, sinceMs];
@@ -170,7 +176,7 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   close(): void {
-    this.#context.topics.listers.delete(this);
+    this.#context.topics.listers.delete(this); // Ends any subscription to all apps.
     this.#context.turns.leave(this);
     this.subscriptions.clear();
     this.#queue.clear();

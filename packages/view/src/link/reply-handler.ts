@@ -19,7 +19,7 @@ interface LinkComponents<Part> {
   /** The cache of the subscribed apps. */
   readonly mirror: Mirror<Part>;
   readonly peers: Peers<Part>;
-  /** The requests in progress. A "round" is one request, tried at one peer after another. */
+  /** A "round" serves one caller, by sending a request to one peer after another until a response is good enough. */
   readonly rounds: Rounds<Part>;
   /** Switches from one primary to another. */
   readonly failover: Failover<Part>;
@@ -49,7 +49,7 @@ export class ReplyHandler<Part> {
     if (peer !== peers.primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
-      mirror.take(reply, nowMs);
+      mirror.take(reply, nowMs); // Stores the app's state in the cache.
     } else if ("whole" in reply) {
       mirror.takeWhole(); // The primary has sent all its apps, so any others in the cache no longer exist.
       onStatusChange();
@@ -70,9 +70,9 @@ export class ReplyHandler<Part> {
     }
 
     const round = rounds.find(requestId); // Undefined if it has finished, for example because another peer was faster.
-    // Measure the network's latency. A request is no fair sample if it had to open the connection (not `isTypical`),
-    // or if it may have asked the peer to wait for a write.
+    // A caller can ask the peer to wait for a write. Once the round has finished, there is no telling whether it did.
     const mayHaveWaited = round === undefined || round.question.wait !== undefined;
+    // Measure the latency only from requests that did not wait, and that found the connection open (`isTypical`).
     if (request.isTypical && !mayHaveWaited) peers.latency.note(nowMs - request.sentMs);
 
     // A response also reports the known regions and the peer's own health, which may make it the better primary.

@@ -41,6 +41,7 @@ export class RouterFeed implements FeedSource {
   readonly #options: RouterFeedOptions;
   /** Keeps the apps that have subscribers in the cache. */
   readonly #heldApps: HeldApps;
+  /** Caches whether a format needs only the machines' endpoint columns, or their whole rows. */
   readonly #detailByFormat = new WeakMap<AppFormat, "endpoints" | "rows">();
   #cachedStatus: { readonly untilMs: number; readonly status: Status } | undefined;
   /** The cached result of `regions()`. `of` is the map from which the list was built. */
@@ -53,7 +54,8 @@ export class RouterFeed implements FeedSource {
     this.#heldApps = new HeldApps({
       view,
       config,
-      // An app is certainly absent only if the router's index of apps to regions (`links.view`) is complete.
+      // Names that are not apps, such as typos, have a smaller quota. To recognise them, the router must have loaded
+      // its whole index of apps. That index is `links.view`, which is not the cache `view`.
       isUnknown: (app) => !view.isKnown(app) && links.view.complete,
       onChanged: (app) => this.feed.changed(app),
     });
@@ -73,7 +75,7 @@ export class RouterFeed implements FeedSource {
   /** Returns the app's state, which is sent when a worker subscribes and after each change. */
   replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
-    // The view reports an app's next change only after the app has been read, so read it even for a relay.
+    // A relay (`only`) does not use this result, but the cache reports an app's next change only after a read.
     const { placement, isPending, hasPartialMap, names, madeMs: cachedAtMs } = view.peek(app, this.#detailFor(format));
     if (format.only !== undefined) return relayedReply(links.find(format.only), app, clock.monotonicMs());
     if (isPending) return undefined; // The router is itself still waiting for the app.

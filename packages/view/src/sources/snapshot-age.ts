@@ -7,7 +7,10 @@ import type { PlacedRegion } from "@patina/placement";
 import type { Composed } from "../app-snapshot.js";
 import type { LinkAge } from "./ages.js";
 
-/** The age changes while the snapshot stays the same, so this returns a function that each request calls. */
+/**
+ * The age changes while the snapshot stays the same, so this returns a function. Each request calls it with the time,
+ * and optionally with the regions that it wants, and the regions in which it omits the machines of lagging workers.
+ */
 export function snapshotAgeFunction(
   regions: readonly PlacedRegion[],
   builtAtMs: number,
@@ -29,8 +32,8 @@ export function snapshotAgeFunction(
       // A region that was 5 s old when the snapshot was built is 7 s old two seconds later.
       oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
     }
-    // Each link returns its current delay, or 0 if the request names only regions that the link does not carry.
-    // With `wantedRegions = []`, the result is thus the delay of the links alone.
+    // Each link returns its current delay, or 0 if it carries no wanted region. Unlike the loop above, a link treats an
+    // empty list as "all regions", so a caller can pass `[]` to get the delay of the links alone.
     for (const linkAge of linkAges) oldestMs = Math.max(oldestMs, linkAge(nowMs, wantedRegions));
     return oldestMs;
   };

@@ -26,11 +26,11 @@ export interface Borrowed {
   /** The app's state, with its age as of now. */
   readonly part: RegionPart;
   /**
-   * More than 0 if the state may still lack changes, because no router is current any more, or because it includes rows
-   * from the stale replica.
+   * For how long the state may have been missing changes. Normally 0, unless the router's updates have stopped, or the
+   * state includes rows from the stale replica.
    */
   readonly staleMs: number;
-  /** Computes the ordinary delay of data that arrives through the router. */
+  /** Computes the delay of the connection to the router, which exists even while `staleMs` is 0. */
   readonly ageMs: Composed["ageMs"];
 }
 
@@ -125,7 +125,7 @@ export class BorrowedRegion {
     const part = this.#isWorkerOutOfService
       ? fromRouter
       : amended(fromRouter, { worker: own.worker, rules, own: stateInReplica, hasWritten });
-    const includesReplicaData = part !== fromRouter;
+    const includesReplicaData = part !== fromRouter; // `amended` returns the same object if it has nothing to add.
 
     // The result is as stale as the worst source that went into it.
     let staleMs = 0;
@@ -155,6 +155,7 @@ export class BorrowedRegion {
     const staleMs = this.#isClosed ? 0 : this.#replicaStaleMs;
     this.#cancelCheck?.();
     if (staleMs === 0) {
+      // The replica is up to date, or the agent is stopping, so borrowing ends.
       this.#cancelCheck = undefined;
       this.#link?.close();
       this.#link = undefined;
@@ -218,6 +219,7 @@ export class BorrowedRegion {
       const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
       return wasAwaited && mayStillArrive ? "awaited" : undefined;
     }
+    // Both the connection as a whole and this app's copy must be up to date.
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
 
     // The borrowed copy is now stale too, so choose between it and the replica. An app that has fallen back to the

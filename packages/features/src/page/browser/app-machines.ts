@@ -32,18 +32,21 @@ export function machinesIn(placed: Region): Machine[] {
   return instances.map((row): Machine => {
     const text = (column: string): string =>
       typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
-    // `hosts` is keyed by the name of the column that holds a row's worker. A row without a state counts as started.
+    // `hosts` is keyed by the name of the column that holds a row's worker.
     const workerColumn = Object.keys(hosts)[0] ?? "worker";
     const identity = { id: text("id"), region, worker: text(workerColumn), address: text("address") };
+    // The badge normally shows the machine's state. A row without a state counts as started.
     const word = text("state") || "started";
     if (word !== "started") {
       // A machine that its registrar has stopped after a failed check is unhealthy. Any other stopped machine is idle.
       const why = failedCheck(text("id"), placed.out, row);
       return { ...identity, tone: isFailing(why) ? "bad" : "idle", word, why };
     }
+    // Even a started machine may get no traffic, for example because its worker is down or drained.
     const reason = reasonFor(placed, row);
     if (reason !== undefined)
       return { ...identity, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
+    // Unless the region itself has answered, the row shows only the machine's last known state.
     const isLive = source === "region";
     return isLive ? { ...identity, tone: "good", word } : { ...identity, tone: "warn", word: "last seen started" };
   });

@@ -41,8 +41,8 @@ export function compileBinary({ operator, left, right }: Extract<Expression, { k
   if (shiftedTime !== undefined) return shiftedTime;
 
   const second = compile(right, scope);
-  // In a view, the result of `->>` always counts as text. Elsewhere, a literal path, as in `meta ->> '$.cpus'`, makes
-  // it keep the JSON value's own type. To prevent that, the key is passed as ordinary text instead of as a literal.
+  // In a view, `meta ->> '$.cpus'` must have the type text. `compileOperator` would keep the JSON value's own type if
+  // it saw that the path is a literal, so `withDefaultType` turns the literal into an ordinary text expression.
   if (scope.context.isView && operator === "->>") return compileOperator(operator, first, withDefaultType(second));
   return compileOperator(operator, first, second);
 }

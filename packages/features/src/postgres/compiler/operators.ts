@@ -46,13 +46,13 @@ function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): T
   // Without json(), SQLite's JSON functions would treat the extracted member as a plain string.
   if (operator === "->") return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 
-  // PostgreSQL rejects `meta ->> 'cpus' > 2`, which compares text with a number, but SQLite accepts it. Both results
-  // below are therefore marked `loose`, which lets later operators mix them with numbers.
+  // `->>` has two forms. This SQL extracts the value with its JSON type, so that a number stays a number.
   const sqlKeepingType = `patina_member_value(${json}, ${key.sql})`;
-  // With SQLite's path syntax, as in `meta ->> '$.cpus'`, a JSON number always stays a number.
+  // SQLite's form, `meta ->> '$.cpus'`, always keeps the type. `loose` lets later operators use the result as a number.
   if (isPath(right.literal ?? "")) return { sql: sqlKeepingType, type: "any", loose: "number" };
 
-  // With a plain key, the result is text, as in PostgreSQL. Next to a number, `native` is used in place of `sql`.
+  // PostgreSQL's form, `meta ->> 'cpus'`, returns text. To accept `meta ->> 'cpus' > 2` as SQLite does, the result is
+  // marked as a JSON member. An operator that mixes such a member with a number uses its `native` SQL instead.
   return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native: sqlKeepingType };
 }
 

@@ -15,25 +15,28 @@ export class AgedText {
     const { app, result, complete, regions } = placement;
     const text = JSON.stringify(placement);
     const pieces: string[] = [];
-    // The offsets rely on the order of the JSON keys, which the assertion below checks.
-    let textBeforeRegion = `${opening({ app, result, complete })},"regions":[`;
-    let from = 0; // The start of the next piece.
-    let at = 0; // The offset of the next region in the text.
+    // Each age is found by measuring the text before it. The assertion below checks that the keys have this order:
+    //
+    //   {"app":…,"result":…,"complete":…,"regions":[{"region":"iad","class":"serving","ageMs":12,…},{"region":…
+    //                                               ^ regionAt                                ^ ageAt
+    let textBeforeRegion = `${unclosedJson({ app, result, complete })},"regions":[`;
+    let pieceStart = 0;
+    let regionAt = 0;
     for (const placed of regions) {
-      at += textBeforeRegion.length;
-      const ageAt = at + `${opening({ region: placed.region, class: placed.class })},"ageMs":`.length;
+      regionAt += textBeforeRegion.length;
+      const ageAt = regionAt + `${unclosedJson({ region: placed.region, class: placed.class })},"ageMs":`.length;
       const age = String(placed.ageMs);
       assert(text.startsWith(age, ageAt), "the age of a region is found in the text of its placement");
-      pieces.push(text.slice(from, ageAt));
-      from = ageAt + age.length;
-      at += JSON.stringify(placed).length;
+      pieces.push(text.slice(pieceStart, ageAt));
+      pieceStart = ageAt + age.length;
+      regionAt += JSON.stringify(placed).length;
       textBeforeRegion = ",";
     }
-    this.#pieces = [...pieces, text.slice(from)];
+    this.#pieces = [...pieces, text.slice(pieceStart)];
     this.bytes = Buffer.byteLength(this.#pieces.join(""));
   }
 
-  /** The complete text, equal to `JSON.stringify`, with its length in UTF-8. `ages` has one age per region, in order. */
+  /** The complete text, equal to `JSON.stringify`, with its length in UTF-8. `ages` has one per region, in order. */
   at(ages: readonly number[]): { json: string; bytes: number } {
     assert(ages.length === this.#pieces.length - 1, "one age a region");
     let json = this.#pieces[0] ?? "";
@@ -48,6 +51,6 @@ export class AgedText {
 }
 
 /** The object's text without its closing brace. */
-function opening(object: object): string {
+function unclosedJson(object: object): string {
   return JSON.stringify(object).slice(0, -1);
 }

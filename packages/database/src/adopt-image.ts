@@ -1,11 +1,7 @@
 /**
  * Turns a downloaded checkpoint into a database that an agent can start from. A checkpoint consists of an image (a full
  * copy of the SQLite file) and the deltas (files of later changes) that were taken after it. The deltas are applied,
- * and the result is checked against the expected digest, a fingerprint of all rows.
- *
- * If the restore starts a new generation of the cluster, this also sets up the generation's fence: every origin
- * (writer) in the checkpoint is closed at its last version, and new timestamps must be above a floor. The writes that
- * the restore reverted are then rejected, even if a member that missed the restore sends them.
+ * and the result is checked against the expected digest, the sum of the hashes that are stored with the rows.
  */
 import { AppError, type Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -28,10 +24,11 @@ export interface AdoptImage {
   readonly deltas?: readonly { readonly path: string; readonly digest: string; readonly schemaSql?: string }[];
   /** Set if `scrubImage` has already verified this exact file, so that its rows need not be hashed again. */
   readonly isScrubbed?: boolean;
+  /** The cluster's generation, a number that rises whenever an operator restores the cluster. */
   readonly generation: number;
   /**
    * The timestamp that all changes of the new generation must exceed. It is given only if this restore starts the
-   * generation. Without it, the replica joins a running generation, and no origin is closed.
+   * generation, and not if the replica joins a running one.
    */
   readonly floor?: Hlc;
 }
@@ -47,20 +44,21 @@ const ERASED_AT_ONCE = 5000;
  */
 export function adoptImage(imagePath: string, options: AdoptImage): void {
   const { cluster, digest, deltas = [] } = options;
+  // `checkFacts` compares only the cluster name and the digest that the file has recorded.
   inImage(imagePath, (image) => checkFacts(image, { cluster, digest }));
-  if (deltas.length > 0 || lacksSystemTables(imagePath)) applyDeltas(imagePath, options, deltas);
+  // Even without deltas, an image that lacks system tables has to be opened, because that creates them.
+  if (deltas.length > 0 || lacksSystemTables(imagePath)) openAndApplyDeltas(imagePath, options, deltas);
   extendSchema(imagePath, options);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
-    // Hash all rows again, unless the image was already verified and its stored hashes still match the digest. That is
-    // slow, so it is done only for the final result. Any damaged row must come from the image, because rows from deltas
-    // were hashed as they were applied.
+    // `checkRows` hashes every row again, which is slow, so it runs only on the final result. Rows from deltas were
+    // hashed as they were applied. A verified image therefore needs only the quick check of its stored hashes' sum.
     if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
-    openGeneration(image, options);
+    recordGeneration(image, options);
   });
 }
 
-/** An image from an earlier release can lack system tables. Opening it as a `ReplicatedDatabase` creates them. */
+/** An image from an earlier release can lack system tables. */
 function lacksSystemTables(imagePath: string): boolean {
   const names = inImage(imagePath, (image) => image.prepare("SELECT name FROM sqlite_schema").pluck().all());
   return SYSTEM_TABLES.some(({ name }) => !names.includes(rowsTable(name)));
@@ -89,12 +87,12 @@ function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, 
 function extendSchema(imagePath: string, options: AdoptImage): void {
   const deltaSchemas = options.deltas?.flatMap(({ schemaSql }) => schemaSql ?? []) ?? [];
   // Members with different schema files may take turns writing deltas. Each distinct schema is tried once, in the order
-  // of the latest delta that names it.
+  // of the latest delta that names it: A, B, A becomes B, A.
   const distinctSchemas = [...new Set(deltaSchemas.toReversed())].toReversed();
   for (const sql of distinctSchemas) if (sql !== schemaIn(imagePath)) openWith(imagePath, options, sql).close();
 }
 
-function applyDeltas(imagePath: string, options: AdoptImage, deltas: NonNullable<AdoptImage["deltas"]>): void {
+function openAndApplyDeltas(imagePath: string, options: AdoptImage, deltas: NonNullable<AdoptImage["deltas"]>): void {
   const database = openWith(imagePath, options, schemaIn(imagePath));
   try {
     for (const [index, { path, digest }] of deltas.entries()) {
@@ -117,13 +115,15 @@ function applyDeltas(imagePath: string, options: AdoptImage, deltas: NonNullable
   }
 }
 
-/** Removes the placeholder ids, and records the generation. With a `floor`, it also sets up the fence. */
-function openGeneration(image: Database, { generation, floor }: AdoptImage): void {
+/** Removes the placeholder ids, and records the generation. */
+function recordGeneration(image: Database, { generation, floor }: AdoptImage): void {
   image.transaction(() => {
     image.prepare("DELETE FROM _patina_meta WHERE key IN ('node', 'db')").run();
     writeMeta(image, "generation", String(generation));
-    writeMeta(image, FROM_CHECKPOINT, "");
+    writeMeta(image, FROM_CHECKPOINT, ""); // A flag that stays until the replica has caught up with all members.
     if (floor === undefined) return;
+    // A member that missed the restore may still send the reverted writes. To reject them, record the floor, and close
+    // each of the checkpoint's writers (origins) at its last transaction (`head`).
     writeMeta(image, "floor", String(floor));
     image.exec("INSERT OR REPLACE INTO _patina_closed SELECT idx, head FROM _patina_origins");
   })();

@@ -26,8 +26,8 @@ export interface MoveNote {
    */
   readonly row?: MachineRow;
   /**
-   * When the machine's first move began, by its first region's clock. This tells it from a later machine that reuses
-   * its id. Notes of earlier releases lack it, and match every machine with the id.
+   * Tells the machine from a later one that reuses its id. The value is when the machine's first move began, by its
+   * first region's clock. Notes of earlier releases lack this field, and match every machine with the id.
    */
   readonly life?: number;
   /** The machine's first region. In any other region, the row has arrived together with a note. */
@@ -39,10 +39,11 @@ export interface MoveNote {
    */
   readonly copied?: number;
   /**
-   * The move is old enough that the global index, from which readers learn an app's regions, should know of it.
-   * A reader that has no response from the destination acts on this flag:
-   * - Without it, the index may merely lag, so the reader lists the copy in `row`.
-   * - With it, the app no longer runs at the destination, so the reader ignores the copy.
+   * Set once the move is old enough for the global index, which lists each app's regions, to know of it.
+   *
+   * Suppose that iad says "gone to fra", but the index does not list fra. Just after the move, the index may merely
+   * lag, so a reader uses the copy in `row`. Once the note is `late`, the app must have stopped running in fra, so the
+   * reader ignores the copy.
    */
   readonly late?: true;
 }
@@ -93,8 +94,8 @@ export function originOf({ region: storedIn, note }: RegionNote): string | undef
 }
 
 /**
- * Removes `late` from all notes, so that their copies stay listed. A reader that cannot reach the index needs this,
- * because it cannot conclude from a missing region that the machine is gone.
+ * Removes `late` from all notes, for a reader that cannot reach the index. Such a reader cannot tell whether the app
+ * still runs at a move's destination, so it must keep using the copy in `row`.
  */
 export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(response: T): T {
   if (response.moves === undefined) return response;

@@ -71,8 +71,8 @@ export interface Ask {
   readonly contact?: Contact | undefined;
   readonly isMinority?: boolean;
   /**
-   * The farther regions that are preferred because this one is lost or on standby. If fra is lost, a client in fra is
-   * sent to iad first, and fra has `nearerThan: ["iad"]`.
+   * A lost or standby region is ranked behind farther regions, which are listed here. For example, if fra is lost, a
+   * client in fra gets the order iad, fra, and fra has `nearerThan: ["iad"]`.
    */
   readonly nearerThan?: readonly string[];
 }
@@ -98,13 +98,13 @@ export interface Plan {
   // The regions that are not asked, by how the result reports them.
 
   /**
-   * Reported as missing only if the second round takes place. They belong in that round, but have no known address or
-   * exceed the limit on probes.
+   * Regions that belong in the second round, but have no known address or exceed the limit on probes. If that round
+   * takes place, they are reported as missing.
    */
   readonly unverified: readonly Missing[];
-  /** Reported as having the app, because the index says so. `note` explains why they cannot be asked. */
+  /** Regions that the index lists, but that cannot be asked (`note` says why). They are reported as having the app. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
-  /** Always reported as missing, such as a misspelt name in `regions`. */
+  /** Regions that are reported as missing whatever the rounds find, such as a misspelt name in `regions`. */
   readonly missing: readonly Missing[];
   /** True if all other regions are known not to have the app. */
   readonly complete: boolean;
@@ -112,9 +112,9 @@ export interface Plan {
   // The caller's `ResolveOptions` with their defaults, and the router's settings.
 
   readonly requireLive: boolean;
-  /** How old any data may be, even in a new response. By default there is no limit. */
+  /** The caller's one age limit becomes two, with opposite defaults. This one covers all data (default: no limit). */
   readonly maxAgeMs: number;
-  /** How old a cached response may be. 0 bypasses the cache, and is the default unless the caller sets `maxAgeMs`. */
+  /** This one covers reusing a cached response instead of asking the region (default: 0, which bypasses the cache). */
   readonly keptMaxMs: number;
   readonly wait: Token | undefined;
   readonly instancesMax: number;

@@ -20,7 +20,8 @@ export class Joining {
   /** The seeds that may be other members. An agent creates a cluster alone only if there are none. */
   #seeds: readonly string[];
   /**
-   * The routers know agents of this region that this database has no record of, so the region seems to exist already.
+   * True while the routers know agents of this region that this database has no record of, so that the region seems to
+   * exist already. The agent sets and clears this field from outside.
    */
   clusterMayExist = false;
   /** A peer holds writes of this node that the database lacks. See `onHoldings`. */
@@ -45,7 +46,7 @@ export class Joining {
     this.#seeds = this.#seeds.filter((seed) => seed !== ownSeed);
   }
 
-  /** Records that the agent has waited `aloneAfterMs` for its peers. */
+  /** Called by a timer once the agent has waited long enough for its peers. */
   noteWaited(): void {
     this.#hasWaited = true;
   }
@@ -62,7 +63,9 @@ export class Joining {
     this.#hasLostDisk ||= [...peerHoldings.keys()].some(
       (origin) => originNode(origin) === node && localHoldings.get(origin) === undefined,
     );
-    this.#hasWaited ||= this.#seeds.length === 0; // An agent without seeds has no timer that would call `noteWaited`.
+    // A founder has no seeds, and so no timer that calls `noteWaited`. It accepts a majority from its first contact
+    // with a peer, or else a single member could keep it waiting for ever.
+    this.#hasWaited ||= this.#seeds.length === 0;
   }
 
   /**

@@ -87,14 +87,15 @@ export class AppSnapshot implements Composed {
     return this.#cacheEntry.snapshot === this && nowMs < this.expiresAtMs;
   }
 
-  // The first exception to that test: a large app is slow to format, so its old snapshot is served for a moment longer.
-
-  /** Like `isLatest`, but also true during that moment. The call counts as a request, so the app stays subscribed. */
+  /**
+   * The lenient test: may this snapshot still be served? A large app is slow to format, so its old snapshot is served
+   * for a moment after a change. The call counts as a request, so the app stays subscribed.
+   */
   isCurrent(nowMs: number): boolean {
     return this.#cacheEntry.mayServe(this, nowMs);
   }
 
-  /** Records that the large app has changed, so that `ageMs` tells clients how outdated this snapshot is. */
+  /** Records that this snapshot has missed a change, so that `ageMs` tells its clients how outdated it is. */
   beginAgeing(nowMs: number): void {
     if (this.#completeUntilMs !== undefined) return;
     // An empty list of regions gives only the delay of the connections over which the data arrives.
@@ -102,9 +103,10 @@ export class AppSnapshot implements Composed {
     this.#completeUntilMs = nowMs - connectionDelayMs;
   }
 
-  // The second exception: if only a column that no caller needs has changed, the snapshot can be renewed and kept.
-
-  /** Like `isLatest`, but first lets the cache entry read the changed app and pass it to `renew`. */
+  /**
+   * Applies the strict test after trying to bring this snapshot up to date, which works if only columns that no caller
+   * needs have changed. The cache entry reads the app again, and passes the result to `renew` below.
+   */
   recheck(nowMs: number): boolean {
     this.#cacheEntry.tryToRenew(this);
     return this.isLatest(nowMs);

@@ -1,7 +1,9 @@
 /**
  * Tells `/placement` what a worker knows about an app without asking a router. The worker has its own region's rows,
- * and a cache (the "view") of the other regions' rows for the apps that it subscribes to. Each returned region is
- * labelled with where its data comes from, and how old it is.
+ * and a cache (the "view") of the other regions' rows for the apps that it subscribes to.
+ *
+ * The helpers from `region-labels.ts` leave a region's machines alone, and set only labels such as its age and grade.
+ * A cached region's grade is `fresh` while a router is sending updates, and `stale` once they have stopped.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { PlacedRegion, ResolveOptions } from "@patina/placement";
@@ -33,6 +35,7 @@ export class KnownRegions {
    */
   subscribe(app: string, need: Need = "rows"): AppSnapshot | undefined {
     try {
+      // `peek` subscribes, and returns what is cached so far without waiting.
       return appNameProblem(app) === undefined ? this.#options.view.peek(app, need) : undefined;
     } catch (thrown) {
       if (asAppError(thrown).code !== "too-many") throw thrown;
@@ -43,7 +46,7 @@ export class KnownRegions {
   inOwnRegion(app: string): PlacedRegion | undefined {
     const { here, liveAge: routerLagAt } = this.#options.source.own(app, "rows");
     if (here === undefined) return undefined;
-    // A worker whose replica is stale reads even its own region through a router.
+    // A worker whose replica is stale reads even its own region through a router. Only then is there a lag to report.
     const cameThroughRouter = routerLagAt !== undefined;
     return cameThroughRouter ? asReadThroughRouter(here, routerLagAt(this.#nowMs())) : here;
   }
@@ -51,7 +54,7 @@ export class KnownRegions {
   /** The regions of an app's cached snapshot, or undefined if the client's `options` rule out using it. */
   cached(snapshot: AppSnapshot, options: ResolveOptions): PlacedRegion[] | undefined {
     if (!snapshot.placement.complete || needsRouter(options)) return undefined;
-    // Cached data is at least 1 ms old, so a request without `max_age` is never served from the cache.
+    // A client must opt in to the cache with `max_age`. Counting an age as at least 1 ms makes the default of 0 fail.
     const { maxAgeMs = 0 } = options;
     const snapshotAgeMs = Math.max(1, snapshot.ageMs(this.#nowMs()));
     if (snapshotAgeMs > maxAgeMs) return undefined;

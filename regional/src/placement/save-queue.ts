@@ -1,6 +1,7 @@
 /**
- * Queues a worker's changed apps, and writes them to its cache file when `FollowedFile` asks. Each app's state (its
- * `part`) is read from `link.mirror`, the in-memory copy of what the router has sent.
+ * A worker keeps the apps that a router has sent it in memory (`link.mirror`), and saves them to a cache file for its
+ * next start. This class queues the changed apps, and writes each one's state (its `part`) when `FollowedFile` asks.
+ * The file also records up to when it is current, so that the next process knows how old the data is.
  */
 import type { Database } from "@patina/sqlite";
 import { monotonicMs, systemNow } from "@patina/system";
@@ -26,6 +27,7 @@ export class SaveQueue {
 
   get hasAnythingToSave(): boolean {
     const lastContactMs = this.#source.link.mirror.currentAtMs;
+    // Even without changes, contact with a router is worth saving, because it shows that the saved apps are current.
     const hasNewContact = this.#tables.apps.size > 0 && lastContactMs !== this.#savedContactMs;
     return this.#unsaved.size > 0 || hasNewContact;
   }
@@ -47,7 +49,7 @@ export class SaveQueue {
     return part.regions.length > 0 || part.names !== undefined ? part : undefined;
   }
 
-  /** Saves the queued apps and the time of the last contact with a router, in one transaction. */
+  /** Saves the queued apps and the time up to which the file is current, in one transaction. */
   saveTo(db: Database, untilMs: number): void {
     // Monotonic times mean nothing to the next process, so the file has wall-clock times.
     const now = systemNow();
@@ -56,7 +58,7 @@ export class SaveQueue {
     const locations = [...this.#source.regions].map(([region, location]) => ({ region, location }));
     db.transaction(() => {
       this.#drainUntil(untilMs, (app) => this.#writeOrRemoveApp(app, statements, toWallMs));
-      // Advance the contact time only when all changes are saved, or an unsaved app would look current after a crash.
+      // Advance the file's time only when all changes are saved, or an unsaved app would look current after a crash.
       if (this.#unsaved.size === 0) this.#savedContactMs = this.#allAppsCurrentAtMs();
       writeContact(db, toWallMs(this.#savedContactMs), locations);
     })();
@@ -78,8 +80,10 @@ export class SaveQueue {
     const entry = mirror.get(app);
     const part = this.#partToSave(app);
     if (entry === undefined || part === undefined) return this.#tables.remove(statements, app);
+    // An app that has stopped getting updates is older than the file as a whole, so it records when they stopped.
     const staleSinceMs = entry.staleSinceMs === undefined ? null : toWallMs(entry.staleSinceMs);
     const state = { app, part, arrivedMs: toWallMs(entry.atMs), staleSinceMs };
+    // If possible, write only the difference from the state that the file already has.
     const isSavedAsPatch = this.#tables.tryPatch(statements, state);
     if (isSavedAsPatch) return;
     const lastUpToDateMs = toWallMs(mirror.currentAtOf(entry));

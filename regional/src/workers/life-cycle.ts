@@ -24,7 +24,7 @@ const NEVER_REMOVED_MS = 0;
 interface Removal {
   readonly nodes: readonly string[];
   readonly rows: readonly WorkerRow[];
-  /** The removal's time. If a restore from a backup brings back the worker's older rows, it deletes them again. */
+  /** The worker's rows from before this time are deleted again if a restore from a backup brings them back. */
   readonly atMs: number;
   /** Further writes for the first transaction. */
   readonly extraWrites?: readonly RowWrite[];
@@ -96,18 +96,21 @@ export class LifeCycle {
    */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#availability.requestedExclusionOf(worker) === "removed";
-    const kinds: OrderKind[] = ["drain", "shutdown", ...this.#orderKindsWithPrefix(worker, "transfer")];
+    // Lifting writes a row. That is always done for a drain and a shutdown, but for other orders only if they exist.
+    const kinds: OrderKind[] = ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")];
     // The order `clearing/NODE` asks a removed host to delete its rows.
-    if (isRemoved) kinds.push("removal", ...this.#orderKindsWithPrefix(worker, "clearing/"));
+    if (isRemoved) kinds.push("removal", ...this.#activeOrdersByPrefix(worker, "clearing/"));
     // The order `absence/NODE` counts the time until an automatic removal.
-    if (this.#workers.down.has(worker)) kinds.push(...this.#orderKindsWithPrefix(worker, "absence/"));
+    if (this.#workers.down.has(worker)) kinds.push(...this.#activeOrdersByPrefix(worker, "absence/"));
     await this.lift(worker, kinds);
   }
 
   /**
    * Asks the worker's current host to make the former hosts' rows its own. No other agent may write those rows, so this
-   * only leaves an order, which that host carries out in `tick`. If the host can do so now, its node id is returned, so
-   * that the caller can wait for it. Throws `bad-request` while several hosts are running with the name.
+   * only leaves an order, which that host carries out in `tick`.
+   *
+   * Returns the node that the caller should wait for, or undefined if there is nothing to adopt or the adoption cannot
+   * begin yet. Throws `bad-request` while several hosts are running with the name.
    */
   async adopt(worker: string): Promise<string | undefined> {
     const [runningNode, ...otherRunningNodes] = this.#refreshAndListRunningNodes(worker);
@@ -145,7 +148,7 @@ export class LifeCycle {
       rows: database.workerRows.of(worker),
       atMs: this.#daemon.now().wallMs,
       extraWrites: [
-        ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#orderKindsWithPrefix(worker, "transfer")]),
+        ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")]),
         // These writes delete the leases of the worker's `patina register` processes.
         ...database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source)),
       ],
@@ -199,7 +202,7 @@ export class LifeCycle {
   }
 
   /** The worker's current orders whose kind begins with `prefix`. */
-  #orderKindsWithPrefix(worker: string, prefix: OrderKind): OrderKind[] {
+  #activeOrdersByPrefix(worker: string, prefix: OrderKind): OrderKind[] {
     return Object.keys(this.#daemon.database.orders.of(worker)).filter((kind): kind is OrderKind =>
       kind.startsWith(prefix),
     );

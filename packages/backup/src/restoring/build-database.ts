@@ -17,7 +17,10 @@ export interface ChosenCheckpoints extends Pick<StartOptions, "say"> {
   readonly opened?: GenerationRecord;
   /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
   readonly guard?: GuardedSearch;
-  /** If the search has left no branch and the operator's checkpoint is used, this replaces the search's refused ids. */
+  /**
+   * The ids of the checkpoints that this agent has refused. They normally come from `guard`, and are given here only
+   * if the agent has found no trusted branch, and is falling back on the checkpoint that the operator chose.
+   */
   readonly refused?: readonly string[];
 }
 
@@ -35,7 +38,8 @@ export async function buildDatabase(
   await mergeBranches(image, branches, temporaryRestore, search);
   // 3. If iad-1 is revoked, its checkpoint may still have the only copy of iad-2's last writes. Merge only such writes.
   if (search !== undefined) await mergeRelayed(image, search, temporaryRestore);
-  // 4. Save the remaining rows of all refused checkpoints to files beside the database.
+  // 4. Save the remaining rows of all refused checkpoints to files beside the database. The operator's restore command
+  // has made its own search, and may have refused other checkpoints than this agent.
   const refusedByThisAgent = chosen.refused ?? search?.refusedIds ?? [];
   const refusedByRestoreCommand = operatorRestore?.refused ?? [];
   await salvageRefused(objects, image, [...refusedByThisAgent, ...refusedByRestoreCommand], say);

@@ -66,14 +66,16 @@ async function startWithStore(
 ): Promise<number> {
   const { localGeneration } = node; // Undefined if the node has no data.
   const toRestore = await answerWithin(generationToBegin(start, objects, localGeneration), timeoutMs, objects);
-  if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION; // The node keeps its data.
+  // With nothing to restore, the node keeps its data. An empty node always restores, so `??` only satisfies the types.
+  if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION;
   if (toRestore.generation === FIRST_GENERATION) {
     // The store knows of no restore, but perhaps only because it was emptied. If it is empty and the seeds are in a
     // later generation, the node joins them without restoring anything.
     const seedGeneration = await seedGenerationIfStoreEmpty(start, objects);
     if (seedGeneration !== undefined) return seedGeneration;
   }
-  node.attemptedGeneration = toRestore.generation; // If the restore fails, the node must not start with older data.
+  // This makes `node.hasUsableData` false, so that the node cannot start with its older data if the restore fails.
+  node.attemptedGeneration = toRestore.generation;
   if (localGeneration === undefined) await restoreEmptyNode(start, objects, toRestore);
   else await replaceOldGeneration(start, objects, toRestore, localGeneration);
   return toRestore.generation;
@@ -81,7 +83,8 @@ async function startWithStore(
 
 /** An error is fatal if the node cannot do without the store, and waiting would not help, as with a wrong key. */
 function isFatal(start: StartOptions, node: StartingNode, thrown: unknown): boolean {
-  // `lookWithinMs` limits the wait for the store at startup. A caller that sets it keeps checking the store afterwards.
+  // Starting without the store risks missing an operator's restore, so it is allowed only if the caller keeps checking
+  // the store afterwards. Such a caller sets `lookWithinMs`, a time limit for the check at startup.
   const checksStoreLater = start.lookWithinMs !== undefined;
   if (node.hasUsableData && checksStoreLater) return false;
   return !isWorthWaitingFor(thrown);

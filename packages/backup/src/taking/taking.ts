@@ -56,7 +56,7 @@ export class CheckpointWriter {
    * `not-ready` while this replica is incomplete, and `divergence` while replicas differ.
    */
   async base(): Promise<Manifest> {
-    this.#options.divergence.refuse();
+    this.#options.divergence.refuse(); // Throws only while replicas differ.
     return this.#baseRuns.run();
   }
 
@@ -87,7 +87,7 @@ export class CheckpointWriter {
     await assertDiskSpace(nodeDir, 0);
     const nowMs = await objects.now();
 
-    // 1. Choose the parent. In the rare case that it has missed a newer base, the delta is taken on that base instead.
+    // 1. Choose the parent. In the rare case that it builds on an outdated base, use the newest base instead.
     const parent = await this.#parents.find(level, nowMs);
     if (parent === undefined) return NEEDS_BASE;
     const deltaOnNewerBase = await this.#trySwitchToNewerBase(parent, level, path, nowMs);
@@ -96,7 +96,7 @@ export class CheckpointWriter {
     // 2. Write to `path` all transactions except those that the parent has (`holdings`).
     const delta = await deltas.takeDelta(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
-    // The delta would be too long, or would miss deletions whose tombstones have been purged.
+    // Any other failure means that the delta would be too long, or would miss deletions whose tombstones were purged.
     const isParentTooOld = delta.kind !== "delta";
     if (isParentTooOld) return level === "d1" ? this.#takeD0Instead(path, nowMs) : NEEDS_BASE;
     if (this.#maySkipUpload(delta.facts, level, parent, nowMs)) return "unchanged";
@@ -130,8 +130,8 @@ export class CheckpointWriter {
     const base = await tryReadManifest(objects, parent.cluster, id);
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#uploadDelta(path, delta.facts, "d2", base);
-    // A replica that merely lacks some of the base's transactions will catch up. Otherwise the base is lost, or
-    // tombstones have been purged since it was taken. Another base might do no better, so the old chain continues.
+    // The switch has failed, so deltas keep building on A, since taking yet another base might do no better. A retry
+    // helps if this replica merely lacks some of B's transactions, but not if B is lost or tombstones were purged.
     const isWorthRetrying = delta?.kind === "behind";
     if (!isWorthRetrying) this.#skippedBase.settle(id, level); // Stops further attempts on this base at this level.
     await rm(path, { force: true });

@@ -1,6 +1,7 @@
 /**
- * Decides whether the losing write of a row was _fenced_: overruled by another owner, who had not seen it. For example,
- * worker A keeps updating its row behind a network partition, while worker B takes the row over.
+ * A row belongs to one worker at a time, but another worker can take it over. Suppose that worker A keeps updating its
+ * row behind a network partition, while worker B takes the row over. When the two writes meet, B's wins, and A's is
+ * _fenced_: overruled by another owner who never saw it. This file tells that case from an ordinary overwrite.
  */
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -27,7 +28,7 @@ function wasMissedByNextOwner(winner: OwnedWrite, loser: OwnedWrite): boolean {
   const isNextOwner = winner.stamp.epoch === loser.stamp.epoch + 1;
   const lastSeen = winner.cut;
   if (!isNextOwner || lastSeen === undefined) return false;
-  // Is the losing write later than the last one seen? Both are from before the takeover, so they get the same epoch.
+  // Is the losing write (20) later than the last one seen (10)? Equal epochs keep takeovers out of the comparison.
   return compareStamps(loser.stamp, { ...lastSeen, epoch: loser.stamp.epoch }) > 0;
 }
 
@@ -37,10 +38,10 @@ function mayHaveLostRow(winner: OwnedWrite, ourWrite: OwnedWrite, ourNode: NodeI
   const wroteAsOwner = ourWrite.owner === ourWorker;
 
   if (takeoversSince === 0) {
-    // Two owners in one epoch mean that we and B claimed the row at the same time, and B won.
+    // Two owners in one epoch mean that we and a rival claimed the row at the same time, and the rival won.
     if (winner.owner !== ourWrite.owner) return true;
-    // Both writes name the same owner. If that is us, the winning write should be ours too. Otherwise we were overruled
-    // by a node that shares our worker's name, or that has just handed the row to us.
+    // Both writes name the same owner. If we are that owner, only our node should be writing the row. A winning write
+    // from another node has overruled us: that node shares our worker's name, or has just handed the row to us.
     return wroteAsOwner && originNode(winner.stamp.origin) !== ourNode;
   }
 
@@ -48,7 +49,8 @@ function mayHaveLostRow(winner: OwnedWrite, ourWrite: OwnedWrite, ourNode: NodeI
   // A real takeover records what it saw. Without that, a client has merely raised the epoch by an explicit timestamp.
   if (lastSeen === undefined) return false;
 
-  // If C took the row from us, the last write that it saw is ours. If that write is B's, we had already lost it to B.
+  // We believed that we owned the row, so the new owner should have taken it from us. If the last write that it saw
+  // came from another node, we had already lost the row to that node.
   if (takeoversSince === 1) return wroteAsOwner && originNode(lastSeen.origin) !== ourNode;
 
   // After several takeovers, we cannot tell whether our successor saw our write. Assume that it did not, unless this

@@ -55,7 +55,7 @@ const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm
 
 /**
  * The cluster's members and its event log. The checksum of the cluster's data leaves this table out, so recording an
- * event does not change it. Earlier releases treat a kind that they do not know as an evicted member.
+ * event does not change it. A new kind is harmless to earlier releases, which take its rows for evicted members.
  */
 export const MEMBER_RECORDS = {
   event: {
@@ -86,7 +86,7 @@ export const MEMBER_RECORDS = {
   /** A node that has joined. The column `db`, which other kinds use for their details, has its database id. */
   member: { ...inMembersTable("<node>"), lifetime: "for ever", restore: "if-running" },
   departure: { ...inMembersTable("<node>/gone"), details: departureCodec, lifetime: "for ever", restore: "deleted" },
-  /** The node was running at the time of the backup, but not of the restore. A generation ends at the next restore. */
+  /** The node was running at the time of the backup, but not of the restore. The record lasts until the next one. */
   absentAtRestore: { ...inMembersTable("<node>/dropped"), lifetime: "one generation", restore: "deleted" },
 } as const satisfies Record<string, RecordKind>;
 
@@ -102,7 +102,9 @@ export const NAME_RECORDS = {
  */
 export const ORDER_RECORDS = {
   drain: { ...inOrdersTable("drain"), details: emptyCodec, lifetime: "until a resume or a removal" },
+  /** A host has drained itself in order to shut down. */
   shutdown: { ...inOrdersTable("shutdown"), details: textCodec, lifetime: "until its host boots, or a successor runs" },
+  /** An operator has removed the worker. The details list the nodes that had its name. */
   removal: { ...inOrdersTable("removal"), details: nodesCodec, lifetime: "until a resume" },
   /** The worker is about to join another region, so its machines stay listed without an agent, for up to an hour. */
   transfer: { ...inOrdersTable("transfer"), details: nodesCodec, lifetime: "counts for an hour" },
@@ -126,7 +128,7 @@ export const ORDER_RECORDS = {
   },
   /**
    * Lists the rows that a host's automatic removal deleted, so that the host can write them back if it returns. It is
-   * always written as inactive, so agents do not keep it in memory.
+   * always written as inactive, so agents do not keep it in memory. It is unrelated to `<node>/dropped` above.
    */
   drop: {
     ...inOrdersTable("dropped/<write...>"),

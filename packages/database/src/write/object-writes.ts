@@ -22,7 +22,7 @@ const NO_EXPLICIT_TIME = { hlc: undefined, isLaterThanRow: false } as const;
 export class ObjectWrites {
   readonly #clock: HlcClock;
   readonly #origins: Origins;
-  /** Decides whether a row must get a new timestamp even from a write that changes none of its values. */
+  /** True for a row from another host with this worker's name. It gets a new timestamp even if no value changes. */
   readonly #needsStamp: NeedsStamp;
 
   constructor(clock: HlcClock, origins: Origins, needsStamp: NeedsStamp) {
@@ -58,30 +58,30 @@ export class ObjectWrites {
     // may have been deleted, or set aside because it does not fit this agent's schema.
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
     const setAsideRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
-    const writtenAt = current?.clock ?? setAsideRow?.clock;
-    const changedAt = writtenAt ?? tombstone;
+    const lastWrite = current?.clock ?? setAsideRow?.clock;
+    const lastWriteOrDeletion = lastWrite ?? tombstone;
 
-    // 2. Skip a write that this change has already superseded.
-    if (changedAt !== undefined && losesTo(write, changedAt)) return undefined;
+    // 2. Skip a write whose explicit timestamp loses against that change.
+    if (lastWriteOrDeletion !== undefined && losesTo(write, lastWriteOrDeletion)) return undefined;
 
-    const explicitTime = explicitTimeOf(write, changedAt);
+    const explicitTime = explicitTimeOf(write, lastWriteOrDeletion);
     // Advance the local clock, so that a later write without an explicit timestamp still wins against this one.
     if (explicitTime.hlc !== undefined) this.#clock.observe(explicitTime.hlc);
 
     // 3. Work out the new values, and describe the change for `LocalWriter`.
-    const after = this.#valuesAfter(target, current, writtenAt, explicitTime.isLaterThanRow);
+    const after = this.#valuesAfter(target, current, lastWrite, explicitTime.isLaterThanRow);
     if (after === undefined) return undefined;
     return {
       rows,
       key,
       keyBytes,
-      before: writtenAt,
+      before: lastWrite,
       state: after.state,
       values: after.values,
       unknownColumns: after.unknownColumns,
       todo: after.todo,
       hlc: explicitTime.hlc,
-      epoch: write.stamp?.epoch ?? changedAt?.epoch ?? 0, // The epoch counts the row's changes of owner.
+      epoch: write.stamp?.epoch ?? lastWriteOrDeletion?.epoch ?? 0, // The epoch counts the row's changes of owner.
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: setAsideRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(setAsideRow),
@@ -96,16 +96,16 @@ export class ObjectWrites {
   #valuesAfter(
     target: Target,
     current: StoredRow | undefined,
-    writtenAt: HashedClock | undefined,
+    lastWrite: HashedClock | undefined,
     hasLaterTimestamp: boolean,
   ): NewValues | undefined {
     const { write, rows, key } = target;
     if (write.deleted === true) {
-      const exists = writtenAt !== undefined;
+      const exists = lastWrite !== undefined;
       return exists || hasLaterTimestamp ? stageDeletion(current) : undefined;
     }
     const evenIfUnchanged = hasLaterTimestamp || (current !== undefined && this.#needsStamp(rows, key, current));
-    return stageValues(this.#origins, target, current, writtenAt, evenIfUnchanged);
+    return stageValues(this.#origins, target, current, lastWrite, evenIfUnchanged);
   }
 }
 
@@ -116,6 +116,7 @@ function explicitTimeOf(
 ): { readonly hlc: Hlc | undefined; readonly isLaterThanRow: boolean } {
   if (write.stamp === undefined) return NO_EXPLICIT_TIME;
   // If the row has time 10 and the client also sends 10, it is repairing the row. Storing 11 makes that win everywhere.
+  // The client's 10 is not later than the row's, so a repair that changes no value is still skipped.
   if (isRepair(write, rowTimestamp)) return { hlc: write.stamp.hlc + 1n, isLaterThanRow: false };
   // Any other time is later than the row's, because step 2 has skipped the earlier ones.
   return { hlc: write.stamp.hlc, isLaterThanRow: true };

@@ -17,7 +17,7 @@ import type { TouchedRow } from "./touched-rows.js";
 export class TouchedRowReader {
   readonly #origins: Pick<Origins, "originOf">;
   readonly #tables: ReadonlyMap<string, TableRows>;
-  /** Decides whether a row must get a new timestamp even though its values are unchanged. */
+  /** True for a row from another host with this worker's name. Rewriting it counts even if no value changes. */
   readonly #needsStamp: NeedsStamp;
 
   constructor(origins: Pick<Origins, "originOf">, tables: ReadonlyMap<string, TableRows>, needsStamp: NeedsStamp) {
@@ -32,7 +32,8 @@ export class TouchedRowReader {
     const storage = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const rowNow = storage.read(key, keyBytes);
     if (rowNow === undefined) return pendingDeletion(storage, touched);
-    // A column that was removed from the schema is only hidden, and must keep its value even after a REPLACE.
+    // SQLite's REPLACE resets the columns that a statement does not name. These include columns that were removed from
+    // the schema, which are only hidden and must keep their values, so write those values back.
     return this.#pendingUpsert(storage, touched, restoreHiddenColumns(storage, touched, rowNow));
   }
 
@@ -45,7 +46,7 @@ export class TouchedRowReader {
     // A peer with a different schema may have sent values that do not fit this table (`unknownColumns`). They are
     // still replicated with the row, unless the SQL has given the same column another value.
     const unknownColumns = unknownColumnsLeft(storage.table, values, rowNow.unknownColumns);
-    storage.assertText(key, values);
+    storage.assertText(key, values); // Throws if the SQL has stored invalid UTF-8.
     const encodedValues = encodeState(storage.table, values, unknownColumns);
 
     const oldClock = oldMetadata?.clock;

@@ -8,12 +8,13 @@ import type { Instance } from "./documents.js";
 import type { Query } from "./query.js";
 
 export function matchingMachines(catalog: Catalog, query: Query, apps: readonly string[]): Instance[] {
-  // Whether the catalog gives a machine traffic depends on the client's alternatives, which these two describe.
-  const searchedRegion = regionToSearch(query);
+  // The catalog reports a doubtful machine as healthy if the client has no alternative. These two arguments tell it
+  // what counts as an alternative. The filters below do the actual selecting.
+  const healthScope = scopeForJudgingHealth(query);
   const canReplace = replacementTest(query);
   return apps.flatMap((app) =>
     catalog
-      .machines(app, searchedRegion, canReplace)
+      .machines(app, healthScope, canReplace)
       .filter(({ region }) => selectsRegion(query, region))
       .filter(({ row }) => hasTags(row, query.tags))
       .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),
@@ -22,8 +23,8 @@ export function matchingMachines(catalog: Catalog, query: Query, apps: readonly 
 
 const ALL_REGIONS = undefined;
 
-/** If the catalog finds no healthy machine in the searched region, it falls back to unreachable machines. */
-function regionToSearch({ dc, tags }: Query): string | undefined {
+/** Returns where to look for a healthy machine before falling back to unreachable ones: in one region, or in all. */
+function scopeForJudgingHealth({ dc, tags }: Query): string | undefined {
   // `?tag=primary&dc=iad` must not fall back to iad's unreachable former primary while fra has the new one.
   return tags.length > 0 ? ALL_REGIONS : dc;
 }
@@ -31,8 +32,8 @@ function regionToSearch({ dc, tags }: Query): string | undefined {
 const ANY_MACHINE = undefined;
 
 /**
- * The catalog takes traffic from a machine whose row may be outdated, but only if another machine can replace it.
- * The client must actually receive that replacement: with `?tag=primary`, a machine tagged `replica` is of no use.
+ * Returns a test of whether a machine can take over the traffic of one whose row may be outdated. The client must
+ * actually receive that replacement: with `?tag=primary`, a machine tagged `replica` is of no use.
  */
 function replacementTest({ tags, filter }: Query): ((row: MachineRow) => boolean) | undefined {
   if (filter !== undefined) return () => false; // The filter might drop any replacement.

@@ -21,22 +21,25 @@ export function serveNames(port: MessagePort, options: MainThreadChannelOptions)
   const { lookup = lookUpInTurn, forOthers } = options;
   const send = (message: ToDnsThread): void => port.postMessage(message);
   const names = new NamePublisher({ ...options, send });
-  // `setImmediate` lets other overdue timers run first after a long stall. The names that they invalidate then reach
-  // the DNS thread before the heartbeat that makes it respond again.
+  // The DNS thread stops serving its cached names during a stall, and resumes at the next heartbeat. It must first
+  // learn which names have become invalid, so `setImmediate` lets the overdue timers that invalidate them run first.
   const beat = (): void =>
     void setImmediate(() => {
       names.flush();
       send({ kind: "heartbeat" });
     });
-  const addressesOf = async (host: string, turn: LookupTurn): Promise<readonly string[]> => {
-    const found = (await lookup(host, turn)).map(({ address }) => address);
+  const addressesOf = async (host: string, priority: LookupTurn): Promise<readonly string[]> => {
+    const found = (await lookup(host, priority)).map(({ address }) => address);
     return forOthers?.(host, found) ?? found;
   };
   port.on("message", (message: ToMainThread) => {
     if (message.kind === "question") names.answer(message.question);
+    // Clients are still querying these names, so they should stay cached.
     else if (message.kind === "in-use") names.noteInUse(message.keys);
+    // The DNS thread suspects a stall. `setTimeout` puts this extra heartbeat behind the overdue timers too.
     else if (message.kind === "heartbeat-wanted") setTimeout(beat);
     else {
+      // The remaining kind is `lookup`, a request to resolve a host name.
       void addressesOf(message.host, message.turn)
         .catch(() => undefined)
         .then((addresses) => send({ kind: "addresses", id: message.id, addresses }));

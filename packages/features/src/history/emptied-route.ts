@@ -42,10 +42,10 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
   serve(routes, API.listEmptiedApps, async () => {
     if (recorder === undefined) throw notConfigured("history", "history.enabled");
     const find = async (journal: HistoryJournal) => finderOf(journal).find(nowMs());
-    const { backlog } = recorder;
-    // `ask` saves the journal before reading it. That counts as current, although the last 50 ms or so may be missing.
-    // With a backlog, `askAtOnce` reads the journal as it is, and the response says that it is incomplete.
+    const { backlog } = recorder; // The number of changes not yet in the journal, or 0 if there are only a few.
+    // Normally, `ask` saves the journal and then runs `find` on it. Only the last 50 ms or so may be missing.
     if (backlog === 0) return { ...(await recorder.ask(find)), limitation };
+    // The recorder is far behind. `askAtOnce` runs `find` without waiting, and the list is marked as incomplete.
     const behind = `its history is still recording ${backlog.toLocaleString("en-US")} changes`;
     return { ...(await recorder.askAtOnce(find)), isWhole: false, limitation: limitation ?? behind };
   });

@@ -60,11 +60,12 @@ export class FleetEmptied {
 
   /** Leaves out the `unhealthy` apps, such as those whose checks fail, because they have a finding of their own. */
   async find(unhealthy: ReadonlySet<string>): Promise<Emptied> {
-    const { map, indexedRegions, index, view } = this.#source;
+    // The global index lists each app's regions. `appRegions` is its content, and `index` says whether it has loaded.
+    const { map: appRegions, indexedRegions, index, view } = this.#source;
     // First merge the regions' lists by app, and note each region whose list is unavailable or limited.
     const reported = new Map<string, { emptied: EmptiedApp; regions: string[] }>();
     const unchecked: { region: string; reason: string }[] = [];
-    let isWhole = true;
+    let isWhole = true; // Becomes false if a region has reached a size limit, so that the count may be too low.
     for (const region of indexedRegions()) {
       if (!index.isLoaded) {
         unchecked.push({ region, reason: "this agent is still catching up" });
@@ -76,6 +77,7 @@ export class FleetEmptied {
         continue;
       }
       const list = latestList.last.value;
+      // A `limitation` says why the region's history cannot show every emptied app. The apps that it shows still count.
       if (list.limitation !== undefined) unchecked.push({ region, reason: list.limitation });
       isWhole &&= list.isWhole;
       await forEachInBatches(list.apps, (it) => {
@@ -84,11 +86,13 @@ export class FleetEmptied {
         reported.set(it.app, { emptied, regions: [...(before?.regions ?? []), region] });
       });
     }
-    // Then keep the apps that, according to the global index (`map`), no other region serves.
+    // Then keep the apps that, according to the global index, no other region serves.
     const apps: EmptiedApp[] = [];
     await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
       // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
-      const isServedElsewhere = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
+      const isServedElsewhere = appRegions
+        .lookup(app)
+        .some((it) => it.class === "serving" && !regions.includes(it.region));
       // An app that a client subscribes to at this agent is in demand, whatever the regions have reported.
       if (!isServedElsewhere && !unhealthy.has(app))
         apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
@@ -104,7 +108,8 @@ export class FleetEmptied {
    */
   async #fetchLongestHistory(region: string): Promise<RegionList> {
     let longestHistory: RegionList | undefined;
-    // The wait ends at (a) or (b), whichever comes first. `coveredMs` is how far back an agent's history goes.
+    // Each response updates `longestHistory`, by how far back it goes (`coveredMs`). The promise decides only when to
+    // stop waiting for more responses: at (a) or (b), whichever comes first.
     const anyResponse = await new Promise<RegionList>((resolve, reject) => {
       const request = async (client: PatinaClient): Promise<RegionList> => {
         const list = await client.call(API.listEmptiedApps);

@@ -42,6 +42,7 @@ export async function checkStore(
   const { store: url, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: peerConfig?.gossip });
   const objects = await openStore({ store: url, keyFile }, { patience: retryPolicy, isForAgent: true });
 
+  // These checks apply to buckets and directories alike.
   const runGeneralChecks = async (): Promise<readonly Finding[]> => {
     // This throws if the store is unreachable or denies access. The prefix has no objects, so the listing is quick.
     await objects.list(`v1/${cluster.name}/check/`);
@@ -56,7 +57,8 @@ export async function checkStore(
   };
   if (!url.startsWith("file:")) return runGeneralChecks();
 
-  // A directory gets the same checks, followed by a test of whether the agent's Unix user can write to it.
+  // A directory gets the same checks, followed by a test of whether the agent's Unix user can write to it. The checks
+  // are passed as a function, so that they can be repeated as that user if an NFS server denies root.
   const directory = fileURLToPath(url);
   if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
   const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
@@ -106,7 +108,7 @@ async function checkPeersUseStore(
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
     const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
-    // Agents announce their checkpoints in `notes`. The level `verified` announces a test restore instead.
+    // These `notes` are not findings: each announces a checkpoint, or a test restore if its level is `verified`.
     const newest = answer.notes.filter(({ level }) => level !== "verified").toSorted((a, b) => b.atMs - a.atMs)[0];
     if (newest === undefined) return [];
     if ((await objects.head(manifestKey(cluster.name, newest.manifest))) !== undefined) return [];

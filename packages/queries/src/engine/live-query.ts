@@ -44,7 +44,7 @@ export class LiveQuery {
   readonly #engine: QueryContext<LiveQuery>;
   /** The keys of rows that changed after the run's snapshot. They are applied on top of the run's result. */
   readonly #changedDuringRun: ChangedKeys;
-  /** A query is `dormant` until its first run in this process. Any earlier result is then only in the journal. */
+  /** Goes `dormant` → `running` ⇄ `current`. A dormant query's earlier result, if any, is only in the journal. */
   #state: "dormant" | "running" | "current" = "dormant";
   /** Why the query was closed. It is undefined while the query is open. */
   #closeError: AppError | undefined;
@@ -140,10 +140,10 @@ export class LiveQuery {
   async #runUntilCurrent(hasStoredRows: boolean): Promise<void> {
     if (hasStoredRows) await this.#runInChunks(this.#loadStoredRows());
     while (this.#isRunRequested || this.#waitingClients.length > 0) {
-      // Each pass suspends updates by key, runs the SQL, adopts its result, and catches up with what changed meanwhile.
+      // Each pass stops updates by key, runs the SQL, adopts its result, and catches up with what changed meanwhile.
       this.tracker.stop();
       const run = await this.#engine.run(this.id, () => this.#beginRun());
-      await this.#applyRun(run);
+      await this.#adoptRunResult(run);
       // There must be no `await` between the end of this loop and the change of state, or keys that arrived then would
       // be lost.
       while (this.#applyCollectedKeys() === "more-keys") await this.#pause();
@@ -175,6 +175,7 @@ export class LiveQuery {
       planned: this.planned,
       rowsMax: this.budget.rowsMax(),
       resultBytesMax: Math.max(0, this.budget.bytesMax()),
+      // Only updates by key need the matches, and the tracker suspends those updates for a while after a problem.
       matchesMax: this.tracker.isSuspended ? COLLECT_NO_MATCHES : this.budget.matchesMax(),
       groupRowsMax: this.#engine.limits.groupRowsMax,
     };
@@ -192,7 +193,7 @@ export class LiveQuery {
   }
 
   /** Replaces the rows with the run's result, and lets the waiting clients begin. */
-  async #applyRun(run: Run): Promise<void> {
+  async #adoptRunResult(run: Run): Promise<void> {
     this.#throwIfClosed();
     const { plan } = run.planned;
     const isFirst = this.columns === undefined;
@@ -208,7 +209,8 @@ export class LiveQuery {
     this.#runNumber++;
     this.planned = run.planned;
     this.#canServeNewClient = false; // Until the last chunk, `result` is a mix of old and new rows.
-    // A result that can only be recomputed as a whole has no row keys, so its rows are identified by their cells.
+    // `keyed.unit` is what an update by key recomputes: a row, a group, or the whole query, as with LIMIT. A result
+    // that is only ever recomputed as a whole has no row keys, so its rows are identified by their cells.
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
     const isRanked = plan.isSorted && this.spec.form === "ranked"; // Each row gets a number by which clients sort it.
     await this.#runInChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));
@@ -219,11 +221,11 @@ export class LiveQuery {
     for (const { onReady } of this.#waitingClients.splice(0)) onReady();
     this.#engine.onExact(this.id); // Reports that the clients' rows now equal the result in one snapshot.
     // If another whole run follows at once, there is no point in preparing for updates by key.
-    if (!this.#isRunRequested) await this.#runInChunks(this.#startTracking(run));
+    if (!this.#isRunRequested) await this.#runInChunks(this.#prepareForLaterChanges(run));
   }
 
   /** Prepares for the changes after this run: they are applied by key if possible, and otherwise cause a whole run. */
-  *#startTracking(run: Run): Generator<void> {
+  *#prepareForLaterChanges(run: Run): Generator<void> {
     const canUpdateByKey = run.isKeyed;
     if (!canUpdateByKey) return this.tracker.trackTables(run.planned.plan.tables);
     yield* this.tracker.trackKeys(run, this.spec.form);

@@ -61,6 +61,7 @@ export class LostWriterRepair {
    * finished once no member is left to merge.
    */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
+    // 1. Start, continue or cancel the repair, depending on which versions are lost now.
     const lost = this.#lostVersions.find();
     if (lost.size === 0) {
       this.#repair = undefined;
@@ -72,6 +73,7 @@ export class LostWriterRepair {
     const repair = this.#continueOrStartRepair(lost, rank, monotonicMs);
     if (monotonicMs < repair.notBeforeMs || this.#awaitsWritersBesides(lost)) return undefined;
 
+    // 2. Choose among the peers that this repair has not merged yet.
     const unmergedPeers = peers.filter((peer) => !repair.merged.has(peer)).sort();
     // Even if no peer was complete, there is nothing more to recover once all have been merged.
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
@@ -113,12 +115,14 @@ export class LostWriterRepair {
   onMerged({ peer, first: peerStateAtStart, skippedVersions }: Merged, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    // A merge skips rows that are invalid or dated in the future. Wait for normal replication to bring those.
+    // A merge skips rows that are invalid or dated in the future. If a lost writer's rows were among them, the merge
+    // does not count, and the repair pauses so that normal replication can bring those rows.
     if (this.#hasSkippedLostRows(repair, skippedVersions)) {
       repair.notBeforeMs = now.monotonicMs + this.#config.lostWriterRepairEveryMs;
       return;
     }
     repair.merged.add(peer);
+    // This one peer was enough if it was complete, and had every version that we had before the merge.
     if (repair.fullCopyCheck.passes(peerStateAtStart)) repair.finishedWith = "one";
   }
 
@@ -169,7 +173,10 @@ export class LostWriterRepair {
     this.#lostVersions.checkWriter(peer, peerHoldings);
   }
 
-  /** More versions have arrived that may omit rows, like A's above. A peer that was enough may no longer be. */
+  /**
+   * Called when more transactions arrive without their overwritten rows. The peer that we have merged may have lacked
+   * those rows too, so a repair that relied on that one peer is reopened.
+   */
   noteRebuiltChanges(): void {
     const repair = this.#repair;
     if (repair === undefined) return;

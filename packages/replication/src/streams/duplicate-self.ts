@@ -20,6 +20,7 @@ export class DuplicateSelfDetector {
   readonly #self: ProcessStart;
   readonly #config: AgentConfig;
   readonly #streams: PeerStreams;
+  /** Records that this process has lost, and to whom. It does no dialling, and also takes other members' reports. */
   readonly #supersededState: SupersededState;
   /** The winner that this process keeps dialling. Undefined while no later process is known. */
   #laterProcess: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
@@ -48,10 +49,11 @@ export class DuplicateSelfDetector {
     return [...closingEffects, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
   }
 
-  /** If A, B and C started in that order, and C has superseded B, then B tells A about C as it ends their stream. */
+  /** Ends the connection to the other process, first telling it about the winner if that is a third process. */
   #endStream(stream: StreamId, duplicate: ProcessStart, reason: string): Effect[] {
     const latest = this.#supersededState.supersededBy;
     if (latest !== undefined && isLater(latest, duplicate)) {
+      // For example, A, B and C started in that order. We are B and have lost to C, so we refer A to C.
       const laterProcessIsRunning = encodeFrame({ kind: "outlived", ...latest, isThere: true });
       return this.#streams.refuse(stream, laterProcessIsRunning);
     }
@@ -71,7 +73,8 @@ export class DuplicateSelfDetector {
     if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
     if (later.unanswered === UNANSWERED_MAX) {
       this.#laterProcess = undefined;
-      // Take over. Unlike the frame of the same name, this event restarts the local agent, with a higher boot number.
+      // The winner is gone, so take over. This event, unlike the `outlived` frame, is not sent to anyone: it makes
+      // the daemon restart this agent with a boot number above the winner's.
       return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
     }
     later.dialedMs = monotonicMs;
@@ -79,7 +82,7 @@ export class DuplicateSelfDetector {
     return this.#streams.dialOnce(later.start.address);
   }
 
-  /** Starts watching a process, if its start is later than this process's and is not in the future. */
+  /** Starts watching a process if its start is "credible": later than this process's own, and not in the future. */
   #watchIfLater(start: ProcessStart, now: Now): void {
     if (!this.#supersededState.isCredible(start, now)) return;
     this.#laterProcess = { start, dialedMs: now.monotonicMs, unanswered: 0 };

@@ -24,10 +24,12 @@ export async function refuseOtherStore(
   objects: ObjectStore,
   running: readonly RunningAgent[],
 ): Promise<void> {
-  const byStore = (await mapLimited(running, storeOf)).flat();
-  const causes = await whyOtherStore(objects, new Map(byStore.map(([url, agent]) => [url, { ...agent, cluster }])));
+  const pairs = (await mapLimited(running, askForStoreUrl)).flat();
+  // The map keeps one agent for each distinct URL, so that each URL is tested only once.
+  const causes = await whyOtherStore(objects, new Map(pairs.map(([url, agent]) => [url, { ...agent, cluster }])));
   if (causes === undefined) return;
-  // The stores differ. If the operator's CAs show that this one belongs to another fleet, report that instead.
+  // The stores differ. `claimant` identifies the operator's fleet by its CAs (`authorities`). If those show that the
+  // command's store belongs to another fleet, report that more specific error.
   if (claimant.authorities.length > 0 && (await checkOwnership(objects, cluster, claimant)) === "foreign")
     throw foreignStore(objects, cluster);
   throw new AppError(
@@ -45,12 +47,13 @@ export async function refuseOtherStore(
  */
 export async function whyOtherStore(
   objects: ObjectStore,
-  byStore: ReadonlyMap<string, FleetAgent & { readonly cluster: string }>,
+  agentByStoreUrl: ReadonlyMap<string, FleetAgent & { readonly cluster: string }>,
 ): Promise<string[] | undefined> {
-  if (byStore.size === 0 || byStore.has(objects.url)) return undefined;
+  if (agentByStoreUrl.size === 0 || agentByStoreUrl.has(objects.url)) return undefined;
   const causes: string[] = [];
-  for (const [url, agent] of byStore) {
-    const probeKey = await probeAt(agent).catch(asAppError);
+  for (const [url, agent] of agentByStoreUrl) {
+    const probeKey = await haveAgentWriteProbe(agent).catch(asAppError);
+    // If the agent's new object appears in `objects`, both URLs lead to one store, and the search is over.
     if (probeKey instanceof AppError)
       causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${probeKey.message})`);
     else if ((await objects.head(probeKey)) !== undefined) return undefined;
@@ -59,14 +62,12 @@ export async function whyOtherStore(
   return causes;
 }
 
-/**
- * Returns the agent's store URL, paired with the agent. The result is empty if the agent is restarting or has no store.
- */
-async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
+/** Returns one `[url, agent]` pair, or none if the agent is restarting or has no store. */
+async function askForStoreUrl(agent: FleetAgent): Promise<[string, FleetAgent][]> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { checkpoints } = await client.call(API.getFleet);
-    return typeof checkpoints === "string" ? [[checkpoints, agent]] : [];
+    const { checkpoints: storeUrl } = await client.call(API.getFleet);
+    return typeof storeUrl === "string" ? [[storeUrl, agent]] : [];
   } catch (thrown) {
     if (isUnreachable(thrown)) return [];
     throw thrown;
@@ -74,6 +75,6 @@ async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
 }
 
 /** Has the agent write a new object to its store, and returns the object's key. */
-async function probeAt({ api }: FleetAgent): Promise<string> {
+async function haveAgentWriteProbe({ api }: FleetAgent): Promise<string> {
   return (await new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.probeStore)).key;
 }

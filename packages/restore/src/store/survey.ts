@@ -52,6 +52,7 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   const aliveByUrl = new Map<string, boolean>();
   const askAll = async (agents: readonly FleetAgent[]) =>
     mapLimited(agents, async (it) => ask(it, cluster, aliveByUrl));
+  // First ask the agents in the operator's files, which fills `aliveByUrl`. Then ask the further members found there.
   const listedResults = await askAll(listed);
   const unlisted = [...aliveByUrl.keys()].filter((api) => listed.every((agent) => agent.api !== api));
   // Record each URL's cluster, so that requests to it use that cluster's credential.
@@ -59,7 +60,7 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   const results = [...listedResults, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
 
   // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first
-  // response.
+  // response. A map keeps each key's last value, so the list is reversed on the way in, and again on the way out.
   const responses = results.filter((it) => "node" in it);
   const firstByNode = new Map(responses.toReversed().map((it) => [it.node, it]));
   const failures = results.filter((it) => "reason" in it);
@@ -78,13 +79,15 @@ async function ask(
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { self, members } = await client.call(API.listMembers);
-    const { checkpoints, checkpoint_keys: keys, down } = await client.call(API.getFleet);
+    const { checkpoints: storeUrl, checkpoint_keys: keys, down: downButNotEvicted } = await client.call(API.getFleet);
+    // A member is "up for work" if it is responding, and one such report outweighs all others. Members that are not
+    // responding are recorded too, unless they have been evicted.
     for (const { nodeId, state, meta } of members) {
       if (isUpFor("work", state)) aliveByUrl.set(meta.api, true);
-      else if ((state === "suspect" || down.includes(nodeId)) && !aliveByUrl.has(meta.api))
+      else if ((state === "suspect" || downButNotEvicted.includes(nodeId)) && !aliveByUrl.has(meta.api))
         aliveByUrl.set(meta.api, false);
     }
-    return { ...agent, cluster, node: self.nodeId, store: checkpoints ?? undefined, keys };
+    return { ...agent, cluster, node: self.nodeId, store: storeUrl ?? undefined, keys };
   } catch (thrown) {
     if (!isUnreachable(thrown)) throw thrown;
     return { ...agent, cluster, reason: messageOf(thrown) };

@@ -33,7 +33,8 @@ export function createRegionLink(
     config,
     connect,
     onUpdate,
-    columns,
+    columns, // The columns to request for apps whose whole rows are not needed.
+    // When no agent responds, the link asks this to tell a failed region from a fault in this router's own network.
     isRegionSilent: () => isRegionAtFault(region, options, allLinks),
     sizeOf: sizeOfRegionPart,
     agents: () => map().regions.get(region)?.apis ?? [],
@@ -42,14 +43,12 @@ export function createRegionLink(
   });
 }
 
-/**
- * Whether an outage is the region's fault, and not this router's. No router has received its heartbeat recently,
- * although this router can reach the other routers and has had steady contact with another region.
- */
+/** A region is at fault if its heartbeats have stopped, although this router's own connections are working. */
 function isRegionAtFault(region: string, options: RegionLinkOptions, allLinks: LinksByRegion): boolean {
   const { clock, config, linkConfig, map } = options;
-  const { regions, isStale = false } = map();
+  const { regions, isStale: mayHaveMissedHeartbeats = false } = map();
   const { ageMs: heartbeatAgeMs } = gradeOf(regions.get(region), clock.now(), config);
+  // `heardForMs` is how long a link's contact has been unbroken. Steady contact anywhere shows that our network works.
   const hasSteadyLink = [...allLinks.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
-  return hasSteadyLink && !isStale && heartbeatAgeMs >= linkConfig.lostAfterMs;
+  return hasSteadyLink && !mayHaveMissedHeartbeats && heartbeatAgeMs >= linkConfig.lostAfterMs;
 }

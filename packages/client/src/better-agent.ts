@@ -19,7 +19,8 @@ export interface AgentSearch {
 export async function findBetterAgent(search: AgentSearch): Promise<string | undefined> {
   const { caller, probes, urlInUse, watchedList } = search;
   const { preference } = caller.agents;
-  // The agent in use is asked too. If it were judged by its watch, two agents could each look better than the other.
+  // The agent in use gets the same request, so that like is compared with like. If we compared its watch with the
+  // others' responses, two agents could each look better than the other, and the watch would move back and forth.
   const responses = new Map(
     preference.userOrder.map((url) => [url, probes.getEndpoints(caller, url).catch(() => undefined)]),
   );
@@ -30,6 +31,7 @@ export async function findBetterAgent(search: AgentSearch): Promise<string | und
     if (url === urlInUse) continue;
     const candidateList = await response;
     if (candidateList === undefined) continue;
+    // Without the option `near`, each agent prefers the regions near itself, so a move could send traffic farther away.
     const verdict = compare(candidateList, listInUse, probes.hasNear);
     if (verdict === "worse") continue;
     // An equally good agent is worth the move only if the user listed it earlier.

@@ -34,10 +34,13 @@ function watchStream(
   options: WatchOptions,
   ageTracker: ListAge | undefined,
 ): Stream<Placement> {
+  // `everywhere` asks the agent for all regions, and not only for its own.
   const query = { everywhere: "true", ...selectionOf(options), ages: ageTracker === undefined ? undefined : "true" };
   // The scout compares the other agents' lists with ours. `follow` moves the watch if the scout finds a better one.
   const scout = new Scout(probesFor(app, options));
+  // Builds the current placement from the agent's events, and fails over if the agent has no list for the app.
   const received = new WatchedPlacement(new MissingListFailover(clientSettings, app), (latest) => scout.note(latest));
+  // After a failover, holds back placements that are older than those that the application already has.
   const output = new WatchOutput(received, ageTracker);
   let requestSentMs = 0;
   let eventsAwaitingAge: AgeLineBuffer | undefined;

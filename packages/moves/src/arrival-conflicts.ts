@@ -28,10 +28,10 @@ import type { Survey } from "./survey.js";
  * from iad, and `survey` what was read from every region that answered.
  */
 export function keepOldRow(survey: Survey, arrival: NotedAt, source: MachineAt): Settling {
-  // In this step, iad notes "here, from fra" with a higher number, as if the machine had come back.
+  // This step overrides fra's note: iad notes "move 4: here, from fra", as if the machine had come back.
   const revival = keepMachineAt(survey, arrival, source, arrival.region);
-  // A note "here" stays open until its move has finished. If both regions have one, iad's is from an earlier move, and
-  // lookups already return iad's row. The step then needs no confirmation.
+  // An earlier move into iad may be unfinished too, so that both regions have an open (unfinished) note "here".
+  // Lookups then return iad's row already. The step changes nothing for clients, and so needs no confirmation.
   const areBothMovesUnfinished = isNoted(source) && isOpenHere(source) && isOpenHere(arrival);
   if (areBothMovesUnfinished) return revival;
   // Otherwise an operator must say whether the machine is still running.
@@ -58,7 +58,7 @@ export function overruleRivalMove(survey: Survey, arrival: NotedAt): Settling {
 // Conflict 3: the region where the machine was created has given its id to a new machine of the same app. Lookups
 // mistake the new row for a leftover of the move, and hide it.
 
-/** `place` is one region's row and note for the id. A row that has an unexpired note of its own is not mistaken. */
+/** Whether the region `place` has such a hidden row. A row is not hidden if it has an unexpired note of its own. */
 export function hasHiddenNewMachine(place: MachineAt, arrival: NotedAt): boolean {
   const hasReusedId = place.row !== undefined && isSameApp(place.app, appOfNote(arrival));
   return place.region === firstRegionOf(arrival) && hasReusedId && !hasUnexpiredNotedRow(place);

@@ -36,6 +36,7 @@ export class RefreshSchedule {
         this.#refreshSoon();
       } else if (event.kind === "changed") {
         for (const row of event.rows) this.#scope.noteChangedRow(row);
+        // Only a change of workers' names is urgent. For other rows about a node, the next `tick` refreshes.
         if (event.rows.some(affectsWorkerNames)) this.#refreshSoon();
       }
     });
@@ -56,8 +57,9 @@ export class RefreshSchedule {
   tick(down: WorkersDown, health: WorkerHealth): void {
     this.#ticks++;
     const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...down.values()].some(mayBecomeLongGone);
-    const awaitsGracePeriodOrRouters = health.isWaiting;
-    if (this.#scope.hasChangedNodes || awaitsGracePeriodOrRouters || isAgeCheckDue) this.#refresh();
+    // Keep refreshing while a host is in a grace period, or while the routers are being asked about it.
+    const mayChangeWithoutEvent = health.isWaiting;
+    if (this.#scope.hasChangedNodes || mayChangeWithoutEvent || isAgeCheckDue) this.#refresh();
   }
 }
 

@@ -28,15 +28,16 @@ export function workerState(
   worker: string,
 ): WorkerState {
   const downReason = liveness.down.has(worker) ? "down" : null;
-  // A drain, a shutdown and a removal all count, whether an operator or the host itself has asked for it.
+  // An exclusion keeps all traffic from a worker. The requested ones are a drain, a shutdown and a removal.
   const isExcludedOnRequest = availability.requestedExclusionOf(worker) !== undefined;
   return {
     region: database.cluster.name,
     worker,
     agent: agentState(liveness, worker),
     hosts: liveness.nodesOf(worker).map((node) => ({ node, state: liveness.stateOf(node) })),
+    // Despite its name, this covers all three requests, and also an automatic removal.
     drained: isExcludedOnRequest || availability.isAutoRemoved(worker),
-    // Why it gets no traffic. Its own exclusion, such as a drain, comes first, then the region's drain, then an outage.
+    // Why it gets no traffic. `exclusionOf` covers the cases of `drained`, and also others such as an eviction.
     out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
     // Why other workers are merely preferred to it, such as `flapping`.
     avoided: availability.unconfirmed.get(worker),
@@ -50,7 +51,7 @@ export function workerState(
 }
 
 function agentState(liveness: WorkerParts["workers"], worker: string): WorkerState["agent"] {
-  const agents = liveness.agentsOf(worker);
+  const agents = liveness.agentsOf(worker); // Unlike `nodesOf`, this includes nodes that had the name in the past.
   if (agents.length === 0) return "none";
   if (liveness.reachableNodesOf(worker).length > 0) return "running";
   const absence = liveness.down.get(worker);
@@ -65,6 +66,7 @@ export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswe
   const { workers: liveness } = parts.workers;
   const { database, nodeId, apiUrl } = daemon;
   const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
+  // `database.workers` maps each node id to its worker name.
   const agents = [...database.workers.all()].map(([node, worker]) => {
     return {
       worker,

@@ -60,7 +60,7 @@ type Member = Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: 
 export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
   const search = { fleet, dir, directoryHosts: dir?.read().machines ?? [], name, flags };
   if (flags.region === GLOBAL_CLUSTER) {
-    const router = await findMemberOrEntry(search); // The routers' cluster has no workers.
+    const router = await findInClusterOrDirectory(search); // The routers' cluster has no workers.
     if (router === undefined) throw new AppError("member-unknown", `there is no router ${name}`);
     return router;
   }
@@ -70,7 +70,7 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
   } catch (workerLookupError) {
     if (!NOT_FOUND_CODES.includes(asAppError(workerLookupError).code)) throw workerLookupError;
     // No worker was found, so try lookups 2 and 3. If they find nothing either, report the first lookup's error.
-    const host = await findMemberOrEntry(search);
+    const host = await findInClusterOrDirectory(search);
     if (host === undefined) throw workerLookupError;
     return host;
   }
@@ -84,6 +84,7 @@ async function lookUpWorker(fleet: Fleet, name: string, flags: Flags): Promise<O
     .filter(({ worker }) => worker === name)
     .map(({ node, api }) => ({ node, api: api ?? undefined }));
   const machines = details.find(({ worker }) => worker === name)?.machines ?? 0;
+  // `isAlive` also requires gossip to list one of the worker's nodes as alive, and not merely as suspect.
   const isRunning = agentState === "running" && (await isAlive(client, nodes));
   return { name, cluster, nodes, client, isRunning, machines, wasRemoved: adminState === "removed" };
 }
@@ -94,7 +95,7 @@ function dirEntriesWithName({ directoryHosts, name }: Search, onlyCluster: strin
 }
 
 /** Lookups 2 and 3: asks the cluster for a member, and falls back on the host's entry in the fleet directory. */
-async function findMemberOrEntry(search: Search): Promise<Host | undefined> {
+async function findInClusterOrDirectory(search: Search): Promise<Host | undefined> {
   const { fleet, dir, name, flags } = search;
   // `--former` applies only to worker names, so it has no fallback.
   if (flags.former === true) return undefined;
@@ -109,9 +110,9 @@ async function findMemberOrEntry(search: Search): Promise<Host | undefined> {
     member = await lookUpMember(fleet, cluster, nodeIdInDirectory ?? name);
   } catch (memberError) {
     if (entry === undefined) {
-      // All lookups have failed. A router gets this error, but in a region, the caller's from lookup 1 is more helpful.
+      // All lookups have failed. Routers skip lookup 1, so this is the only error to report for them.
       if (cluster === GLOBAL_CLUSTER) throw memberError;
-      return undefined;
+      return undefined; // `hostOf` then reports the more helpful error of lookup 1.
     }
     // Only the directory knows the host. Stop if its cluster may be running, and is merely unreachable from here.
     if (flags.force !== true && isUnreachable(memberError)) await refuseIfOutOfReach(fleet, cluster, name);
@@ -137,11 +138,12 @@ async function lookUpMember(fleet: Fleet, cluster: string, given: string): Promi
   return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]), worker };
 }
 
-/** If `10.0.0.3` turns out to be the worker `iad-3`, this repeats lookup 1 with that name, to delete its rows too. */
+/** Converts the result of lookup 2 to a `Host`. */
 async function hostFromMember(search: Search, cluster: string, member: Member): Promise<Host> {
   const { fleet, dir, directoryHosts, name, flags } = search;
   const { nodes, client, isRunning } = member;
   const listed = directoryHosts.find((it) => it.cluster === cluster && dir?.nodeOf(it) === nodes[0]?.node);
+  // If `10.0.0.3` turns out to be the worker `iad-3`, return that worker, so that the removal deletes its rows too.
   if (member.worker !== undefined && flags.keepRows !== true) {
     const worker = await lookUpWorker(fleet, member.worker, { region: cluster });
     // If several nodes share the worker name, the rows may belong to another host, so only this node is removed.

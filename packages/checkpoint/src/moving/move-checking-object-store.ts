@@ -4,11 +4,7 @@
  * first request anyway, so finding the marker costs no extra request.
  *
  * Each restore of a cluster takes the next "generation" number by writing a restore record. During a move, two restores
- * could use the same number, one in each store. Two rules prevent that:
- *
- * - In the old store, a record counts only if there is still no marker after the record was written or read. The move
- *   writes its marker before it lists the records to copy, so every record that counts reaches the new store.
- * - The new store accepts no new generation until the move is done.
+ * could use the same number, one in each store, so these records get extra checks.
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
@@ -32,18 +28,20 @@ export class MoveCheckingObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     if (!isRestoreRecord(key)) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
-    // This write opens a generation. No move out of this store may precede it, and a move into it must be finished.
     await this.#listSealingOrThrowIfMoved();
+    // If this is the new store, the move must have finished, because the old store's records may still be on their way.
     const arrival = await readIncomingMove(this.#inner);
     if (arrival.state === "begun") throw unfinishedMove(this, arrival);
     const outcome = await this.#inner.putIfAbsent(key, bytes);
-    // A move that began during the write may have missed this record, so the restore must then fail.
+    // A move writes its marker before it lists the records to copy. If there is still no marker, any later move will
+    // therefore copy this record. Otherwise the move may have missed it, so the restore must fail.
     await this.#listSealingOrThrowIfMoved();
     return outcome;
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     const bytes = await (await this.#storeUnlessMoved()).get(key);
+    // A restore that failed in this way leaves its record behind, so a reader must check for the marker too.
     if (bytes !== undefined && isRestoreRecord(key)) await this.#listSealingOrThrowIfMoved();
     return bytes;
   }

@@ -36,21 +36,23 @@ export function watchFindings(
   agentStore?: AgentStore,
 ): ReportedFindings {
   const findings = new ReportedFindings({
+    // These three feed two built-in checks: for another agent with our address, and for seeds that never respond.
     self: gossip.advertise ?? gossip.address,
     members: () => driver.members(),
     silentSeeds: () => driver.membership.silentSeeds,
     others: {
-      "separate-store": () => checkpoints?.separateStore.fault,
-      "foreign-store": () => checkpoints?.ownership.fault,
-      "shut-out": () => checkpoints?.shutOut.fault,
+      "separate-store": () => checkpoints?.separateStore.fault, // Our peers use another object store.
+      "foreign-store": () => checkpoints?.ownership.fault, // The store belongs to another fleet.
+      "shut-out": () => checkpoints?.shutOut.fault, // This host is locked out of its cluster.
+      // Some writes are dated in the future, by both this host's clock and the store's.
       "future-stamps": () =>
         futureStampsFault(driver.database, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
-      "refused-checkpoint": () => checkpoints?.status.refusal,
-      "overwriting-store": () => agentStore?.createOnly.fault,
-      "former-store": () => agentStore?.outdatedSetting,
-      "ignored-proxy": () => agentStore?.ignoredProxy,
+      "refused-checkpoint": () => checkpoints?.status.refusal, // Only a warning: a checkpoint was not written.
+      "overwriting-store": () => agentStore?.createOnly.fault, // The store ignores conditional writes.
+      "former-store": () => agentStore?.outdatedSetting, // The configuration names the fleet's previous store.
+      "ignored-proxy": () => agentStore?.ignoredProxy, // The host has an HTTP proxy that the agent does not use.
       "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,
       "unusable-api": () => apiFault(api.advertise),
       "stalled-replication": () => stalledFault(connectivityOf(driver)),

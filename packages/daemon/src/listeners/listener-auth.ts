@@ -55,7 +55,7 @@ export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess):
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
   if (listener.inheritsAnywhere !== true || api.anonymous === "none") return "none";
-  // The listener inherits despite its different address. If other hosts can reach it, the permission is `read`.
+  // With `inheritsAnywhere`, a local listener gets the API's permission. One that other hosts can reach gets `read`.
   return isLocal(listener.address) ? api.anonymous : "read";
 }
 
@@ -85,7 +85,7 @@ export class ListenerAuth {
    */
   get fault(): string | undefined {
     const { address, token } = this.#access;
-    if (token === undefined) return undefined;
+    if (token === undefined) return undefined; // This kind of listener has no setting for a token.
     const isProtected = token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced;
     if (isProtected) return undefined;
     return `every host that reaches ${address} can use it without a credential: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
@@ -110,7 +110,7 @@ export class ListenerAuth {
     const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
     if (!isStrict) return lease;
 
-    // The guard may only have identified the caller, so a strict listener checks the permission itself.
+    // Unless `api.access` is enforced, the guard does not reject a caller who lacks the permission, so do that here.
     const { caller } = lease;
     const hasAnyPermission = caller.level !== undefined;
     if (hasAnyPermission && mayCall(caller, requestedAccess)) return lease;

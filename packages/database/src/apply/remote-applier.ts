@@ -1,13 +1,9 @@
 /**
  * Applies the changes that other members have replicated to this database. A change holds the rows of one transaction,
- * and is identified by its origin (the writer) and its version (a sequence number). A batch is applied in one
- * transaction, in which each change can be rolled back alone. "NORMAL" and "FULL" are SQLite's `synchronous` levels.
+ * and is identified by its origin (the writer) and its version (a sequence number). A version is "held" once received.
  *
- * A change that cannot be applied, for example because it violates a CHECK, goes into quarantine and does not delay the
- * others. Its version still counts as held (received), because requesting it again would return the same bytes. If the
- * quarantine is full, the change and all later versions of its origin are skipped, and fetched again later.
- *
- * Despite its name, an outcome's `quarantined` lists every rejected change, even one that the quarantine does not keep.
+ * A change that cannot be applied, for example because it violates a CHECK, is rolled back alone. It is set aside in
+ * the quarantine, and does not delay the others.
  */
 import {
   type ApplyOutcome,
@@ -44,8 +40,11 @@ export class RemoteApplier {
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;
+    // For speed, the callback first runs without savepoints. If a change fails, it runs again with them.
+    // "NORMAL" is SQLite's `synchronous` level.
     return transactions.runOptimistically("NORMAL", () => {
       const effects: Effects = { rows: [], conflicts: [] };
+      // This lists every rejected change, even one that the quarantine does not keep.
       const quarantined: { change: Change; reason: string }[] = [];
       const forked: Change[] = [];
       const deferredOrigins = new Set<OriginId>();
@@ -53,16 +52,17 @@ export class RemoteApplier {
       for (const change of changes) {
         if (holds(origins.holding(change.origin), change.version)) continue;
         if (deferredOrigins.has(change.origin)) continue;
-        const refusal = this.#applier.tryApply(change, effects, "complete");
+        const refusal = this.#applier.tryApply(change, effects, "complete"); // A whole change, unlike in `join`.
         if (refusal !== undefined) quarantined.push({ change, reason: refusal.reason });
         const isQuarantineFull = refusal?.isDeferred === true;
         if (isQuarantineFull) {
+          // Skip this change and its origin's later versions. They do not count as held, so they are fetched again.
           deferredOrigins.add(change.origin);
           continue;
         }
-        // The change is now either applied or in quarantine. In both cases, its version counts as held.
         // Each change carries a running hash of its origin's history. A mismatch (fork) reveals a second writer.
         if (advanceHashChain(origins, change) === "forked") forked.push(change);
+        // Even a quarantined version counts as held, because requesting it again would return the same bytes.
         origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
         clock.observe(change.hlc);
         applied++;

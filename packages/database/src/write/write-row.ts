@@ -37,7 +37,8 @@ export function writeRow(row: PendingRow, stamp: WriteStamp): bigint {
 
   const hash = rowHash(tableRows.table.name, keyBytes, { epoch, hlc, origin, version }, encodedValues);
   storeValues(row, values, { epoch, hlc, origin: originIndex, version, hash });
-  // A peer with another schema may have sent values that fit no column here. They are kept outside the table.
+  // A peer with another schema may have sent values that fit no column here. These "unknown" values are in side tables.
+  // Clear the row's old entries there, and store only the values that its new state still has.
   const valuesToKeep = row.unknownColumns;
   tableRows.clearUnknown(keyBytes, valuesToKeep);
   recordIfAppChanged(row, hlc);
@@ -53,5 +54,5 @@ function recordIfAppChanged(row: PendingRow, hlc: Hlc): void {
   const { rows: tableRows, key, keyBytes, values } = row;
   const isRecreated = row.hasTombstone && tableRows.table.appColumn !== undefined;
   const oldApp = isRecreated ? tableRows.tombstone(keyBytes)?.app : row.appBefore;
-  tableRows.noteAppLeft(oldApp, tableRows.appOf(key, values), hlc);
+  tableRows.noteAppLeft(oldApp, tableRows.appOf(key, values), hlc); // Does nothing if both apps are the same.
 }

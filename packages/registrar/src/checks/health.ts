@@ -22,7 +22,7 @@ const FIRST_RESULTS_WITHIN_MS = 4000;
 export interface WatchedCheck {
   readonly source: SourceName;
   readonly serviceId: string;
-  /** Whether the check is defined outside any service. It can then apply to any source, or to the whole worker. */
+  /** True for a check defined outside any service. Its `serviceId` is any source's service, or `WHOLE_WORKER`. */
   readonly isSeparate: boolean;
   /** Whether the check already existed when the registrar started. */
   readonly existedAtStart: boolean;
@@ -45,9 +45,10 @@ export interface HealthOptions {
 export class HealthChecks {
   readonly #options: HealthOptions;
   readonly #events = new EventEmitter();
+  /** Each source's latest list of services. */
   readonly #listings = new Map<SourceName, Listing>();
   /** The running checks of all sources, by `checkKey`. */
-  readonly #watched = new Map<string, WatchedCheck>();
+  readonly #checksByKey = new Map<string, WatchedCheck>();
   #isStopped = false;
 
   constructor(options: HealthOptions) {
@@ -69,12 +70,13 @@ export class HealthChecks {
 
   #stopUnwanted(source: SourceName, wanted: ReadonlyMap<string, WantedCheck>): number {
     let stoppedCount = 0;
-    for (const [key, watched] of this.#watched) {
+    for (const [key, watched] of this.#checksByKey) {
       if (watched.source !== source || wanted.has(key)) continue;
       watched.running.stop();
-      this.#watched.delete(key);
+      this.#checksByKey.delete(key);
       stoppedCount++;
     }
+    // Also delete the saved TTL states of the checks that this source no longer has.
     this.#options.reports.forget((key) => isKeyOfSource(key, source) && !wanted.has(key));
     return stoppedCount;
   }
@@ -82,7 +84,7 @@ export class HealthChecks {
   #startNewAndEdited(source: SourceName, wanted: ReadonlyMap<string, WantedCheck>, isFirstListing: boolean): number {
     let startedCount = 0;
     for (const [key, target] of wanted) {
-      const existing = this.#watched.get(key)?.running;
+      const existing = this.#checksByKey.get(key)?.running;
       const isSameAddress = isDeepStrictEqual(existing?.address, target.address);
       const isUnchanged = isSameAddress && isDeepStrictEqual(existing?.check, target.check);
       if (isUnchanged) continue;
@@ -100,6 +102,7 @@ export class HealthChecks {
     const key = checkKey(source, wanted);
     let initial = initialState(check, history);
     if (check.kind === "ttl") {
+      // A TTL check cannot be probed, so it resumes from its state before the restart, and is saved for the next one.
       if (existedAtStart) initial = { ...initial, ...this.#ttlStateBeforeRestart(source, wanted) };
       const expiresInMs = initial.leftMs;
       this.#options.reports.set(key, initial, expiresInMs);
@@ -108,7 +111,7 @@ export class HealthChecks {
       onChanged: () => void this.#events.emit("changed"),
       onGivenUp: () => void this.#events.emit("given-up", serviceId),
     });
-    this.#watched.set(key, { source, serviceId, isSeparate, existedAtStart, running });
+    this.#checksByKey.set(key, { source, serviceId, isSeparate, existedAtStart, running });
   }
 
   #ttlStateBeforeRestart(source: SourceName, wanted: WantedCheck): Partial<InitialState> {
@@ -137,7 +140,7 @@ export class HealthChecks {
   }
 
   checks(): WatchedCheck[] {
-    return [...this.#watched.values()];
+    return [...this.#checksByKey.values()];
   }
 
   /** Returns the reason why a service, or `WHOLE_WORKER`, is in maintenance mode, or undefined if it is not. */
@@ -167,7 +170,7 @@ export class HealthChecks {
 
   /** Applies a service's update to the TTL checks with this id. Returns false if there is no such check. */
   report(id: string, { status, output }: Result): boolean {
-    const ttlChecks = [...this.#watched].filter(
+    const ttlChecks = [...this.#checksByKey].filter(
       ([, { running }]) => running.check.id === id && running.check.kind === "ttl",
     );
     for (const [key, { running }] of ttlChecks) {
@@ -200,7 +203,7 @@ export class HealthChecks {
 
   stop(): void {
     this.#isStopped = true;
-    for (const { running } of this.#watched.values()) running.stop();
+    for (const { running } of this.#checksByKey.values()) running.stop();
     this.#options.reports.save();
   }
 }

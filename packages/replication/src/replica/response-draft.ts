@@ -11,14 +11,14 @@ export class ResponseDraft {
   readonly wants: readonly OriginRanges[];
   readonly #database: DatabasePort;
   readonly #config: GossipConfig;
-  /** The database's record of purged tombstones when the draft began. It is kept only for `isOutdated`. */
+  /** The database's record of purged tombstones when the draft began. `isOutdated` checks if it has been replaced. */
   readonly #forgotten: unknown;
   /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
   readonly #frames: Frame[] = [];
   /** The versions whose rows have all been overwritten, so that only their numbers are sent. */
   readonly #empties: EmptyVersions[] = [];
-  /** When either of these two runs out, the response is sent as it is, even if it is incomplete. */
+  /** When the bytes or the steps run out, the response is sent as it is, even if it is incomplete. */
   #bytesLeft: number;
   #stepsLeft: number;
   /** Whether requested versions were left out, because they exceed the limit or are not held here. */
@@ -79,8 +79,8 @@ export class ResponseDraft {
 
   frames(): Frame[] {
     // If version 9 overwrote a row of version 5, the rebuilt version 5 lacks that row. The dependencies tell the peer
-    // that it needs version 9 too. The current list also covers the earlier steps: if the database could drop an entry
-    // between steps, the caller allows only one step.
+    // that it needs version 9 too. Reading them once, at the end, is enough, because the caller allows several steps
+    // only while the list of dependencies cannot shrink.
     const dependencyFrames: Frame[] = this.#isExact
       ? []
       : [{ kind: "repairing", dependencies: this.#database.dependencies() }];

@@ -13,7 +13,7 @@ import type { CatalogApps } from "./catalog-apps.js";
 import type { CatalogRegion } from "./catalog-region.js";
 import type { AppInRegion } from "./region-reader.js";
 
-/** Says which rows the caller will keep, such as those with a requested tag. The caller removes the others itself. */
+/** Says which rows the caller wants, such as those with a tag. It removes no rows here, but can affect their health. */
 type CallerFilter = (row: MachineRow) => boolean;
 
 interface ListOptions {
@@ -38,10 +38,11 @@ export class MachineLists {
     if (onlyRegion !== undefined) return this.#build(this.#readRegions(app), filter, onlyRegion);
     if (filter === undefined && entry.cachedList !== undefined) return entry.cachedList;
 
-    // The filter matters only if some machine's row may be outdated ("unconfirmed"). Such a machine loses its traffic
-    // to others, but only to those that the caller will keep. This caller then needs a list of its own.
+    // A machine whose row may be outdated ("unconfirmed") loses its traffic if other machines can replace it. If the
+    // caller wants the tag `primary`, only machines with that tag can, so this caller needs a list of its own.
     const byRegion = this.#readRegions(app);
     if (filter !== undefined && hasUnconfirmed(byRegion)) return this.#build(byRegion, filter);
+    // Without unconfirmed machines, a filter has no effect, so all callers can share the result.
     entry.cachedList ??= this.#build(byRegion, filter);
     return entry.cachedList;
   }

@@ -1,7 +1,6 @@
 /**
- * Records the apps that one other agent (the subscriber) wants to have pushed to it. It can subscribe in two ways, also
- * at once: to single apps by name, or to all apps, which is called "listing". An app that it gets only through listing
- * has an `unnamed` subscription, which is created on demand, and discarded when it is no longer useful.
+ * Records the apps that one other agent (the subscriber) wants to have pushed to it. It can subscribe to single apps by
+ * name, to all apps (which is called "listing"), or both.
  */
 import { asAppError } from "@patina/base";
 import type { PacedOutput } from "./paced-output.js";
@@ -24,7 +23,7 @@ const KEPT_MACHINES_MIN = 200;
 
 export class Subscriptions {
   readonly #context: SubscriptionContext;
-  /** The means of sending to this subscriber. Its `outbox` also serves as its identity in topics. */
+  /** Its `output` writes to the connection. Its `outbox` queues app updates, and identifies it in topics. */
   readonly #subscriber: SubscriberContext;
   readonly #byApp = new Map<string, Subscription>();
   /** The number of apps that the subscriber has named. */
@@ -47,6 +46,7 @@ export class Subscriptions {
     return this.#byApp.get(app);
   }
 
+  /** A new subscription has the kind `unnamed`, which is for an app that the subscriber gets only through listing. */
   getOrAdd(app: string): Subscription {
     const existing = this.#byApp.get(app);
     if (existing !== undefined) return existing;
@@ -64,7 +64,7 @@ export class Subscriptions {
     const subscription = this.getOrAdd(app);
     if (isNewlyNamed) this.#adjustNamedCounts(subscription, 1);
     subscription.kind = kind;
-    subscription.mustSend = true;
+    subscription.mustSend = true; // The subscriber expects a reply, even if the app has not changed.
     this.#subscriber.outbox.mayBegin(app); // Queues the app's initial state for sending.
   }
 
@@ -86,7 +86,7 @@ export class Subscriptions {
     if (isListing) listers.add(this.#subscriber.outbox);
     else listers.delete(this.#subscriber.outbox);
     for (const [app, subscription] of this.#byApp) {
-      // Listing forces whole rows. Starting or ending it thus changes this app's format, so it is sent again.
+      // While listing, a subscriber gets whole rows even if it asked for records. Resend such apps in their new format.
       if (subscription.kind === "records") this.#subscriber.outbox.mayBegin(app);
       if (!subscription.isNamed) this.#remove(app, subscription);
     }
@@ -117,7 +117,7 @@ export class Subscriptions {
   noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
     subscription.deliveredVersion = version;
     subscription.mustSend = false;
-    const willBePatched = version.isBase;
+    const willBePatched = version.isBase; // The subscriber keeps this version, so the next can be sent as a patch.
     const needsTopic = willBePatched || (subscription.topic?.machines ?? 0) >= KEPT_MACHINES_MIN;
     if (!subscription.isNamed && !needsTopic) this.#remove(app, subscription);
   }

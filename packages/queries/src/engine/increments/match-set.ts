@@ -37,6 +37,7 @@ export class MatchSet<Query> {
     return this.#byGroup.get(group);
   }
 
+  /** `match` is a string with one line for each table's key. With GROUP BY, a last line has its group's values. */
   add(match: string): void {
     const keys = keysOf(match);
     this.#size++;

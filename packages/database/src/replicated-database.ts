@@ -101,8 +101,9 @@ export class ReplicatedDatabase {
   /** Controls the purging of tombstones, and records what has been purged. */
   readonly deletions: Deletions;
   readonly repairs: Repairs;
-  /** The hash chains over each origin's transactions. Together with `lineage`, they detect clones of this database. */
+  /** The hash chains over each origin's transactions. They reveal clones that have used the same version numbers. */
   readonly chains: Chains;
+  /** Facts that suggest whether this file is a copy, such as the address and directory at which it last ran. */
   readonly lineage: Lineage;
 
   /** The connection for users' SQL, with triggers that capture the changed rows. */
@@ -113,7 +114,7 @@ export class ReplicatedDatabase {
   readonly #guard: WriteGuard;
   /** The replication state that all components share. */
   readonly #context: DatabaseContext;
-  /** Switches the file to a new schema, and holds the prepared statements for the current one. */
+  /** Switches the file to a new schema, rebuilds `#engine`, and caches the statements of internal queries. */
   readonly #activeSchema: ActiveSchema;
   readonly #housekeeping: Housekeeping;
   readonly #recentChanges: RecentChanges;
@@ -195,7 +196,7 @@ export class ReplicatedDatabase {
     this.#sql.close();
   }
 
-  /** The readers and writers that depend on the schema. `#activeSchema.rebuild()` replaces them. */
+  /** The readers and writers for the current schema. This is a getter, because each schema change replaces them. */
   get #engine(): Engine {
     return this.#context.engine;
   }
@@ -232,8 +233,8 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Whether these statements are simple enough for `commit` to limit their cost while they run. `commit` does so only
-   * for a write that has a deadline (`Write.isLate`). It runs any other write to the end, however costly.
+   * Whether these statements are simple enough for `commit` to count their work as they run, and stop them if it is too
+   * much. For that, the write must also have a deadline (`Write.isLate`). Any other write runs to its end.
    */
   isCountable(statements: readonly Statement[]): boolean {
     return this.#engine.cheap.includes(statements);
@@ -250,6 +251,7 @@ export class ReplicatedDatabase {
       nameDatabase(db, node, id);
       this.lineage.notePlace(db); // Records this address and directory, so that a copy elsewhere can be recognised.
     };
+    // "FULL" is SQLite's `synchronous` mode in which a commit waits for the disk.
     this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
     this.#context.self = originId(node, id);
     this.members.rename(id);

@@ -14,13 +14,13 @@ export interface Isolation {
   /** Since when it has reached less than half of its region. Undefined while it reaches at least half. */
   readonly minoritySinceMs: number | undefined;
   /**
-   * The agents that have recently called a router (a global index server), as every isolated agent does. A host on this
-   * list is running, even if this agent cannot reach it.
+   * A roll call: the list of agents that have recently called a router (a global index server), as every isolated agent
+   * does. A host on this list is running, even if this agent cannot reach it.
    */
   readonly roll: Roll | undefined;
 }
 
-/** An isolated agent declares its peers dead one by one, and notices within this time that it has lost most of them. */
+/** A host is down after this much silence. If this agent were the isolated one, it would have noticed by then. */
 const SURE_AFTER_MS = 60_000;
 const TIME_TO_JOIN_ROLL_MS = ROLL_CALL.heardMs;
 
@@ -41,9 +41,9 @@ export class DownHosts {
 
   update(host: ObservedHost, contact: HostContact, isolation: Isolation, nowMs: number): void {
     const { node, departure } = host.agent;
-    // A departure is the region's own record that the host has died or left, which makes an entry here unnecessary.
+    // A departure is the region's replicated record that the host has died or left.
     const isRecorded = departure !== undefined;
-    // The host is also forgotten if it is no longer silent, or if a router has heard from it.
+    // Forget a host that is no longer silent, that such a record already covers, or that is still calling a router.
     if (host.presence !== "silent" || isRecorded || isSeenOnlyByRouters(host, isolation.roll)) this.#nodes.delete(node);
     else if (isSilenceConclusive(contact, isolation, nowMs)) this.#nodes.add(node);
   }

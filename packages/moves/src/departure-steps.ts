@@ -6,7 +6,8 @@
  * - `source` is what iad has. The planned step gives it the note "gone to fra".
  *
  * iad's note includes a backup of the new row. If fra loses its row and note in a restore, the machine is recreated
- * from that backup.
+ * from that backup. fra's note must therefore outlive the backup, or its expiry would look like such a loss. If it
+ * would not, both planners first return a step that prolongs fra's note, and are called again once that has run.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -18,21 +19,19 @@ const WRITE_NOTE_AND_DELETE_ROW = "depart";
 
 /** Plans the step if iad still has the machine's old row. */
 export function planDeparture(arrival: NotedAt, source: MachineAt): Stepping {
-  if (wouldArrivalNoteExpireFirst(arrival)) return planReopeningArrivalNote(arrival);
+  if (wouldArrivalNoteExpireFirst(arrival)) return planProlongingArrivalNote(arrival);
   const { app } = source;
   return step({ ...stepAt(source, app), kind: WRITE_NOTE_AND_DELETE_ROW, note: goneNote(arrival, app) });
 }
 
 /** Plans the step if iad no longer has the row. The app's name then has to come from fra's note. */
 export function planGoneNote(arrival: NotedAt, source: MachineAt): Stepping {
-  if (wouldArrivalNoteExpireFirst(arrival)) return planReopeningArrivalNote(arrival);
+  if (wouldArrivalNoteExpireFirst(arrival)) return planProlongingArrivalNote(arrival);
   const app = appOfNote(arrival);
   return step({ ...stepAt(source, app), kind: WRITE_NOTE, note: goneNote(arrival, app) });
 }
 
 /**
- * fra's note must not expire before iad's backup, or it would look as if fra had lost the machine in a restore.
- *
  * Normally, fra's note is still marked as unfinished (`open`) at this point, and so cannot expire. But a finished note
  * expires after a week. If fra finished on Monday, a backup that iad writes on Friday would last four days longer.
  */
@@ -41,8 +40,8 @@ function wouldArrivalNoteExpireFirst(arrival: NotedAt): boolean {
   return isExpiryRunning && rowToBackUp(arrival) !== undefined;
 }
 
-/** Postpones the expiry of fra's note. The caller runs this step, and then asks for iad's step again. */
-function planReopeningArrivalNote(arrival: NotedAt): Stepping {
+/** Plans a step in fra, which marks its note as unfinished again, and so stops it from expiring. */
+function planProlongingArrivalNote(arrival: NotedAt): Stepping {
   return step({ ...stepAt(arrival, arrival.app), kind: WRITE_NOTE, note: { ...arrival.note, open: true } });
 }
 

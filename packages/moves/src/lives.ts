@@ -47,7 +47,7 @@ export function visibleNoteAt(notePlace: NotedAt): MoveNote | undefined {
 export function isSameMachine(a: NotedAt, b: NotedAt): boolean {
   // A note identifies its machine by when and where that machine first moved.
   if (namesFirstMove(a.note) && namesFirstMove(b.note)) return isSameFirstMove(a.note, b.note);
-  // Notes of earlier releases do not. They match if they describe the same move, or at least name the same app.
+  // Notes of earlier releases lack that. They match if they describe the same move, or at least name the same app.
   return areEndsOfOneMove(a, b) || isSameApp(appOfNote(a), appOfNote(b));
 }
 
@@ -66,7 +66,7 @@ export function hasNotedRow(place: MachineAt): boolean {
   return !isIdReusable;
 }
 
-/** Like `hasNotedRow`, but false once the note has expired. The row's next move then counts as its first. */
+/** Like `hasNotedRow`, but false for any expired note. The machine is then treated as if it had never moved. */
 export function hasUnexpiredNotedRow(place: MachineAt): boolean {
   return isNoted(place) && hasNotedRow(place) && !hasExpired(place);
 }
@@ -77,7 +77,8 @@ export function isRowOf(rowPlace: MachineAt, notePlace: NotedAt): boolean {
   // If iad has a note about its row, compare that note with fra's.
   if (isNoted(rowPlace) && hasNotedRow(rowPlace)) {
     if (isSameMachine(rowPlace, notePlace)) return true;
-    // An expired note proves no mismatch, because the row's next move counts as its first again.
+    // The notes disagree, so these are two machines, unless iad's note has expired. A machine that moves again after
+    // that records a new "first move", so fra's newer note could be about the same machine.
     if (!hasExpired(rowPlace)) return false;
   }
   // A moved row always arrives with a note, so a row without a valid note can only be the original. If fra's note says

@@ -25,15 +25,17 @@ export function judgeList(
   agent: Viewpoint,
 ): ListVerdict {
   const requestedRegions = requestedRegionNames(question);
-  const unreportedRegion = findUnreportedRegion(app, requestedRegions, agent);
+  // Is the report of a region that has the app missing? The result is "none", "known" if one is definitely missing, or
+  // "possible" if this agent does not know all the regions in which the app runs.
+  const missingReport = findUnreportedRegion(app, requestedRegions, agent);
   const omissions = findOmissions(app.placement, candidates, endpoints, question, agent);
   const isServing = hasServingMachine(candidates, requestedRegions);
-  const canTrustEmptyList = isDoneWaitingForRegions(app, unreportedRegion);
+  const canTrustEmptyList = isEmptyListConclusive(app, missingReport);
 
   const mayRunOnlyElsewhere = !isServing && !canTrustEmptyList;
   const mayHaveOmittedAllHealthy = omissions.length > 0 && !endpoints.some(({ health }) => health === "passing");
   const isUnknown = app.placement.result === "unknown" || mayRunOnlyElsewhere || mayHaveOmittedAllHealthy;
-  return { isUnknown, haveAllRegionsReported: unreportedRegion === "none", omissions };
+  return { isUnknown, haveAllRegionsReported: missingReport === "none", omissions };
 }
 
 /**
@@ -46,10 +48,10 @@ function hasServingMachine(candidates: Candidates, requestedRegions: readonly st
   );
 }
 
-function isDoneWaitingForRegions(app: KnownApp, unreportedRegion: "none" | "known" | "possible"): boolean {
-  if (unreportedRegion === "none") return true;
-  if (unreportedRegion === "known") return false;
-  // While the global index is unreachable, it is always possible that a further region has the app. Proxies must still
-  // drop the app's last machine when it stops or is drained, provided that no further region is expected.
+function isEmptyListConclusive(app: KnownApp, missingReport: "none" | "known" | "possible"): boolean {
+  if (missingReport === "none") return true;
+  if (missingReport === "known") return false;
+  // It is always "possible" while the global index is unreachable. Proxies must still drop the app's last machine when
+  // it stops or is drained, so the empty list is trusted if the app is not expected to run in any other region.
   return app.expectsNoOtherRegion === true;
 }

@@ -113,6 +113,7 @@ export class Guard {
     const isAgentRevoked = this.#options.shutOut?.() !== undefined;
     if (isAgentRevoked) return false;
     const isOpen = this.#options.mode === "open";
+    // This is the same check of the host name as in `admit`, but it builds no error.
     if (this.#hostCheck.problem(request, isOpen ? "browsers-only" : "all-clients") !== undefined) return false;
     // In `open` mode, everybody may resolve apps, so a credential is not even examined.
     const caller = isOpen ? ANONYMOUS : this.#callerWhoMayLookUp(request);
@@ -141,31 +142,32 @@ export class Guard {
    */
   #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
     const { socket, held: response, from, operation } = request;
-    // A listener with its own token (`isStrict`) enforces access in every mode, by checking the returned lease itself.
-    const isEnforcing = this.isEnforced || access.isStrict === true;
-    // A token's restriction to certain apps applies only if access is enforced.
-    const caller = isEnforcing ? identifiedCaller : { ...identifiedCaller, apps: undefined };
+    // Permissions apply in the mode `enforce`. They also apply in any mode at a listener that has its own token
+    // (`isStrict`), which checks the returned lease itself.
+    const permissionsApply = this.isEnforced || access.isStrict === true;
+    // Elsewhere, a token's restriction to certain apps is lifted.
+    const caller = permissionsApply ? identifiedCaller : { ...identifiedCaller, apps: undefined };
     const share = quotaKey(caller, from);
 
-    // A stranger has neither a credential (`name`) nor a permission (`level`). It is served on a public route, but
-    // reserves no slot, because anybody could otherwise use up the slots.
+    // A stranger has neither a credential (`name`) nor a permission (`level`). Where permissions apply, it is served on
+    // public routes without reserving a slot, because anybody could otherwise use up the slots.
     const isStranger = caller.name === undefined && caller.level === undefined;
-    const mayTakeSlot = !isEnforcing || !isStranger;
-    if (mayTakeSlot && socket !== undefined) {
+    const reservesSlot = !permissionsApply || !isStranger;
+    if (reservesSlot && socket !== undefined) {
       const hasSlot = claimSlot(socket, share);
       if (!hasSlot) throw listenerFullError();
     }
 
-    // A response may stream for hours. The watcher closes it if this agent is revoked or, when enforcing, if the
-    // caller's credential expires or is revoked.
+    // A response may stream for hours. The watcher closes it if this agent is revoked or, where permissions apply, if
+    // the caller's credential expires or is revoked.
     if (access.right !== "public" && response !== undefined) {
-      const recheckCredential = isEnforcing ? caller.whyEnded : undefined;
+      const recheckCredential = permissionsApply ? caller.whyEnded : undefined;
       this.#credentialWatcher.watch(response, socket, recheckCredential);
     }
 
-    // When enforcing, only this cluster's agents and administrators may read secrets.
+    // Where permissions apply, only this cluster's agents and administrators may read secrets.
     const isPrivileged = caller.isMember || caller.level === "operate";
-    const mayReadSecrets = !isEnforcing || isPrivileged;
+    const mayReadSecrets = !permissionsApply || isPrivileged;
     return leaseOn(response, { caller, share, mayReadSecrets, from: from?.replace(IPV4_MAPPED_PREFIX, ""), operation });
   }
 

@@ -1,7 +1,7 @@
 /**
  * Declares the API routes with which clients read and write rows at any agent: SQL transactions and queries,
  * subscriptions to a query's changes, and rows as JSON objects. It also has the routes that change a row's owner (a
- * _handoff_) and the cluster's schema. `route.ts` explains the fields of a declaration.
+ * _handoff_) and the cluster's schema. Comments explain the fields of a declaration where they first appear.
  */
 import { z } from "zod";
 import { flag, oneOf, text, whole } from "../parameters.js";
@@ -40,8 +40,8 @@ const rejectedLine = named("RejectedLine", () =>
 
 /** The parts of the declaration that `putObjects` and `deleteObjects` share. */
 const WRITING_OBJECTS = {
-  right: "write",
-  checksApps: true,
+  right: "write", // The permission that the caller needs.
+  checksApps: true, // The route checks each row's app, so a token that is limited to some apps may call it.
   // A retry could overwrite a change that another client has made in the meantime.
   isRepeatable: false,
   query: {
@@ -62,7 +62,8 @@ const WRITING_OBJECTS = {
   },
   body: lazy(() => z.union([row().transform((one) => [one]), z.array(row()).min(1, "send at least one object")])),
   hint: "Send one JSON object of column names and values, or a list of such objects.",
-  takes: NDJSON,
+  takes: NDJSON, // The body may also have this media type, instead of JSON.
+  // The schema of the response.
   answer: named("ObjectsWritten", () =>
     z.object({
       rows_changed: z.int(),
@@ -127,7 +128,7 @@ export const dataRoutes = declare({
     at: "POST /v1/queries",
     summary: "Runs one SELECT and streams its columns and rows.",
     right: "read",
-    guestsAt: "regional",
+    guestsAt: "regional", // Regional agents also accept this request from members of other clusters, such as routers.
     isRepeatable: true,
     query: {
       timeout: {
@@ -141,7 +142,7 @@ export const dataRoutes = declare({
     headers: CAUGHT_UP,
     body: statement,
     hint: STATEMENT_HINT,
-    lines: queryLine,
+    lines: queryLine, // The response is NDJSON, and this is the schema of each line.
   },
   subscribe: {
     at: "POST /v1/subscriptions",

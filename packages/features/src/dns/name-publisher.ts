@@ -48,6 +48,7 @@ export class NamePublisher {
   /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
   answer(question: NameQuestion, waits = 0): void {
     if (this.#isClosed) return;
+    // There are two limits: on how often this question has waited, and on how many questions are waiting now.
     const mayWait = (): boolean => waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX;
     let resolved: PublishedName | undefined; // If this stays undefined, the client gets SERVFAIL.
     try {
@@ -130,9 +131,9 @@ export class NamePublisher {
 
   #onAppChanged(name: PublishedName, change: AppChangeKind | "dropped", hasRecords: boolean): void {
     if (change === "dropped") return this.#names.delete(name.key); // The view no longer caches the app.
-    // With `age`, the machines are the same, and only the data's staleness has changed. Records are then still served,
-    // or queries would constantly wait for the busy main thread during a bulk load. An empty answer is not, because a
-    // stale agent must not claim that there are no machines.
+    // With `age`, the machines are the same, and only the data's staleness has changed. The DNS thread keeps serving
+    // their records, or queries would constantly wait for the busy main thread during a bulk load. An empty answer must
+    // still be invalidated, because a stale agent must not claim that there are no machines.
     const areRecordsStillValid = change === "age" && hasRecords;
     if (areRecordsStillValid) this.#dnsThread.refreshWhileServing(name);
     else this.#dnsThread.invalidate(name);
@@ -144,7 +145,7 @@ export class NamePublisher {
     // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#names.delete(name.key);
     try {
-      // `recheck` is true if the app has changed only in columns that do not matter here.
+      // Unlike `isCurrent`, `recheck` reads a changed app again, and is true if only irrelevant columns have changed.
       const isUnaffected =
         name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs()));
       if (isUnaffected) return this.#dnsThread.confirm(name);
@@ -182,7 +183,7 @@ function isPending(result: PublishedName | Pending): result is Pending {
   return !("key" in result);
 }
 
-/** Several apps may have been tried for a name, such as `web` and `web.fra`. The last that has any region matched. */
+/** A name may have been tried as several apps, such as `web` and `web.fra`. Returns the last one that runs anywhere. */
 function matchedApp(dependencies: readonly AppSnapshot[]): string {
   return dependencies.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
 }

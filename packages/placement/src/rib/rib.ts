@@ -5,7 +5,9 @@
  * - A row of `regions` is a region's heartbeat. It goes into the map `regions`.
  *
  * `reloading` copies all rows, and `onChanged` those of one commit. Invalid rows are set aside in a quarantine.
- * The names come from IP routing, where the routing information base (RIB) feeds the forwarding table (FIB).
+ * A journal names the rows that are being applied, so that a row which crashes the process can be quarantined too.
+ *
+ * As in IP routing, the routing information base (RIB) feeds the forwarding table (FIB).
  */
 import { type ChangedRow, must } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
@@ -63,7 +65,10 @@ export class Rib {
     for (const _ of this.reloading());
   }
 
-  /** Loads all rows in steps, so that the process can keep serving. This is needed after a switch is turned back on. */
+  /**
+   * Loads all rows in steps, so that the process can keep serving. A running router needs this when an operator
+   * switches a table or writer back on, because its changes were ignored in the meantime.
+   */
   *reloading(): Generator<void, void, undefined> {
     const { rows } = this.#options;
     // Quarantined rows are crossed off this list as the load meets them. Those left at the end no longer exist, and so
@@ -85,6 +90,7 @@ export class Rib {
   /** Applies all apps in the order of their names, page by page, and crosses their rows off `unseenQuarantined`. */
   *#loadingApps(unseenQuarantined: Map<string, RowName>): Generator<void, void, undefined> {
     const { rows } = this.#options;
+    // The apps that were being applied when the process last crashed go first, and are skipped in the pages below.
     const appliedSuspects = this.#applyCrashSuspects();
     // Only a map that already has apps can contain deleted ones.
     const mayHaveDeletedApps = this.fib.size > 0;
@@ -112,10 +118,7 @@ export class Rib {
     this.#applyBatch(apps.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
   }
 
-  /**
-   * A journal records which rows are being applied, so that a row that crashes the process can be quarantined. After a
-   * crash, this applies the journal's apps one at a time, so that another crash identifies the culprit.
-   */
+  /** Applies the apps that a crash has left in the journal one at a time, so that another crash reveals the culprit. */
   #applyCrashSuspects(): ReadonlySet<string> {
     const { rows, journal } = this.#options;
     const apps = new Set(journal.interrupted.flatMap(appsOfEntry));
@@ -141,6 +144,7 @@ export class Rib {
   #onAppChanged(app: string, changed: ReadonlySet<string>): void {
     const rows = this.#options.rows.placements(app).map(checkPlacement);
     const regionsWithRow = new Set(rows.map(({ region }) => region));
+    // A changed row that no longer exists was deleted, so it leaves the quarantine if it was there.
     for (const region of changed) {
       if (!regionsWithRow.has(region)) this.quarantine.release({ table: "placements", app, region });
     }

@@ -33,7 +33,7 @@ export interface LiveQueriesOptions extends RunPorts {
    * their last change id, which must not be mistaken for a change of a newer query with the same text.
    */
   readonly newFirstChangeId: () => number;
-  /** The output: changes of the queries' results, to be sent to their clients. */
+  /** Receives the changes of the queries' results, for their clients. The method `onChanges` takes those of tables. */
   readonly onChanges: (changes: readonly QueryChanges[]) => void;
   /** Called once for each query that fails or is closed. */
   readonly onEnded: (id: string, error: AppError) => void;
@@ -92,7 +92,7 @@ export class LiveQueries {
       fairSize: (query, unit) => this.#capacity.fairSize(query, unit), // The rows or bytes that it is entitled to.
       makeRoom: () => this.#evictUntilWithinLimits(),
     };
-    // The queries that were open before the restart come back as dormant.
+    // `found` has the queries that the journal held at startup. They are moved here, and come back as dormant.
     for (const stored of journal.found.splice(0)) this.#addAsDormant(stored);
   }
 
@@ -160,14 +160,14 @@ export class LiveQueries {
     });
   }
 
-  /** The input: the keys of changed table rows. Updates the affected queries in one snapshot of the database. */
+  /** Takes the keys of changed table rows, and updates the affected queries in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
     const { collecting: queriesInWholeRun, limits, nowMs } = this.#context;
     // These queries save the keys for later. Only the current queries are updated below.
     for (const query of queriesInWholeRun) query.collect(changes);
     const changesByQuery = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
-      for (const tableKeys of changes) this.#assignToQueries(tableKeys, changesByQuery);
+      for (const tableKeys of changes) this.#groupKeysByQuery(tableKeys, changesByQuery);
       // If the batch takes too long, the remaining queries get whole runs, which do not block this thread.
       const untilMs = nowMs() + limits.batchMs;
       for (const [query, queryChanges] of changesByQuery) {
@@ -178,8 +178,8 @@ export class LiveQueries {
     this.#storeAndSend([...changesByQuery.keys()]);
   }
 
-  /** Adds each key to the changes of the current queries that its row may affect. */
-  #assignToQueries({ table, keys }: TableKeys, changesByQuery: Map<LiveQuery, TableKeys[]>): void {
+  /** Groups the keys by the queries that their rows may affect. Only current queries get an entry in the map. */
+  #groupKeysByQuery({ table, keys }: TableKeys, changesByQuery: Map<LiveQuery, TableKeys[]>): void {
     for (const key of keys) {
       const change = { table, keys: [key] };
       for (const query of this.#context.index.concernedBy(table, key)) {
@@ -190,7 +190,10 @@ export class LiveQueries {
     }
   }
 
-  /** Runs the queries of a table again, because it has too many changed keys to list. */
+  /**
+   * Runs the queries of a table again, because it has too many changed keys to list. Every query that is in a whole run
+   * runs again too, because the keys that it is saving for later are now incomplete.
+   */
   onUnknownChanges(table: string): void {
     for (const query of this.#nonDormantQueries()) if (query.reads(table) || !query.isCurrent) query.runAgain();
   }

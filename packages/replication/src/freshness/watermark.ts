@@ -25,9 +25,7 @@ interface AwaitedAnnouncement extends Announcement {
   readonly offeredMs: number | undefined;
 }
 
-/**
- * How many announcements may wait for their versions. Another one replaces the newest, which only delays the watermark.
- */
+/** How many announcements may wait for their versions. */
 const AWAITED_MAX = 16;
 /**
  * A smaller advance is not progress: the same announcement looks a few milliseconds newer if it takes a faster path.
@@ -43,7 +41,7 @@ export class Watermark {
    * Since when a proof has been outstanding. Undefined once the last request is answered and its version has arrived.
    */
   outstandingSinceMs: number | undefined;
-  /** When the first of the outstanding requests was sent. */
+  /** When the first outstanding request was really sent. After a pause, that is later than `outstandingSinceMs`. */
   firstAskedMs: number | undefined;
   /** When the watermark last moved, or a missing version arrived. */
   progressMs = -Infinity;
@@ -89,7 +87,8 @@ export class Watermark {
   /** Queues an announcement until its version arrives. `offeredMs` is set only if a third member made it. */
   announce(announced: Announcement, offeredMs: number | undefined): void {
     if (announced.atMs <= (this.currentAtMs ?? -Infinity)) return;
-    // Keep the time of the earlier offer, which shows how long this replica has failed to fetch what others have.
+    // If the queue is full, this announcement replaces the last one, which only delays the watermark. It inherits that
+    // one's `offeredMs`, which shows how long this replica has failed to fetch what others have.
     const replaced = this.#awaited.length < AWAITED_MAX ? undefined : this.#awaited.pop();
     this.#awaited.push({ ...announced, offeredMs: replaced?.offeredMs ?? offeredMs });
   }
@@ -130,6 +129,7 @@ export class Watermark {
   /** How long a proof has been overdue, given that members are asked every `everyMs`. */
   overdueMs(nowMs: number, everyMs: number): number {
     if (this.outstandingSinceMs === undefined) return 0;
+    // A busy member can always have a proof outstanding, so the wait restarts one interval after each new watermark.
     const nextProofDueMs = (this.currentAtMs ?? -Infinity) + everyMs;
     return nowMs - Math.max(this.outstandingSinceMs, nextProofDueMs);
   }

@@ -28,6 +28,7 @@ export interface ReportsParts {
 
 export class Reports {
   readonly #parts: ReportsParts;
+  /** A full list has every writer's versions. A short list has those that changed recently, and a hash of the rest. */
   readonly #lists: VersionLists;
   /** Identifies the last fsync that each peer has been told of. */
   readonly #reportedRevisions = new Map<NodeId, number>();
@@ -63,7 +64,8 @@ export class Reports {
   repeatInFull(to: NodeId, original: Report): ReplicaEffect[] {
     const current = frameTo(to, this.#lists.full({ isReply: original.isReply, isDurable: this.#isAllOnDisk }));
     if (!original.isDurable || this.#isAllOnDisk) return [current];
-    // The peer could have used the original for purging, but cannot use `current`, so it gets the last fsync too.
+    // The short list was flagged as durable, but `current` is not. The peer needs a durable list to purge tombstones,
+    // so it also gets the versions at the last fsync.
     const lastFsync = this.#parts.tombstoneGc.durable;
     return lastFsync === undefined ? [current] : [current, frameTo(to, this.#lists.full(FSYNC_FLAGS, lastFsync))];
   }

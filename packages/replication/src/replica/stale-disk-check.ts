@@ -34,7 +34,7 @@ export class StaleDiskCheck {
   readonly #confirmations: PeerConfirmations;
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
   readonly #deferred: (readonly TicketedWrite[])[] = [];
-  /** Writes are accepted although no peer has confirmed this database. */
+  /** Set if the wait ended without a single confirmation, and cleared once this database catches up with a peer. */
   isUnconfirmed = false;
 
   /** `hasPeers` says whether there are seeds or known members. Without any, nobody can have seen another copy. */
@@ -44,7 +44,7 @@ export class StaleDiskCheck {
     this.#confirmations = new PeerConfirmations(config);
     this.#history = new OwnHistory(database);
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
-    // A database that has issued no versions under its id does not wait. `replaceUnusedId` covers an old copy of one.
+    // A database that has never written under its id need not wait: the id is new, or `replaceUnusedId` replaces it.
     this.#mayWrite = this.#history.wasEmptyAtStart || isAlone;
     this.#evictedAtStart = new Set(database.members.evicted());
   }
@@ -104,7 +104,7 @@ export class StaleDiskCheck {
       this.#mayWrite = true;
       return [];
     }
-    // The wait has timed out, so writing is safe only under a new id.
+    // The wait has timed out with only some confirmations, or with none. Either way, only a new id is safe.
     if (state === "none-confirmed") this.isUnconfirmed = true;
     const effects = this.renew("unconfirmed", now);
     this.#mayWrite = true;
@@ -135,7 +135,8 @@ export class StaleDiskCheck {
    * exposes an old copy makes us take a new id, after which confirmations no longer matter.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isFetchingFromPeer: boolean, now: Now): ReplicaEffect[] {
-    // If we are fetching missing versions from the peer, its confirmation takes effect only in `onAnswered`.
+    // If we are fetching versions from the peer, they may reveal further members that must confirm. The peer's
+    // confirmation then takes effect only once they have arrived, in `onAnswered`.
     if (isFetchingFromPeer) this.#confirmations.awaitResponse(peer);
     else this.#confirmations.confirm(peer, now);
     const ourLastVersionAtPeer = theirs.get(this.#database.origin)?.head ?? 0;
@@ -154,6 +155,7 @@ export class StaleDiskCheck {
     this.#confirmations.confirm(peer, now);
   }
 
+  /** If writes are still held back, a forgotten peer has to confirm again when it returns. */
   forgetPeer(peer: NodeId): void {
     this.#confirmations.stopAwaiting(peer);
     if (!this.#mayWrite) this.#confirmations.revoke(peer);

@@ -82,9 +82,7 @@ export class Delivery {
 
   /**
    * Sends this member's own changes to all members. A large cluster is divided into groups, and each other group
-   * normally gets the changes through two relays. The second relay gets only the heads if the batch is large, or if the
-   * cluster is busy and the batch has no deletions (`isUrgent` is false), because a second copy would double the frames
-   * that every member receives.
+   * gets the changes through two relays, in case one fails. `isUrgent` means that the changes include a deletion.
    */
   broadcast(changes: readonly Change[], isUrgent: boolean, isBusy = false): Effect[] {
     const lane: Lane = isUrgent ? "urgent" : "own";
@@ -93,6 +91,8 @@ export class Delivery {
     const isLargeBatch =
       changes.reduce((sum, change) => sum + changeBytes(change), 0) > this.#config.gossip.relayTwiceBytesMax;
     for (const { to, interval, isSecond } of relays) {
+      // A second copy doubles the frames that every member receives. That is too costly for a large batch, and for
+      // routine changes in a busy cluster, so the second relay then gets only the heads.
       if (isSecond && (isLargeBatch || (isBusy && !isUrgent)))
         effects.push(...this.#streams.sendHeads(to, encodeHeads(changes)));
       else effects.push(...this.#push(to, lane, encodeFrame({ kind: "relay", interval, changes }), changes));

@@ -10,7 +10,7 @@ import type { Peers } from "./peers.js";
 import { Staleness } from "./staleness.js";
 
 export abstract class LinkStatus<Part> {
-  /** How far the primary says that its replica lags behind its own cluster. */
+  /** Tracks since when the primary has been stale, which means that its replica may lack recent changes. */
   readonly staleness = new Staleness();
   protected abstract readonly options: LinkOptions<Part>;
   protected abstract readonly peers: Peers<Part>;
@@ -43,16 +43,19 @@ export abstract class LinkStatus<Part> {
     return this.outages.contactWatch?.isMinority === true;
   }
 
-  /** The primary has not caught up with its cluster, and no other agent responds. */
+  /**
+   * Worse than stale: the primary has not caught up with its cluster, so it may lack even old rows. A link uses such an
+   * agent only while no other responds.
+   */
   get isBehind(): boolean {
     return this.peers.primary?.isBehind === true;
   }
 
   /** The routers' index of this region's apps may be outdated, even if the region's heartbeats are fresh. */
   get isIndexUnreliable(): boolean {
-    const isPrimaryLagging = this.staleness.sinceMs !== undefined;
+    const isPrimaryStale = this.staleness.sinceMs !== undefined;
     const reportsLaggingMember = this.peers.primary?.isUneven === true;
-    return this.isSilent || isPrimaryLagging || reportsLaggingMember;
+    return this.isSilent || isPrimaryStale || reportsLaggingMember;
   }
 
   /** The primary is responding, and reports that it lacks nothing. */
@@ -79,7 +82,7 @@ export abstract class LinkStatus<Part> {
   isAwaited({ part, failure, atMs: requestedAtMs }: Readonly<MirrorEntry<Part>>): boolean {
     if (part !== undefined || failure !== undefined) return false;
     if (this.outages.current === undefined) return true;
-    // After refused connections, an app that was requested since the failure still has the chance of a retry.
+    // If the agents have refused connections, each newly requested app triggers another attempt, which may succeed.
     return this.outages.current.kind === "refused" && requestedAtMs > this.outages.current.atMs;
   }
 

@@ -46,7 +46,8 @@ export class RegionLinks {
   readonly #unheardRegions: UnheardRegions;
   /**
    * The regions that respond on their links, but whose heartbeats are not arriving. That happens if fra publishes to a
-   * router that this one cannot reach.
+   * router that this one cannot reach. `overdue` lists those that have definitely missed a heartbeat. `all` adds those
+   * from which none has arrived since this router's index became stale, even if the next one is not due yet.
    */
   unheard: Unheard = { all: [], overdue: [] };
   readonly #locations = new RegionLocations();
@@ -70,8 +71,7 @@ export class RegionLinks {
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
       isMinority: (region) => this.#linked.get(region)?.link.isMinority === true,
-      // The index is distrusted as soon as heartbeats may be missing (`all`), but a region is reported as unheard only
-      // once a heartbeat is really `overdue`.
+      // A suspicion is enough to distrust the index, but only a region with an overdue heartbeat is reported.
       isIndexUnreliable: (region) =>
         this.#linked.get(region)?.link.isIndexUnreliable === true || this.unheard.all.includes(region),
       unheard: this.unheard.overdue,
@@ -123,7 +123,7 @@ export class RegionLinks {
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#closeLink(region, link);
 
     // A lookup also asks the regions for which the index may be incomplete, unless an operator has switched that off.
-    // Collect all inputs of that choice. They are never parsed, but only compared with those of the previous run.
+    // To notice when that set of regions changes, list all that it depends on, and compare with the previous run.
     const reliability = [view.complete, switchedOff().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
       const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);

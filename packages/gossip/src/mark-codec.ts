@@ -2,7 +2,7 @@
  * Encodes and decodes the three frames with which members measure replication lag ("Freshness" in PROTOCOL.md):
  *
  *   mark-want   the request: "What is your latest transaction, and that of these other nodes?"
- *   mark        the response, with one entry (a mark) for each writer
+ *   mark        the response, with one "mark" for each of those writers: "Its latest was number 42, as of 80 ms ago."
  *   lapses      follows the response in a large cluster, to pass on other members' expired leases
  */
 import {
@@ -31,7 +31,8 @@ const STUCK = 2;
 const PARTIAL = 4;
 /**
  * Programs that register machines hold a lease at their agent. If the agent cannot write a lease's expiry (a lapse) to
- * its database, as on a full disk, it sets a bit here. Three are for `patina register`, and one is for all schedulers.
+ * its database, as on a full disk, it reports the lapse in the next four bits. There is one bit for each kind of
+ * program: the Docker, file and Consul registrars, and schedulers.
  */
 const LEASES = { shift: 3, mask: 0b1111 } as const;
 
@@ -49,12 +50,13 @@ export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter
   }
 
   writer.u8(markFlags(frame)).varint(frame.marks.length);
-  // A mark says: "I have the transactions of the writer `origin` up to number `head`, its latest at most `ageMs` ago."
+  // `origin` is the writer, and `head` was its latest transaction at most `ageMs` ago. The sender has all up to it.
   for (const { origin, head, ageMs, isLate } of frame.marks) {
     const lateByte = isLate ? 1 : 0; // The sender has asked that writer again since, and is still waiting.
     writer.hex(origin).varint(head).varint(ageMs).u8(lateByte);
   }
-  writeHeads(writer, frame.heads); // The latest transaction numbers that have just advanced, by writer.
+  // Separately from the requested marks, the sender announces the latest transaction of writers that have just written.
+  writeHeads(writer, frame.heads);
   return writer;
 }
 

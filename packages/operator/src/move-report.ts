@@ -8,7 +8,12 @@ import { shellWord } from "@patina/health";
 import type { MoveState, Region } from "./move-regions.js";
 import type { MovedMachine } from "./move-request.js";
 
-/** A region's record of the machine's last move. `region` is its other end, and `number` rises with each move. */
+/**
+ * A region's record of the machine's last move. `number` rises with each move. Halfway through a move from iad to fra:
+ *
+ *   iad's note: { state: "leaving", region: "fra" }   "The machine is leaving for fra."
+ *   fra's note: { state: "here", region: "iad" }      "The machine has arrived from iad."
+ */
 type Note = NonNullable<MoveState["note"]>;
 
 /**
@@ -33,8 +38,9 @@ function wasStillLeaving(homeNote: Note, states: readonly MoveState[]): boolean 
 /** An earlier attempt to cancel the move had updated iad's note, but was interrupted before it updated fra's. */
 function wasHalfCancelled(home: string, homeNote: Note, states: readonly MoveState[]): boolean {
   const destinationNote = states.find(({ region }) => region === homeNote.region)?.note;
-  const stillClaimsMachine = destinationNote?.state === "here" && destinationNote.region === home;
-  if (!stillClaimsMachine) return false;
+  const stillSaysArrivedFromHome = destinationNote?.state === "here" && destinationNote.region === home;
+  if (!stillSaysArrivedFromHome) return false;
+  // The cancellation gave iad's note a higher number than fra's. A note is `open` while its move is unfinished.
   const isUnfinishedAtHome = homeNote.open === true;
   return isUnfinishedAtHome && homeNote.number > destinationNote.number;
 }

@@ -39,7 +39,8 @@ export function verdictOn(evidence: Evidence): Verdict {
   // The source may run a check of its own, such as Docker's HEALTHCHECK. `failure` is its output if it has failed.
   const { state: stateAtSource = "started", failure: failedHealthcheckOutput } = evidence.service;
   const isDownWithoutFailedCheck = stateAtSource !== "started" && failedHealthcheckOutput === undefined;
-  if (isDownWithoutFailedCheck) return { state: stateAtSource };
+  if (isDownWithoutFailedCheck) return { state: stateAtSource }; // For example, the container has exited.
+  // If several reasons apply, maintenance is reported first, then the source's check, and then the registrar's checks.
   if (evidence.maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${evidence.maintenance}`, output: "" } };
   if (failedHealthcheckOutput !== undefined)
@@ -80,11 +81,13 @@ export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredServi
   if (verdict.reason !== undefined) return isFailureCause(verdict.reason.cause);
   if (verdict.state !== "stopped") return false;
 
-  // The verdict gives no reason, so the source decides if it can. For example, a pod that is not ready has failed.
+  // The service is stopped without a reason. Some sources say whether it has failed, as for a pod that is not ready.
   const { isFailing: hasFailedAtSource, state: stateAtSource = "started" } = atSource;
   if (hasFailedAtSource !== undefined) return hasFailedAtSource;
-  // A service that runs at its source is stopped here only while a restarted registrar awaits its first check results.
-  // It was already stopped before the restart, and its row must keep the tag meanwhile.
+  // Two cases remain:
+  // - The source has stopped the service, which is no failure.
+  // - The service runs at its source, but a restarted registrar keeps it stopped until its checks have finished (see
+  //   `staysStopped` above). Its row must keep the tag meanwhile.
   return stateAtSource === "started";
 }
 

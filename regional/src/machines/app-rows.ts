@@ -1,6 +1,7 @@
 /**
  * Holds one app's machine rows in memory for `RowCache`, so that only the changed rows have to be read again after a
- * write. The rows must fit both the fixed limits for one app, and a memory budget that all apps share.
+ * write. If the rows need too much memory, they are first shortened, by omitting their long values. Rows that still do
+ * not fit are left out, and only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
 import { quoteName } from "@patina/database";
@@ -8,14 +9,14 @@ import { AND_NOT_DESTROYED, countNotDestroyed, DESTROYED, type RowSource, select
 import { type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
 import { estimateRowBytes } from "./row-size.js";
 
-/** The limits for one app. Rows beyond them are counted, but left out. */
+/** No single app may exceed these two limits. */
 const ROWS_MAX = 50_000;
 const APP_BYTES_MAX = 24 << 20;
-/** The free allowance, per app and per row. Only bytes beyond it are charged to the shared budget. */
+/** All apps also share a memory budget. Only an app's bytes beyond this free allowance are charged to it. */
 const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
 /**
- * Destroyed machines are merely history. At most this many are cached, and they only fill a list up to this length.
- * The omitted ones do not count as left out.
+ * Destroyed machines are merely history, so they are added to an app's list only until it has this many rows in total.
+ * The rest are dropped without being counted.
  */
 const WITH_DESTROYED_MAX = 1000;
 
@@ -131,16 +132,16 @@ export class AppRows {
 
   #tryReadGroup(group: Group, budget: number): boolean {
     const sql = `${selectAppRows(this.#database, group, this.isShortened)} AND ${group.where}`;
-    const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
-    const isAtDestroyedLimit = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
+    const mayHaveDestroyed = group.columns.includes(STATE) && !group.isStarted;
+    const hasEnoughDestroyed = (): boolean => mayHaveDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
     for (const values of this.#database.rows(sql, [this.#app])) {
       if (!this.#tryAdd(group, values, budget)) return false;
-      if (isAtDestroyedLimit()) break;
+      if (hasEnoughDestroyed()) break;
     }
-    if (!isAtDestroyedLimit()) return true; // The usual case: the loop has read the whole group.
+    if (!hasEnoughDestroyed()) return true; // The usual case: the loop has read the whole group.
 
-    // The loop stopped early, to avoid reading a long history. The remaining machines that are not destroyed are still
-    // needed, so query for just that kind. A row that is read twice replaces itself.
+    // The loop stopped early to avoid reading a long history, and may have missed machines that still exist. Read the
+    // group again without the destroyed ones. A row that is read twice replaces itself.
     for (const values of this.#database.rows(sql + AND_NOT_DESTROYED, [this.#app]))
       if (!this.#tryAdd(group, values, budget)) return false;
     return true;
@@ -152,6 +153,7 @@ export class AppRows {
     const id = idOf(table, key);
     const row: Record<string, unknown> = {};
     for (const [at, name] of columns.entries()) row[name] = valueToJson(values[at] ?? null);
+    // There is no point in caching more destroyed machines than a list can ever show.
     const isSurplusDestroyed = row[STATE] === DESTROYED && this.#destroyedCount >= WITH_DESTROYED_MAX;
     if (isSurplusDestroyed) this.#delete(id);
     else this.#set(id, { row, bytes: estimateRowBytes(values) });

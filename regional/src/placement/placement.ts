@@ -48,19 +48,21 @@ export class PlacementFinder {
     const { source, staleMs, view } = this.#options;
     const { link } = source;
     if (this.#options.isWholeFleet()) return this.#findInSingleRegionFleet(app, parseOptions(query));
-    // A worker with a stale replica reads even its "own" region through a router, so step 1 must wait for that data.
+
+    // While this worker's replica is stale, even its own region's machines come through a router. Wait for them.
     if (staleMs() > 0) {
       const subscription = this.#knownRegions.subscribe(app, "own");
       if (subscription?.isPending === true) await untilLoaded(view, app, "own");
     }
 
-    // 1. This region alone, unless it is cut off or has only just reconnected.
+    // 1. This region alone.
     const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
     // The local response is incomplete, because the other regions have not been asked.
     const localPlacement =
       localRegion && buildPlacement(this.#options, app, [localRegion], { complete: false, missing: [] });
     const ownStatus = this.#ownRegionStatus;
-    const isInOrAfterOutage = ownStatus.contact !== undefined; // It is then `lost` or `returning`.
+    // `contact` is normally undefined. It is `lost` while the region is cut off, and `returning` just afterwards.
+    const isInOrAfterOutage = ownStatus.contact !== undefined;
     if (localPlacement !== undefined && !isInOrAfterOutage) {
       // One healthy endpoint is enough. So is a running machine, if the app has no endpoints anywhere.
       const isEnough = await isEnoughLocally(localPlacement, this.#knownRegions, this.#options);
@@ -89,7 +91,8 @@ export class PlacementFinder {
   #findInSingleRegionFleet(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
     const { regions, missing } = selectOnlyRegion(region, source.own(app, "rows"), options);
-    // `wait` names a write that the client wants to see. The route removes it once that write has arrived.
+    // With `?wait=`, a client asks to see a certain write. The HTTP route has already waited for that write, and has
+    // left the parameter in the query only if it did not arrive.
     const lacksWrite = options.wait !== undefined;
     const complete = missing.length === 0 && !lacksWrite;
     const placement = buildPlacement(this.#options, app, regions, { complete, missing }, options);
@@ -123,15 +126,16 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // Could the app run in a region that this worker has not heard of? None is expected if the cache knows all of the
-    // app's regions. The cache also expects none if a router has named the regions earlier, or there are no routers.
+    // The response also says whether the app is unlikely to run anywhere else. That holds if the cached list of its
+    // regions is complete. The cache's own flag covers two weaker cases: the list was complete when the router's
+    // updates stopped, or there are no routers.
     const knowsAllRegionsOfApp = cachedApp?.hasPartialMap === false;
     const expectsNoOtherRegion = knowsAllRegionsOfApp || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
     return buildPlacement(this.#options, app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }
 
-  // To save calls of `find`, the responses of step 1 are kept as JSON text. The members below say when that is safe.
+  // The route saves calls of `find` by reusing the JSON of step 1's responses. The two members below serve that cache.
 
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
   get isCurrent(): boolean {

@@ -3,7 +3,8 @@
  *
  *   own replica ──► parts ──► feed ──► routers
  *                     ▼
- *   a router ─────► source ──► view (a cache) ──► lookups and watches
+ *   a router ─────► source ──► view (a cache) ──► watches ──► clients that watch an app in all regions
+ *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
  *
  * The router supplies the other regions over a WebSocket (`link`), and this region too while the replica is stale.
  */
@@ -142,20 +143,23 @@ function ownRegion(
   return {
     name: daemon.database.cluster.name,
     worker: daemon.database.owners.self.worker,
+
     // A standalone worker is configured without routers. Its region is the "whole fleet" once that has been verified.
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
+
     // Whether this agent wrote the machine while its replica was stale, so that a router's data may lack the write.
     hasWritten: (app, id) => writes.has(app, id),
     replyOf: (app) => parts.replyOf(app), // The app's state in the replica.
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
-    isFrozen: () => daemon.database.refusesWrites,
+    isFrozen: () => daemon.database.refusesWrites, // The replica cannot be updated, as on a full disk.
+
     // The next three concern a worker that is "cut off", which means that it reaches less than half of its region.
-    // In a roll call, the routers tell such a worker which hosts are running.
-    hasRollCall: () => workers.hasRollCall,
-    reachesNoPeer: () => probe.reachesNone,
+    hasRollCall: () => workers.hasRollCall, // The routers tell it which hosts are running.
+    reachesNoPeer: () => probe.reachesNone, // Not even the peers' HTTP ports respond.
     cutOffSinceMs: () => workers.cutOffSinceMs,
+
     onChanged: (listener) => {
       // A change in the facts above can affect every app.
       workers.onCutOff(() => listener(ALL_APPS));

@@ -68,10 +68,10 @@ async function move(id: string | undefined, options: MoveFlags): Promise<void> {
 function movedText({ id, worker, region, cancelled }: Awaited<ReturnType<typeof moveMachine>>): string {
   const runs = `${id} runs on ${worker} in ${region}`;
   if (cancelled === undefined) return `${runs}. Stop it on its old worker.\n`;
-  // `cancelled.worker` had the machine before the cancelled move. If that is another worker, it may still be running
-  // it.
-  const before = cancelled.worker === null || cancelled.worker === worker ? "" : ` Stop it on ${cancelled.worker}.`;
-  return `the move to ${cancelled.to} is cancelled: ${runs}.${before} If you have started it in ${cancelled.to}, stop it there.\n`;
+  // An earlier move, say from iad-1 (`cancelled.worker`) to fra (`cancelled.to`), was still open. Moving the machine
+  // within iad has cancelled it, and the machine may still be running at both of its ends.
+  const stopHint = cancelled.worker === null || cancelled.worker === worker ? "" : ` Stop it on ${cancelled.worker}.`;
+  return `the move to ${cancelled.to} is cancelled: ${runs}.${stopHint} If you have started it in ${cancelled.to}, stop it there.\n`;
 }
 
 async function settle(id: string | undefined, options: MoveFlags): Promise<void> {
@@ -80,9 +80,11 @@ async function settle(id: string | undefined, options: MoveFlags): Promise<void>
   const wanted = { fleet: await fleetOf(options), only, table };
   const event = new ReportedEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
   const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
-  // Only abandoning is destructive, so only that needs a confirmed plan and an audit event.
+  // Settling without `--abandon` is harmless, and always writes. With the flag, the plan is announced first, and a dry
+  // run writes nothing.
   const mayWrite = abandons !== true || (await announcePlan(options, [plan]));
   if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
+  // `around` always runs the work. It records the outcome in the audit log only if the event was begun above.
   const moves = await event.around(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
   // `unread` lists the regions that could not be checked.

@@ -1,8 +1,8 @@
 /**
  * One agent of each region publishes the region's apps to the global index, and corrects the rows that are wrong there.
- * Suppose that a row says that `shop` is on standby as of 12:05, while this agent's data of 12:00 says that it is
- * serving. The row may be right, because the change may not have replicated to this agent yet. This file decides how
- * long the agent waits for such a change.
+ * Suppose that a row says that `shop` went on standby at 12:05, while this agent's last change of `shop`, from 12:00,
+ * says that it is serving. The row may be right, because the change may not have replicated to this agent yet. This
+ * file decides how long the agent waits for such a change.
  */
 import { type Hlc, hlcToMs, isUpFor, type Now } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -31,8 +31,8 @@ export function isWaitOver(
   // An agent with incomplete data, as on the smaller side of a network partition, may add apps but never remove them.
   // A superfluous row only costs routers one request, whereas a missing row hides an app.
   if (!hasCompleteData(view)) return understatesApp && hasWaited;
-  // The wait can be skipped for an old row. If this agent's newest change (`regionHighWater`) is from 12:06, a change
-  // from 12:05 would have arrived by now.
+  // The wait can be skipped for an old row. `regionHighWater` is the time of this agent's newest change of any app. If
+  // a change of `blog` from 12:06 is already here, a change of `shop` from 12:05 would have arrived too.
   return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
 }
 

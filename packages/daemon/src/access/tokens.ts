@@ -1,11 +1,9 @@
 /**
  * Creates, finds, extends and revokes the API's bearer tokens. The database stores only their hashes, so a copy of the
- * database grants no access. Each token records its _issuers_: the credential that created it, and that credential's
- * own issuers. Revoking an issuer also revokes its tokens, unless the operator asks to keep them.
+ * database grants no access.
  *
- * A token's `right` is its permission. A cluster can require that a token with the permission `operate` has a _grant_,
- * the signature of an operator's certificate. Issuers and revocations use _credential ids_, which can also name a
- * certificate or a host; `credentialIdOf` converts the id of a token to that form.
+ * A token is created with another credential: a token, a certificate or a host's identity. If certificate A creates
+ * token B, and B creates token C, then A and B are both _issuers_ of C. Revoking either normally revokes C too.
  */
 import {
   type Caller,
@@ -91,12 +89,13 @@ export class Tokens implements TokensPort {
     const { name, right, apps, expires_in_seconds: seconds, signed } = request;
     const { id, hash, token } = secretFor(signed);
     const at = signed?.at ?? Math.floor(rules.wallMs());
+    // The caller's `ids` name its own credential and that credential's issuers.
     const issuers = limitIssuers(caller.ids ?? [host.id]);
     const by = caller.name ?? `a caller without a credential at ${host.name}`;
     const grant = signed && { certificate: signed.certificate, signature: signed.signature, at };
     const origin = { by, issuers, at, grant };
     const stored = { id, name, right: scopeText(right, apps), hash, expiresMs: at + seconds * 1000, origin };
-    this.#checkSignature(stored);
+    this.#validateNewToken(stored);
     await commit(tokenRows(stored));
     return { stored, token };
   }
@@ -111,8 +110,8 @@ export class Tokens implements TokensPort {
       // Join tokens, with which new hosts enrol, are not among the tokens that `find` returns.
       return this.#parts.isJoinToken(id) ? this.revokeCredential(credentialIdOf(id), caller) : undefined;
     }
-    // Only an operator's token can have created other tokens. Some of those may not have been replicated to this agent
-    // yet, so deleting rows is not enough, and a permanent revocation is recorded.
+    // Only a token with the permission `operate` can have created others. Some of those may not have been replicated to
+    // this agent yet, so deleting rows is not enough, and a permanent revocation is recorded.
     if (token.right === "operate" && !keepsIssued) {
       const revokedTokens = await this.revokeCredential(credentialIdOf(id), caller);
       return revokedTokens.filter((it) => it.id !== id);
@@ -137,9 +136,9 @@ export class Tokens implements TokensPort {
   }
 
   /**
-   * Revokes a credential of any kind, and returns the tokens that are revoked with it. The rows of those tokens are
-   * deleted too, because agents of earlier releases do not know revocation records. The tokens in `kept` are
-   * transferred: the caller becomes their issuer, in the same transaction, so that no agent rejects them in between.
+   * Revokes a credential of any kind, and returns the tokens that are revoked with it. `id` is a credential id, which
+   * `credentialIdOf` builds for a token. The tokens in `kept` stay valid, by being transferred to the caller as their
+   * new issuer.
    */
   async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
     const { database, revocations, commit, rules, host } = this.#parts;
@@ -157,6 +156,8 @@ export class Tokens implements TokensPort {
     const transferRows = transferredTokens.map((token) =>
       transferRow(token, { revokedId: id, callerIds, signed: keepRequests.get(token.id)?.signed }, rules),
     );
+    // This is one transaction, so that no agent rejects a kept token in between. The revoked tokens' rows are deleted
+    // too, because agents of earlier releases do not know revocation records.
     await commit([
       ...transferRows,
       ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),
@@ -165,8 +166,11 @@ export class Tokens implements TokensPort {
     return revokedTokens;
   }
 
-  /** Throws if a new token lacks an operator's signature (`grant`) that it needs, or has an invalid one. */
-  #checkSignature(token: StoredToken): void {
+  /**
+   * A cluster can require that `operate` tokens have a `grant`, the signature of an operator's certificate. Throws if a
+   * required grant is missing, if a grant is invalid, or if a signed token's id is taken.
+   */
+  #validateNewToken(token: StoredToken): void {
     const { cluster, authoritiesOf, needsGrants, isRevoked, wallMs } = this.#parts.rules;
     const grant = token.origin?.grant;
     const hint = `Run \`patina token create ${clusterFlag(cluster)} --right operate\` with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.`;

@@ -90,8 +90,8 @@ export class Timekeeper {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
       const hasMemberToAsk = isMemberUp || event.kind === "synced";
       if (event.kind === "clock-ahead") {
-        // A peer's writes seem to come from the future. This host may have been suspended, which stops its clock, for
-        // so long that the members have forgotten it.
+        // A peer's writes seem to come from the future. This host may have been suspended, which leaves its clock
+        // behind. After a long suspension this is the only sign, because gossip has forgotten the host by then.
         this.#schedule.suspectSuspension();
         this.#checkClock(parts);
       } else if (hasMemberToAsk) {
@@ -123,8 +123,8 @@ export class Timekeeper {
   #checkClock(parts: RunningParts): void {
     const { driver, dataDir, onFatal } = parts;
     const host = hostNow();
-    // An agent's start time serves as its "start number" in gossip. If it started with tomorrow's date, members reject
-    // that number even after the time is corrected. It must then exit, so that its next start gets a valid number.
+    // Gossip identifies each run of an agent by its start time (its "start number"). Members reject an agent that
+    // started with tomorrow's date. Correcting the time does not change the number, so the agent has to restart.
     const mustRestart = isStartNumberAhead(dataDir, systemNow().wallMs) && this.#clock.isConfirmed;
     if (mustRestart) return onFatal(resetStartNumber(dataDir));
 
@@ -134,9 +134,9 @@ export class Timekeeper {
   }
 
   #startRoundIfDue({ driver, credentials }: RunningParts, host: Now): void {
-    // A new fault brings the next round forward. So does a new gossip incarnation: the members had lost contact with
-    // this host, which may have been suspended.
+    // A new fault of the clock brings the next round forward.
     this.#schedule.noteFault(this.#clock.fault(host)?.kind);
+    // So does a higher SWIM incarnation, which means that the members had lost contact, perhaps due to a suspension.
     this.#schedule.noteIncarnation(driver.membership.self.incarnation);
     if (this.#isInRound || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
     this.#schedule.onRoundStarted();

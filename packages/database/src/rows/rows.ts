@@ -92,16 +92,15 @@ export class TableRows extends RoleColumns {
     return this.#unknownData.rows.read(this.#db, this.table.name, keyBytes);
   }
 
-  /** Clears the row's data from the side tables when a new state replaces it, and stores `unknownColumns` instead. */
+  /** Replaces all of the row's data in the side tables with `unknownColumns`, which by default leaves nothing. */
   clearUnknown(keyBytes: Uint8Array, unknownColumns: readonly UnknownColumn[] = []): void {
     this.#unknownData.columns.put(this.#db, this.table.name, keyBytes, unknownColumns);
     this.#unknownData.rows.drop(this.#db, this.table.name, keyBytes);
   }
 
   /**
-   * Writes a replicated row without altering any value. If SQLite would convert a value to its column's type, which
-   * would change the row's hash, the value is kept as an unknown column instead. Returns the values as stored, and
-   * throws if SQLite rejects the row.
+   * Writes a row that a peer has sent, over the `current` one if there is any. Returns the values as stored, and throws
+   * if SQLite rejects the row.
    */
   putState(
     key: readonly SqlValue[],
@@ -112,7 +111,8 @@ export class TableRows extends RoleColumns {
   ): readonly SqlValue[] {
     if (current === undefined) this.upsert(key, values, clock);
     else this.update(key, changedColumns(current.values, values), values, clock);
-    const { values: columns } = this.table;
+    const { values: columns } = this.table; // A table's `values` are the definitions of its non-key columns.
+    // If the peer sent '5' for an INTEGER column, SQLite has just stored 5, and the row no longer matches its hash.
     const mayBeConverted = values.some((value, i) => !isStoredAsIs(value, must(columns[i], "a column").affinity));
     if (mayBeConverted) return this.#undoConversions(key, keyBytes, values, unknownColumns, clock);
     this.clearUnknown(keyBytes, unknownColumns);
@@ -182,11 +182,11 @@ export class TableRows extends RoleColumns {
   }
 
   /**
-   * The time of an app's latest change is read from its rows, and must never decrease. If a row moves from the app
-   * `before` to another app, it takes its timestamp along, so this stores the time separately for the old app.
+   * The time of an app's latest change is the highest timestamp of its rows, and must never decrease. It would if the
+   * newest row moved to another app, so the time of such a move (`hlc`) is stored separately for the old app.
    */
-  noteAppLeft(before: string | undefined, after: string | undefined, hlc: Hlc): void {
-    if (before !== undefined && before !== after) raiseAppHigh(this.#db, this.table.name, before, hlc);
+  noteAppLeft(oldApp: string | undefined, newApp: string | undefined, hlc: Hlc): void {
+    if (oldApp !== undefined && oldApp !== newApp) raiseAppHigh(this.#db, this.table.name, oldApp, hlc);
   }
 }
 

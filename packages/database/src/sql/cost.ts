@@ -30,7 +30,7 @@ const KEYWORDS =
   setOf(`all and as between case collate distinct else escape exists from group having in is isnull join limit not
   notnull null on or order select set then using values when where`);
 /** Functions that run in linear time, and whose result is no longer than their arguments. */
-const PLAIN =
+const NON_GROWING_FUNCTIONS =
   setOf(`abs avg by cast ceil ceiling char coalesce conflict corro_json_contains count date datetime exp filter floor if
   ifnull iif json_array_length json_type json_valid julianday length likely ln log lower max min mod nullif octet_length pow power
   random round sign sqrt substr substring sum time timediff total typeof unicode unixepoch unlikely upper`);
@@ -40,7 +40,7 @@ const ESCAPING =
 /** Functions that are cheap if all arguments but the first are short constants. */
 const SEARCHING = setOf("group_concat instr json_patch ltrim replace rtrim string_agg trim");
 /** Words that often repeat in ordinary statements, and do not refer to a large value. */
-const SMALL = setOf(
+const HARMLESS_WORDS = setOf(
   "asc current_date current_time current_timestamp desc end false glob integer left like real text true",
 );
 
@@ -57,11 +57,12 @@ export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
     if (token.text === "(") {
       const growthInside = growth * growthOfCall(tokens, at, textOf);
       growthStack.push(growthInside);
+      // A call counts even if it mentions no column: `zeroblob(1e9)` is UNBOUNDED by itself.
       mostCopies = Math.max(mostCopies, growthInside);
     } else if (token.text === ")") growthStack.pop();
     const name = valueNamedAt(tokens, at);
     if (name === undefined) continue;
-    // Each mention of a value adds to the copies that its earlier mentions have made.
+    // The mentions of a value add up. For example, `a || hex(a)` makes 1 + 4 copies of `a`.
     const copiesOfValue = (copies.get(name) ?? 0) + growth;
     copies.set(name, copiesOfValue);
     mostCopies = Math.max(mostCopies, copiesOfValue);
@@ -79,7 +80,7 @@ function isUnbounded(tokens: Tokens, at: number, textOf: TextOf): boolean {
   if (isWord(token, "SELECT", "VALUES", "WITH", "REGEXP", "MATCH")) return true;
   if (isWord(token, "IN")) return next?.text !== "(";
   if (!isWord(token, "LIKE", "GLOB")) return false;
-  // If `||`, `->` or a dot follows, the short text is only the start of an expression whose length is unknown.
+  // The short text must be the whole pattern, unlike in `LIKE 'a' || b`. `|` and `-` are the starts of `||` and `->`.
   return !isShort(textOf(next)) || ["|", "-", "."].includes(tokens[at + 2]?.text ?? "");
 }
 
@@ -90,11 +91,11 @@ function isShort(text: string | undefined): boolean {
 /** Returns how many times longer than its arguments the result of the call with its parenthesis at `open` can be. */
 function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   const name = foldName(nameOf(tokens[open - 1]) ?? "");
-  if (name === "" || KEYWORDS.has(name) || PLAIN.has(name)) return 1;
+  if (name === "" || KEYWORDS.has(name) || NON_GROWING_FUNCTIONS.has(name)) return 1;
   if (ESCAPING.has(name)) return ESCAPING_GROWTH;
   const items = itemsOf(inside(tokens, open));
   // Each argument's text, or undefined if the argument is not a constant.
-  const [first, ...others] = items.map((item) => (item.length === 1 ? textOf(item[0]) : undefined));
+  const [firstArg, ...others] = items.map((item) => (item.length === 1 ? textOf(item[0]) : undefined));
   // `json_extract` can copy its first argument once for each path, and `concat_ws` once for each joined value.
   if (name === "json_extract" || name === "concat_ws") return Math.max(1, others.length);
   if (name === "randomblob") {
@@ -106,7 +107,7 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   }
   // A format with a large or variable width, such as %1000000d, can produce a result of any length.
   if (name === "printf" || name === "format") {
-    const mayBeWide = first === undefined || /\*|\d{3}/.test(first);
+    const mayBeWide = firstArg === undefined || /\*|\d{3}/.test(firstArg);
     return mayBeWide ? UNBOUNDED : ESCAPING_GROWTH;
   }
   if (!SEARCHING.has(name) || !others.every(isShort)) return UNBOUNDED;
@@ -114,10 +115,10 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   return name === "replace" ? Math.max(1, others[1]?.length ?? 1) : 1;
 }
 
-/** Returns the name of the column or parameter that a token may refer to. A plain `?` has none, as it never repeats. */
+/** Returns the name under which a column's or parameter's mentions are counted, or undefined for any other token. */
 function valueNamedAt(tokens: Tokens, at: number): string | undefined {
   const [before, token, next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
-  // `?01` and `?1` are the same parameter.
+  // Each plain `?` is a different value, so there is nothing to add up. `?01` and `?1` are the same parameter.
   if (token?.kind === "parameter") return token.text === "?" ? undefined : token.text.replace(/^\?0+/, "?");
   // After a comma or a dot, `*` stands for all columns rather than for a multiplication.
   if (token?.text === "*") return before?.text === "," || before?.text === "." ? "*" : undefined;
@@ -127,5 +128,5 @@ function valueNamedAt(tokens: Tokens, at: number): string | undefined {
   const name = nameOf(token);
   if (name === undefined) return undefined;
   const folded = foldName(name);
-  return token?.kind === "word" && (KEYWORDS.has(folded) || SMALL.has(folded)) ? undefined : folded;
+  return token?.kind === "word" && (KEYWORDS.has(folded) || HARMLESS_WORDS.has(folded)) ? undefined : folded;
 }

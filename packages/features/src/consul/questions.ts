@@ -3,7 +3,7 @@
  * compute the response (a `Question`, whose result `answers.ts` caches), and adding Consul's headers.
  *
  * The data comes from the catalog, the agent's in-memory list of machines. A Consul service is a Patina app, and a
- * datacenter (`dc`) is a region. A request without a datacenter covers every region in the catalog.
+ * datacenter (`dc`) is a region. A worker's catalog has its own region, and a router's catalog has every region.
  */
 import type { Catalog } from "@patina/view";
 import type { Self } from "@patina/consul-protocol";
@@ -36,8 +36,8 @@ export interface CatalogApi {
  * the app `Web`. If that app has no machines, the name is used as given.
  */
 export function appToAuthorise(catalog: Catalog, name: string): string {
-  const found = catalog.appNamed(name);
-  return found === name || catalog.machines(found).length > 0 ? found : name;
+  const nameInCatalog = catalog.appNamed(name);
+  return nameInCatalog === name || catalog.machines(nameInCatalog).length > 0 ? nameInCatalog : name;
 }
 
 /**
@@ -51,7 +51,7 @@ export function questionOf(
   nameInPath: string,
   service?: string,
 ): Question {
-  // Naming the agent's own datacenter is the same as naming none.
+  // The agent's own datacenter, such as `iad` on a worker or `global` on a router, stands for its whole catalog.
   const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
   return {
     key: query.key,
@@ -75,7 +75,7 @@ export function select(catalog: Catalog, query: Query, app: string | undefined):
 function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, nameInPath: string): NodeFacts[] {
   if (!selectsRegion(query, ownNode.region)) return [];
   if (catalog.regions().includes(ownNode.region)) return [ownNode];
-  // This agent is a global index server, which is in no region. It is listed only if the request names its node.
+  // A router's "region" is `global`, which is not in the catalog. Its node is listed only if the request names it.
   return onNode([ownNode], nameInPath);
 }
 

@@ -75,21 +75,22 @@ export class Recorder {
    * are then missing from the result.
    */
   readonly ask: AskJournal = async (question) => {
-    // Nothing is recorded during a checkpoint of the write-ahead log. If changes are queued, wait for it to finish.
     const checkpoint = this.#walCheckpoint;
     const areChangesHeldUp = checkpoint !== undefined && this.#copier.queuedCount > 0;
     if (areChangesHeldUp) {
+      // Changes have queued up behind a checkpoint of the write-ahead log. Wait for its end, and then record them.
       await Promise.race([checkpoint, delay(LOG_WAIT_MS, undefined, { ref: false })]);
       const hasTimedOut = this.#walCheckpoint === checkpoint; // A finished checkpoint clears the field.
       if (hasTimedOut) throw notReady("is waiting for the disk");
       this.#flushBeforeRead();
     } else if (this.#journal?.hasUnsaved === true) {
+      // The usual case: recent changes are in the journal, but are not committed yet.
       this.#flushBeforeRead();
     }
     return this.askAtOnce(question);
   };
 
-  /** Like `ask`, but it neither saves nor waits for the disk. The caller must report a `backlog` itself. */
+  /** Reads the journal as it is. If there is a `backlog`, the caller must tell its client that changes are missing. */
   readonly askAtOnce: AskJournal = async (question) => {
     const journal = this.#journal;
     // The journal is incomplete until a scan has found the missed changes, and the agent has caught up with its peers.
@@ -126,7 +127,7 @@ export class Recorder {
   }
 
   #onChanged(rows: readonly ChangedRow[]): void {
-    // In both cases, a later scan will find these changes.
+    // Reopening the journal or an overflow of the queue leads to a scan, which will find these changes anyway.
     if (this.#journal === undefined || this.#copier.hasOverflowed) return;
     this.#copier.enqueue(this.#journal, rows);
     this.#timer.wakeAfter(GATHER_MS); // This reschedules the next step only if the recorder is idle.
@@ -140,7 +141,7 @@ export class Recorder {
     if (this.#walCheckpoint !== undefined) return this.#timer.runAfter(GATHER_MS);
     try {
       const beganMs = monotonicMs();
-      const journal = this.#prepareJournal();
+      const journal = this.#openJournalOrRescan();
       this.#copier.copyBatch(journal, kind === "flush" ? ROWS_AT_ONCE : ROWS_PER_STEP);
       const mustSave = kind === "flush" || this.#hasMoreToPrune;
       if (mustSave || this.#msUntilSaving(journal) <= 0) this.#save(journal);
@@ -155,7 +156,7 @@ export class Recorder {
   }
 
   /** Opens the journal if necessary, and starts a scan if one is needed. */
-  #prepareJournal(): HistoryJournal {
+  #openJournalOrRescan(): HistoryJournal {
     const { haveColumnsChanged } = this.#copier.reloadSchema();
     if (this.#journal === undefined) {
       this.#journal = new HistoryJournal(this.#path, nowMs());

@@ -6,24 +6,28 @@ import { decodeName, encodeName } from "./name-bytes.js";
 import { emptyBytes, PageReader } from "./page.js";
 import type { PageList } from "./page-list.js";
 
-/** Points at one entry of a page, between the byte offsets `at` and `end`. Every call positions it afresh. */
+/** A reusable cursor. `at` is the byte offset of its entry, and `end` is the offset of the next one. */
 const entry = new PageReader();
 
 /** Up to `count` names in their order, beginning with `from` or the next one after it. */
 export function listNames(pages: PageList, from: string, count: number): string[] {
   const names: string[] = [];
-  // This buffer holds the previous name, which supplies the next entry's omitted prefix. For the first entry, `from`
-  // does that job: if it sorts between `shop` and `shot`, it must begin with `sho` too.
+
+  // Find the first entry at or after `from`. For `shore`, that is `shot`.
   const nameBuffer = emptyBytes();
   encodeName(from, nameBuffer);
   const firstPageIndex = pages.indexFor(from);
-  entry.seek(pages.at(firstPageIndex), nameBuffer); // Finds the first entry at or after `from`.
+  entry.seek(pages.at(firstPageIndex), nameBuffer);
   let { at: offset } = entry;
+
+  // Each entry takes its omitted prefix from the name in the buffer, and then replaces that name. At first, the buffer
+  // holds `shore` rather than the real predecessor, `shop`. That works, because every name between `shop` and `shot`
+  // begins with `sho`.
   for (let pageIndex = firstPageIndex; pageIndex < pages.length && names.length < count; pageIndex++) {
     const { bytes: pageBytes, length: pageEnd } = pages.at(pageIndex);
     for (; offset < pageEnd && names.length < count; offset = entry.end) {
       entry.read(pageBytes, offset);
-      entry.completeName(pageBytes, nameBuffer); // Turns `shop` in the buffer into `shot`.
+      entry.completeName(pageBytes, nameBuffer); // `sho` from the buffer + `t` from the page
       names.push(decodeName(nameBuffer));
     }
     offset = 0; // Later pages are read from their start.

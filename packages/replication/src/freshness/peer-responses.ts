@@ -55,8 +55,8 @@ export class PeerResponses {
     sender.isStale = frame.isStale; // The sender's own replica is out of date.
     sender.isStuck = frame.isStuck; // The sender is unable to catch up.
 
-    // Update the list of the sender's own expired leases. The sender's latest version and the versions that are `held`
-    // here show whether this replica has all that the sender has written meanwhile.
+    // Update the sender's expired leases. One that it no longer lists stays in effect until its latest write
+    // (`senderMark`) is among the versions `held` here, because that write may mark the lease's services as failed.
     const [senderMark] = marks;
     if (senderMark !== undefined)
       this.#lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);
@@ -67,8 +67,7 @@ export class PeerResponses {
     // Start waiting for each mark's version to arrive, and store the lags that the sender has measured.
     recordResponse({ ...state, lagReports: this.lagReports }, { from, frame, askedMs, nowMs });
 
-    // The response may show that a late member has caught up, so judge the late members again now. The others are
-    // judged only in the next round.
+    // A member that is already late may have caught up, so judge those members now. The rest wait for the next round.
     const { late } = this.#evaluator.freshness;
     const concernsLateMember = marks.some(({ origin }) => late.has(originNode(origin)));
     return concernsLateMember ? this.#evaluator.evaluate("already-late", nowMs) : [];

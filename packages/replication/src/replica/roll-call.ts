@@ -11,7 +11,7 @@ type LastHeard = ReadonlyMap<NodeId, number>;
 
 interface Liveness {
   readonly heardOf: LastHeard;
-  /** Whether a live member is suspected. Closed connections count as a suspicion too. */
+  /** Whether a member that still counts as live is suspected of having failed, or has had its connections closed. */
   readonly isMissed: (node: NodeId) => boolean;
   /** Members that are running again, although the table still lists them as departed. */
   readonly returned?: readonly NodeId[];
@@ -24,7 +24,7 @@ export interface RollCall {
   readonly isSmallCluster: boolean;
   readonly down: ReadonlySet<NodeId>;
   readonly downOrSuspected: ReadonlySet<NodeId>;
-  /** How many responding members have a lower id than this one. */
+  /** How many responding members have a lower id than this one, and so get their turn to write a record first. */
   readonly lowerIdCount: number;
 }
 
@@ -36,8 +36,8 @@ export function takeRollCall({ members, origin }: DatabasePort, config: AgentCon
   const others = members.roster().filter((node) => node !== self);
   const isSmallCluster = voters.length <= config.gossip.directMembersMax;
   const isDown = (node: NodeId): boolean => !live.has(node);
-  // Only a small cluster acts on suspicion. A large one knows of most members only through gossip, so they still look
-  // alive early in a network partition.
+  // Only a small cluster acts as early as on a suspicion. In a large one, most members are known only through gossip.
+  // Early in a network partition they still look alive, so the smaller side could take itself for the majority.
   const isDownOrSuspected = (node: NodeId): boolean => isDown(node) || (isSmallCluster && isSuspected(node));
   return {
     self,

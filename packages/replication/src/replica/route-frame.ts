@@ -57,33 +57,34 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
   // in the middle, and start a merge at `repaired`.
   const hasMissedDeletions = announcements.outdates(from);
   switch (frame.kind) {
-    // New data: changes, changes to pass on, an announcement of new versions, and versions without any rows.
-    case "changes":
+    // New data.
+    case "changes": // "Apply these transactions."
       return hasMissedDeletions ? [] : remoteChanges.onChanges(from, frame.changes, now);
-    case "relay":
+    case "relay": // "Apply these, and pass them on."
       return [...spread.relay(frame), ...remoteChanges.onChanges(from, frame.changes, now)];
-    case "heads":
+    case "heads": // "These new versions exist."
       return spread.onHeads(from, frame.heads, now);
-    case "empty":
+    case "empty": // "These versions have no rows."
       return hasMissedDeletions ? [] : remoteChanges.onEmpty(frame.empties, now);
-    // Anti-entropy: the peer reports its versions as a hash, in full, or for recent writers, or asks for ours.
-    case "sum":
+
+    // Anti-entropy.
+    case "sum": // "This is a hash of the versions that I have."
       return reconciliation.onSum(from, frame, now);
-    case "holdings":
+    case "holdings": // "This is the full list of my versions."
       return catchDatabaseErrors(() => reconciliation.onHoldings(from, frame, now));
-    case "recent":
+    case "recent": // "This is the list for recent writers only."
       return catchDatabaseErrors(() => reconciliation.onRecent(from, frame, now));
-    case "holdings-want":
+    case "holdings-want": // "Send me your list."
       return reconciliation.onHoldingsWant(from, frame);
-    // Catching up: the peer's request for versions, and the start and end of its response to our own request.
-    case "want":
+
+    // Catching up.
+    case "want": // "Send me these versions."
       return responder.answer(from, frame.wants);
-    case "repairing":
+    case "repairing": // "The versions that you wanted follow."
       if (hasMissedDeletions) return [];
       return catchDatabaseErrors(() => reconciliation.onRepairing(frame.dependencies, now));
-    case "repaired":
-      // This frame ends the peer's response, so its purge announcement is discarded.
-      announcements.take(from);
+    case "repaired": // "That is the end of my response."
+      announcements.take(from); // Discards what the peer has said about its purges.
       return [
         ...(hasMissedDeletions ? merge.begin(from, "outdated", now) : []),
         ...reconciliation.onRepaired(from, frame, now),
@@ -99,12 +100,13 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
         announcements.onFrame(from, frame);
         return [];
       });
-    // Merges: a request for a piece of a snapshot, the piece itself, and a peer's request to be merged.
-    case "piece-want":
+
+    // Merges.
+    case "piece-want": // "Send me a piece of your snapshot."
       return catchDatabaseErrors(() => responder.piece(from, frame, now));
-    case "piece":
+    case "piece": // "Here is a piece of mine."
       return catchDatabaseErrors(() => remoteChanges.onSnapshot(from, frame, announcements.take(from), now));
-    case "differs":
+    case "differs": // "Our rows differ, so merge my snapshot."
       planner.onDiffers(from);
       return [];
     case "unknown":

@@ -24,7 +24,7 @@ import type { DatabasePort } from "../ports.js";
 import { ScanThrottle } from "./scan-throttle.js";
 import { SnapshotReaders } from "./snapshot-readers.js";
 
-/** After this many disk syncs, every member has reported the versions that any member held before them. */
+/** Members report a version only after syncing it to disk, so they get this many sync intervals to report it. */
 const SYNCS_PER_ROUND_MAX = 4;
 
 /** The versions that were on disk at one moment. `revision` is a counter that grows whenever the holdings change. */
@@ -43,7 +43,7 @@ export class TombstoneGc {
   /** Updating that report and ending a round both scan the whole version vector, so each is throttled. */
   readonly #ownReportThrottle: ScanThrottle;
   readonly #roundThrottle: ScanThrottle;
-  /** Caches the list of all members' database ids (`copies`) as a map. An `OriginId` is the id of a database. */
+  /** Each member has a copy of the database, with an `OriginId`. This caches the list of those ids as a map by node. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** The peers that are currently downloading all of this member's rows. */
   readonly #snapshotReaders: SnapshotReaders;
@@ -71,12 +71,13 @@ export class TombstoneGc {
    * regularly.
    */
   run(now: Now, isMerging = false): void {
-    if (this.#durable === undefined) return;
+    if (this.#durable === undefined) return; // No round can end without this member's own report.
     const self = originNode(this.#database.origin);
     this.noteHeld(self, this.#durable.holdings);
     const memberDatabaseIds = this.#database.members.copies();
     this.#endRoundIfOver(memberDatabaseIds, now);
     this.#snapshotReaders.forgetExpired(now);
+
     if (!this.#isPurgePending) return;
     if (!isSameList(memberDatabaseIds, this.#stable.copies)) {
       // A member that joined after the round may have an older write of a deleted row, so the purge is cancelled.
@@ -117,18 +118,19 @@ export class TombstoneGc {
 
   /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const origin = this.#databaseIdOf(member);
-    if (origin !== undefined) this.#stability.noteHeld(origin, holdings);
+    const databaseId = this.#databaseIdOf(member);
+    if (databaseId !== undefined) this.#stability.noteHeld(databaseId, holdings);
   }
 
   /** A member sends an abbreviated report: "I hold the same versions as you, except for these writers". */
   noteHeldExcept(member: NodeId, exceptions: Holdings = new Map()): void {
     const { held } = this.#database;
-    // Without exceptions, the full report equals this member's holdings, which are cheap to copy if writers are few.
+    // A shortcut: without exceptions, our own holdings can serve as the member's full report. Copying them is cheap
+    // only if there are few writers.
     const hasFewWriters = held.size <= this.#config.gossip.wholeOriginsMax;
     if (exceptions.size === 0 && hasFewWriters) return this.noteHeld(member, held.all());
-    const origin = this.#databaseIdOf(member);
-    if (origin !== undefined) this.#stability.noteHeldExcept(origin, exceptions, held);
+    const databaseId = this.#databaseIdOf(member);
+    if (databaseId !== undefined) this.#stability.noteHeldExcept(databaseId, exceptions, held);
   }
 
   /** The id of a member's database. The cache is rebuilt whenever the member table returns a new array of ids. */
@@ -139,7 +141,7 @@ export class TombstoneGc {
     return this.#copyOf.byNode.get(member);
   }
 
-  /** Call it when all versions that this replica holds are on disk, and it lacks none that they depend on. */
+  /** Updates this member's own report. Call it when its versions, and all that they depend on, are on disk. */
   noteDurable(now: Now): void {
     const { held } = this.#database;
     if (this.#durable?.revision === held.revision || this.#ownReportThrottle.isTooSoon(now)) return;

@@ -14,8 +14,8 @@ import type { RunningAgent } from "./running-agents.js";
 import { refuseOtherStore } from "./same-store.js";
 
 /**
- * Describes a command that adds or deletes checkpoints. A command that only reads need not prove that the store belongs
- * to the fleet. The proof is `claimant`, the CAs and node ids in the operator's files, and the `running` agents' ids.
+ * Describes a command that adds or deletes checkpoints, and so must prove that the store belongs to its fleet. As
+ * evidence, it has the CAs and node ids from the operator's files (`claimant`), and the ids of the `running` agents.
  */
 interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
   readonly work: "restore" | "prune";
@@ -38,10 +38,12 @@ export async function openFleetStore(
   const { work, claimant, running, isDryRun = false } = change;
   const objects = isDryRun ? readOnly(opened, cluster) : opened;
   const isRealRestore = work === "restore" && !isDryRun;
-  // The running agents must use this same store, or they would never see the restore.
+
+  // Check 1: do the running agents use this store? If they use another, they would never see the restore.
   if (isRealRestore) await refuseOtherStore({ cluster, claimant }, objects, running);
-  // The store must also not belong to another fleet. That check can write a record which names this fleet as the owner.
-  // Pruning may lack the permission for the write, so it always runs the check as a dry run.
+
+  // Check 2: does this fleet own the store? A real restore also records the owner there. Pruning may lack the
+  // permission for that write, so it suppresses the write in the same way as a dry run.
   const mayRecordOwner = isRealRestore;
   await refuseForeignStore({ cluster, claimant, isDryRun: !mayRecordOwner }, objects, running);
   return objects;
@@ -82,17 +84,18 @@ export async function locateFleetStore(
 }
 
 /**
- * Whether the records of a store move show that `next` has replaced `former`. A different URL alone proves nothing,
- * because a cluster may have its own store. The records only confirm a store that the fleet already names: a URL found
- * in them is never opened. One record is enough, because either store may be gone, or its record may have expired.
+ * Whether the records of a store move show that `next` has replaced `former`. Without this check, a cluster that simply
+ * has its own store would be mistaken for one that has moved. The URLs in the records are compared, but never opened.
  */
 async function isConfirmedSuccessor(next: ObjectStore, former: ObjectStore): Promise<boolean> {
   // A move leaves two records: the new store names where it came from, and the old store names where it went.
+  // One of them is enough, because either store may be gone, or its record may have expired.
   const arrival = await readIncomingMove(next).catch(() => undefined);
   const cameFrom = arrival?.state === "done" ? arrival.from : undefined;
   if (cameFrom === former.url) return true;
   const wentTo = (await readMoveMarker(former).catch(() => undefined))?.to;
   if (wentTo === undefined) return false;
-  const movedViaThirdStore = wentTo === cameFrom; // former → third store → next
+  // After two moves, former → X → next, both records name X.
+  const movedViaThirdStore = wentTo === cameFrom;
   return wentTo === next.url || movedViaThirdStore;
 }

@@ -1,8 +1,8 @@
 /**
  * Computes how far out of date the apps in an agent's cache may be. The cache, `Mirror`, extends this class.
  *
- * Another agent (the primary) pushes the apps' changes. Each of its responses to a ping says up to which time it has
- * pushed everything, and lists the exceptions: `late` apps and `slow` regions.
+ * Another agent (the primary) pushes the apps' changes, and responds to each ping with a status such as: "You have all
+ * changes up to 20 ms ago, except that the app `shop` is 300 ms `late`, and the `slow` region syd lags by 50 ms more."
  */
 import type { AgentStatus } from "../wire/messages.js";
 import { ReportedLags } from "./reported-lags.js";
@@ -11,9 +11,9 @@ import type { Resumption } from "./resumption.js";
 export interface EntryAge {
   /** The app's cached state. Undefined until it first arrives. */
   readonly part: unknown;
-  /** Set while the app gets no updates: the time up to which it is current. */
+  /** Set if the app's updates have stopped altogether: the time up to which it is current. */
   staleSinceMs: number | undefined;
-  /** Set while the primary reports the app as late: the time up to which it is current. */
+  /** Set if the app's updates still arrive, but are reported as late: the time up to which it is current. */
   lateSinceMs: number | undefined;
 }
 
@@ -30,8 +30,8 @@ export abstract class MirrorAges {
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
-    // A slow region's lag is reported relative to 980, but stored relative to `currentAtMs`. If an earlier ping has
-    // already confirmed 990, the difference of 10 ms is therefore added to it.
+    // syd is current up to 930, which is stored as "50 ms before `currentAtMs`". The second argument is normally 0. If
+    // an earlier ping has already raised `currentAtMs` to 990, it adds 10 ms to the 50, so that syd stays at 930.
     this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
     // This updates the entries: an app that is 300 ms late gets `lateSinceMs` 700, and one that has caught up loses it.
     this.#lags.replaceLateApps(late, sentMs, this.entries);
@@ -59,9 +59,10 @@ export abstract class MirrorAges {
 
   /** The time up to which all apps except `lateApps` are current. */
   get allCurrentAtMs(): number {
-    // Normally, no apps or only a few ("stragglers") have yet to arrive from a new primary. `lateApps` lists those.
+    // After a change of primary, the apps arrive again one by one. Once at most a few "stragglers" are outstanding,
+    // which is also the normal state, `lateApps` lists them, and the rest of the cache is current.
     if (this.resumption.hasOnlyStragglers) return this.currentAtMs;
-    // Otherwise, the whole cache counts as current only up to the last time that the lost primary confirmed.
+    // Until then, the whole cache counts as current only up to the last time that the lost primary confirmed.
     return this.resumption.interruptedAtMs ?? this.currentAtMs;
   }
 

@@ -1,7 +1,7 @@
 /**
- * Tracks whether a link to another cluster has an outage, which means that none of its agents (peers) responds. One
- * request's failure is recorded for the whole link, so that later callers are spared from running into it. The primary
- * is the peer that the link is using.
+ * A link connects a router to a region, or a worker to the routers. It uses one of the agents (peers) at the other end,
+ * its primary. This class records when none of them responds, so that later requests need not run into the same outage.
+ * On a router, it also informs `ContactWatch`, which declares the region lost if that goes on for long.
  */
 import { ContactWatch } from "./contact.js";
 import type { LinkOptions } from "./options.js";
@@ -17,7 +17,7 @@ interface Failure {
 export class Outages<Part> {
   /** The last failed request of the present outage, or undefined if there is no outage. */
   current: Failure | undefined;
-  /** Declares a region lost after a long time without contact. Only a router's link to a region has it. */
+  /** Undefined on a worker, whose link is created without the option `isRegionSilent`. */
   readonly contactWatch: ContactWatch | undefined;
   readonly #options: LinkOptions<Part>;
   readonly #peers: Peers<Part>;
@@ -31,7 +31,8 @@ export class Outages<Part> {
   /** Classifies a failed request by the peers that it has `tried`, and those whose response is still `awaited`. */
   failureKindOf({ awaited, tried }: Round<Part>): Failure["kind"] {
     if (awaited.size > 0) return "timed-out";
-    // The link itself closes connections that stay silent. That continues a timeout, and is no refusal.
+    // Every connection was closed, which normally means a refusal. But the link itself closes connections that stay
+    // `SILENT`, and in that case an earlier timeout is simply continuing.
     const continuesTimeout = this.current?.kind === "timed-out" && [...tried].every((it) => it.failure === SILENT);
     return continuesTimeout ? "timed-out" : "refused";
   }
@@ -59,8 +60,10 @@ export class Outages<Part> {
     if (watch === undefined) return false;
     const { verdict: verdictBefore, isMinority: wasMinority } = watch;
     const { primary } = this.#peers;
-    // A response counts as contact only if the agent has its region's rows, and knows which members are running.
+    // A response counts as contact only if the agent can speak for its region: it has the region's rows, and knows
+    // which members are running.
     if (this.current === undefined && primary?.speaksForRegion === true) {
+      // An agent gets a roll call, the routers' list of running hosts, only if it reaches less than half of its region.
       const reachesOnlyMinority = primary.hasRollCall;
       watch.noteContact(this.#options.clock.monotonicMs(), reachesOnlyMinority);
     } else {
@@ -69,11 +72,12 @@ export class Outages<Part> {
     return watch.verdict !== verdictBefore || watch.isMinority !== wasMinority;
   }
 
+  /** Handles two cases: there is an outage, or an agent responds but cannot speak for its region. */
   #noteNoContact(watch: ContactWatch): void {
     const { clock, config } = this.#options;
     // A refused connection is noticed at once, whereas a timeout means that the outage began earlier.
     const noticedAfterMs = this.current?.kind === "timed-out" ? config.failAfterMs : 0;
-    // The trouble is in the region and not at this router if an agent responds, or if no router hears the region.
+    // An outage could be due to this router's own network, so it is blamed on the region only if no router hears it.
     const isRegionAtFault = (): boolean => this.current === undefined || this.#options.isRegionSilent?.() === true;
     watch.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
   }

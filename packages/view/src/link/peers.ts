@@ -78,20 +78,20 @@ export class Peers<Part> {
     return peer.flaws < primary.flaws && hasPrimaryHadTimeToRecover;
   }
 
-  /** Whether there is a primary, and it has been silent for at most `withinMs` plus a round trip. */
+  /** Whether there is a primary, and it has kept this link waiting for at most `withinMs` plus a round trip. */
   isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
     const { primary } = this;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
     const sinceLastByteMs = nowMs - primary.heardMs;
     if (sinceLastByteMs <= patienceMs) return true;
-    // The primary may be silent only because an idle link pings it rarely. The time before a request therefore counts
-    // as one normal ping interval: 2 s of idling, and then 100 ms of waiting for a reply, count as 300 + 100 ms.
-    const countedSilenceMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
-    return countedSilenceMs <= patienceMs;
+    // An idle link pings rarely, so the primary may be silent only because nobody has asked it anything. Count just the
+    // silence that a busy link would have seen: one ping interval, plus the wait for the oldest unanswered request.
+    const silenceOnBusyLinkMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
+    return silenceOnBusyLinkMs <= patienceMs;
   }
 
-  /** Drops the agents that their cluster no longer lists, because they may be isolated from it. */
+  /** Drops the agents that are no longer among the `candidates`, because they may be isolated from their cluster. */
   dropUnlisted(): void {
     const addressesToKeep = this.candidates();
     for (const [api, peer] of this.#byAddress) {

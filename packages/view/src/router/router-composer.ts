@@ -18,8 +18,8 @@ export interface RouterComposerOptions extends CollectOptions {
 }
 
 /**
- * How soon to plan again if a region was not asked, because it has no address or was over the limit. That can change
- * without any change to the app.
+ * How soon a result expires if the plan had to skip a region, because its address is unknown or there were too many
+ * regions to ask. That can change without any change to the app, so nothing else would trigger a new plan.
  */
 const UNASKED_AGAIN_MS = 1000;
 
@@ -34,7 +34,7 @@ export class RouterComposer {
     this.#fallback = fallback;
   }
 
-  /** `need` says which columns the clients use, and `plan` says which regions to ask. */
+  /** `need` says whether the clients use whole rows or only endpoints. `plan.asks` has one entry per region to ask. */
   compose(app: string, need: Need, plan: Plan): Composed {
     const responses = new CollectedRegions(app, need, this.#options);
     if (plan.unasked.length > 0) responses.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
@@ -45,7 +45,7 @@ export class RouterComposer {
     const fallbackRegions = this.#fallback.choose(app, plan, responses);
     for (const ask of fallbackRegions) this.#subscribeAndCollect(app, ask, responses);
 
-    this.#unsubscribeElsewhere(app, [...indexedRegions, ...fallbackRegions]);
+    this.#replaceSubscribedRegions(app, [...indexedRegions, ...fallbackRegions]);
     return this.#merge(app, plan, responses);
   }
 
@@ -56,8 +56,8 @@ export class RouterComposer {
     responses.add(ask, link);
   }
 
-  /** Replaces the app's list of subscribed regions, which cancels the subscriptions that are no longer on it. */
-  #unsubscribeElsewhere(app: string, asked: readonly Ask[]): void {
+  /** Keeps the app's subscriptions in the regions that were just asked, and cancels those left from earlier plans. */
+  #replaceSubscribedRegions(app: string, asked: readonly Ask[]): void {
     const regions = asked.map(({ region }) => region);
     this.#subscriptions.subscribeIn(app, regions);
   }

@@ -21,7 +21,8 @@ export function withOwnWrites(relayed: RegionPart, knowledge: LocalKnowledge): R
   // Compare the two sides only for the machines that this worker has written.
   const relayedRows = writtenMachinesById(relayed, knowledge);
   const ownRows = writtenMachinesById(own, knowledge);
-  // The schema decides which columns name a machine's worker. The list of down workers (`hosts`) has them as its keys.
+  // A machine's worker is usually in the column `worker`, but a schema can use others. `hosts` reveals their names,
+  // because it groups the down workers by column, even if there are none: `{ worker: { "iad-3": "dead" } }`.
   const workerColumns = relayed.hosts ? Object.keys(relayed.hosts) : [WORKER_COLUMN];
   const idsToCorrect = new Set<string>();
   for (const id of [...relayedRows.keys(), ...ownRows.keys()])
@@ -51,9 +52,9 @@ function needsCorrection(
   thisWorker: string | undefined,
 ): boolean {
   if (relayedRow === undefined) return true; // The region has not heard of this machine.
-  // If the region shows the machine on a different worker than we do, the region's row stays. A row that we have
-  // deleted names no worker, and counts as this worker's.
+  // Another worker may have taken the machine over. If we have it on iad-1 and the region on iad-2, the region wins.
   for (const column of workerColumns) {
+    // If we have deleted the row, the machine is assumed to have been on this worker.
     const expectedOwner = ownRow?.[column] ?? thisWorker;
     const isClaimedByAnotherWorker = Boolean(relayedRow[column]) && relayedRow[column] !== expectedOwner;
     if (isClaimedByAnotherWorker) return false;

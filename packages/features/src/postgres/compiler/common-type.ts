@@ -20,15 +20,16 @@ const YEAR_OR_MONTH = /^\d{4}(-\d\d)?$/;
 /** The type that all values convert to; unknown if none has a type yet. */
 export function commonType(values: readonly ValueInfo[], use: "comparison" | "choice" = "choice"): SqlType {
   const isComparison = use === "comparison";
-  // Some mixtures with text that PostgreSQL rejects are accepted, for queries that were written for SQLite.
-  if (isComparison ? isMixedComparison(values) : isMixedChoice(values)) return "any";
+  // Queries written for SQLite may mix text with numbers or times. PostgreSQL rejects that, but some forms work here.
+  if (isComparison ? isSqliteStyleComparison(values) : isSqliteStyleChoice(values)) return "any";
+  // Go through the types from left to right. `common` fits all the values so far.
   return values.map(typeOf).reduce((common, type) => {
     if (type === "unknown") return common;
     // In `text_column < now()`, the text is read as a time, whichever side it is on.
     if (isComparison && isTime(type) && isTextOrAny(common)) return type;
     if (isComparison && isTime(common) && isTextOrAny(type)) return common;
     if (common === "any" || type === "any") return "any";
-    // Otherwise the wider type wins. For example, an integer widens to a float.
+    // Otherwise the wider type wins. `widens(from, to)` is true from an integer to a float, for example.
     if (widens(common, type)) return type;
     if (widens(type, common)) return common;
     const cause = `the types ${common} and ${type} cannot be ${isComparison ? "compared" : "matched"}`;
@@ -39,11 +40,12 @@ export function commonType(values: readonly ValueInfo[], use: "comparison" | "ch
 const isTextOrAny = (type: SqlType): boolean => type === "text" || type === "any";
 const isNumberOrBool = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
 
-/** Whether a comparison mixes text with times or numbers in a way that is accepted. */
-function isMixedComparison(values: readonly ValueInfo[]): boolean {
+/** Whether text is compared with a time or a number in a way that SQLite gets right without a conversion. */
+function isSqliteStyleComparison(values: readonly ValueInfo[]): boolean {
   const hasTime = values.map(typeOf).some(isTime);
   // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
   if (hasTime) return values.some(({ literal }) => YEAR_OR_MONTH.test(literal ?? ""));
+  // The literal `''` has no type yet, but cannot become a number, so it counts as text.
   const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
   const mixesTextAndNumbers = texts.length > 0 && values.some(isNumberOrBool);
   return mixesTextAndNumbers && texts.every(isComparableWithNumber);
@@ -54,12 +56,13 @@ function isMixedComparison(values: readonly ValueInfo[]): boolean {
  * SQLite would consider other text greater than any number, whatever its digits.
  */
 function isComparableWithNumber(text: ValueInfo): boolean {
+  // `loose` says where a text comes from: a "column" or a JSON "member". Other text does not have it.
   const isColumnOrJsonMember = text.loose !== undefined;
   return isColumnOrJsonMember || text.literal === "";
 }
 
 /** Whether alternative values mix text with numbers or times, as in `coalesce(cpus, 'none')`. */
-function isMixedChoice(values: readonly ValueInfo[]): boolean {
+function isSqliteStyleChoice(values: readonly ValueInfo[]): boolean {
   const types = values.map(typeOf);
   if (types.includes("text")) return values.some(isNumberOrBool) || types.some(isTime);
   // A quoted literal is not `text` yet. `'5'` can adopt a numeric type, whereas `'none'` cannot.
@@ -70,7 +73,7 @@ function isMixedChoice(values: readonly ValueInfo[]): boolean {
 /**
  * Describes a result that may be any one of these values. It keeps each property that all non-NULL values share:
  * - `scale`: the number of decimal places.
- * - `loose`: the text is a JSON member, and so may be compared with a number.
+ * - `loose: "member"`: the text comes from a JSON member.
  * - `isElapsed`: the value is the difference of two times.
  */
 export function commonShape(values: readonly ValueInfo[]): ValueInfo {

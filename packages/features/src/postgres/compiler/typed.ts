@@ -17,16 +17,16 @@ export interface Typed extends Shape {
   readonly literal?: string | null;
   /** Shared by all uses of a parameter. The first use that needs a type sets it. */
   readonly parameter?: { type: SqlType };
-  /** For a time column, the SQL for its raw stored value. `sql` normalises that value. */
+  /** For a time column, the SQL of the bare column. In `sql`, a function converts it to a uniform time format. */
   readonly stored?: string;
   /**
-   * Set if the value may be mixed with numbers as in SQLite, although PostgreSQL would reject that. It is a text
-   * `column`, a JSON `member` extracted by `->>`, or a `number` that was computed from text and may be an integer.
+   * Set if the value may be mixed with numbers as in SQLite, although PostgreSQL would reject that. It is one of:
+   * - `column`: a text column.
+   * - `member`: a JSON member as text, such as `meta ->> 'cpus'`.
+   * - `number`: a number that was computed from text, and may be an integer.
    */
   readonly loose?: "column" | "member" | "number" | undefined;
-  /**
-   * For a JSON member, the SQL that returns it with its JSON type instead of as text. A subquery does not pass this on.
-   */
+  /** For a JSON member, SQL that keeps its JSON type: it returns 2 where `sql` returns '2'. */
   readonly native?: string;
   /**
    * Set for an interval that is the difference of two times. Other intervals cannot be returned to clients, because
@@ -70,25 +70,29 @@ export function scaleOf(value: Shape): number | undefined {
 /** Whether `from` converts implicitly to `to`. */
 export function widens(from: SqlType, to: SqlType): boolean {
   if (from === to || from === "unknown" || from === "any" || to === "any") return true;
+  // `itemOf` gives an array's item type. Only arrays of numbers widen.
   const [fromItem, toItem] = [itemOf(from), itemOf(to)];
   if (fromItem !== undefined && toItem !== undefined) return isNumber(fromItem) && widens(fromItem, toItem);
   return WIDENING.some((chain) => chain.includes(from) && chain.indexOf(from) < chain.indexOf(to));
 }
 
-/**
- * Converts a value implicitly, or throws. Text also converts to a time, since SQLite tables often store times as text.
- */
+/** Converts a value implicitly, or throws. */
 export function coerce(value: Typed, type: SqlType): Typed {
   const { sql, literal, parameter } = value;
   // This fixes the type of an untyped parameter for the whole statement.
   if (parameter?.type === "unknown") parameter.type = type;
   const from = typeOf(value);
+  // A quoted literal is converted right now, so that '5' becomes 5. NULL stays as it is.
   if (from === "unknown") return { sql: typeof literal === "string" ? sqlOf(fromText(literal, type)) : sql, type };
   if (from === type) return { ...value, type };
+
+  // Three conversions need SQL at run time. Text may become a time, since SQLite tables often store times as text.
   if (isTime(type) && ["date", "text", "any"].includes(from)) return { sql: `patina_time(${sql}, '${type}')`, type };
   if (from === "any" && type === "text") return { sql: `CAST(${sql} AS TEXT)`, type };
-  // Recover a JSON member's own type. If a subquery has reduced it to text, `patina_scalar` infers the type from that.
+  // A JSON member gets its own type back. One from a subquery lacks `native`, so its type is inferred from its text.
   if (type === "any" && value.loose === "member") return { sql: value.native ?? `patina_scalar(${sql})`, type };
+
+  // Any other widening, as from an integer to a float, only relabels the value.
   if (widens(from, type)) return { sql, type, scale: scaleOf(value) };
   throw refusal("42804", `a value of type ${from} is used where ${type} is needed`, `Cast it, as in value::${type}.`);
 }

@@ -24,13 +24,13 @@ export class MatchTracker<Query> {
   /** Returns, for each source, the keys of the rows whose matches may have changed. */
   keysToReread(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const keysBySource = new Map(this.remembered.sources.map((source) => [source, new Set<string>()]));
-    // This is the result's set for the first table in FROM, such as `tasks`. The LEFT JOIN case below adds to it.
+    // The map's first set belongs to the first table in FROM, such as `tasks`. The LEFT JOIN case below adds to it.
     const [firstTableKeysToReread] = keysBySource.values();
-    for (const [source, sourceKeys] of keysBySource) {
+    for (const [source, thisTableKeysToReread] of keysBySource) {
       const changedKeys = changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []));
       const isLeftJoined = source.isOptional;
       if (!isLeftJoined) {
-        for (const key of changedKeys) sourceKeys.add(key);
+        for (const key of changedKeys) thisTableKeysToReread.add(key);
         continue;
       }
       // In `tasks LEFT JOIN hosts`, deleting host 2 creates the match "task 7 with no host", which a query for host 2
@@ -57,18 +57,20 @@ export class MatchTracker<Query> {
 
   /** Reads the current matches of one row, or of one group, from the database. */
   read({ matchesSql }: Pick<KeyedSource, "matchesSql">, key: string): string[] {
-    // A simple query has no separate statement for its matches, because its result rows already include them.
+    // Only a query with a LEFT JOIN, GROUP BY or LIMIT has this statement. In a plain join, each result row is a match,
+    // so the caller gets the matches by reading the result rows.
     if (matchesSql === undefined) return [];
     // Each returned row holds one match's keys, starting at column 0.
     return this.#reader.read(matchesSql, key).map((row) => matchText(this.#plan, row, 0));
   }
 
-  /** Remembers the new matches instead of the old ones. Afterwards, `oldMatches` has only those that vanished. */
+  /** Remembers the new matches instead of the old ones. This modifies the set `oldMatches`. */
   replace(oldMatches: Set<string>, newMatches: ReadonlySet<string>): void {
     for (const match of newMatches) {
       const wasRemembered = oldMatches.delete(match);
       if (!wasRemembered) this.remembered.add(match);
     }
+    // The loop has crossed off every old match that still exists, so the rest have vanished.
     for (const vanishedMatch of oldMatches) this.remembered.remove(vanishedMatch);
   }
 }

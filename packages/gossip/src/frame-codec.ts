@@ -74,10 +74,10 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "holdings":
       writeHoldings(writer, frame.holdings);
       return writer.u8(reportFlags(frame)).done();
-    case "recent":
+    case "recent": // `restHash` covers all the origins that are not listed.
       writeHoldings(writer, frame.holdings);
       return writer.hex(frame.restHash).u8(reportFlags(frame)).done();
-    case "holdings-want": // Asks for the full list, if the hash of the remaining origins (`restHash`) differs too.
+    case "holdings-want": // Asks for the full list, after `restHash` has failed to match.
       return writer.u8(reportFlags(frame)).done();
 
     // A member requests the versions that it lacks. `repairing` begins the response, and `repaired` ends it.
@@ -91,11 +91,13 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "repaired":
       return writer.u8(frame.isComplete ? 1 : 0).done();
 
+    // A member describes its history. It eventually purges its records of deleted rows (tombstones), so peers need
+    // `settled`, `forgotten` and `horizon` to tell whether it has deleted a row, or has never received that row.
     case "heads": // The sender's latest versions.
-    case "settled": // The versions that it held in full when it purged tombstones (records of deleted rows).
+    case "settled": // The versions that the sender had completely received at the time of its purge.
       writeHeads(writer, frame.heads);
       return writer.done();
-    case "forgotten": // The versions whose tombstones it has purged.
+    case "forgotten": // The versions whose tombstones the sender has purged.
       writeHeads(writer, frame.heads);
       // `copy` is unused, but agents of 0.4.0 still send it. One byte says whether it follows.
       return frame.copy === undefined ? writer.u8(0).done() : writer.u8(1).hex(frame.copy).done();
@@ -115,6 +117,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "piece":
       return writePiece(writer.varint(frame.number).varint(frame.previous), frame).done();
 
+    // Members check which processes are running, and who can reach them.
     case "start": // Identifies the sender's process.
       return writeStart(writer, frame).done();
     case "outlived": // A later process has the receiver's node id. `isThere` says that it is connected to the sender.

@@ -32,8 +32,8 @@ export class RecentOrigins {
   }
 
   /**
-   * Builds a short report of the current holdings, or of an `earlier` copy of them. Returns undefined if a full report
-   * would hardly be larger.
+   * Builds a short report of the current holdings. To report only what is safely on disk, pass that `earlier` copy of
+   * the holdings. Returns undefined if a full report would hardly be larger.
    */
   describe(earlier?: {
     readonly revision: number;
@@ -49,6 +49,7 @@ export class RecentOrigins {
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;
     const holdings = new Map(origins.map((origin) => [origin, source.get(origin) ?? NO_HOLDING]));
+    // Each entry is cut to the `spansMax` gaps that a peer accepts. `hash` covers all origins except those passed in.
     return { holdings: holdingsWithin(holdings, spansMax), restHash: this.#held.hash(origins) };
   }
 }

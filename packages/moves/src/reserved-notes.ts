@@ -23,14 +23,16 @@ export function isReservedForOtherApp(
   app: string | undefined,
   { allNotes, movesToRepeat }: NotesOfId,
 ): boolean {
-  // Only the mismatch between iad and fra shows that a move must be repeated, so neither may get a new note.
+  // A move that must be repeated is recognised only by the mismatch between its two regions' notes. A new note at
+  // either end would hide that mismatch.
   for (const source of movesToRepeat) {
-    // `source` is iad, and the region named inside its note is the destination, fra.
+    // `source` is where the move began, and `source.note.region` is its destination.
     const startsOrEndsAtTarget = source === target || source.note.region === target.region;
     if (startsOrEndsAtTarget && isUnexpiredNoteOfOtherApp(source, app)) return true;
   }
   if (!isNoted(target)) return false; // There is no note to overwrite.
-  // Lookups need a note until ten minutes after its move, and while notes name its region as the machine's first one.
+  // Lookups need a note during its move, and for ten minutes afterwards. If the machine first ran in `target`, they
+  // also need that note for as long as any of `allNotes` names `target` as the machine's origin.
   return isUnexpiredNoteOfOtherApp(target, app) && isNeededByLookups(target, allNotes);
 }
 

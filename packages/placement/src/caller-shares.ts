@@ -32,14 +32,15 @@ function requestedRegions(
 
 /** Separates the machines that get traffic (`used`) from those that run but get none, which are grouped by reason. */
 function groupMachines(machines: readonly Candidate[]): Pick<ListedRegion, "used" | "lost" | "silent" | "demoted"> {
+  // A machine whose data is older than the client's `max_age` is not reported as unused.
   const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
   return {
     used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
-    // Their whole region is unreachable.
+    // Machines in an unreachable region.
     lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
-    // Their worker or registrar is unreachable.
+    // Machines whose worker or registrar is unreachable. These are the two reasons for which `canFailOpen` is true.
     silent: unused.filter(({ reason }) => canFailOpen(reason)).map(({ endpoint }) => endpoint),
-    // Their worker is not confirmed to be running.
+    // Machines whose worker is running, but whose latest changes may not have arrived.
     demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
   };
 }

@@ -20,19 +20,21 @@ export function findUnreportedRegion(
   requestedRegions: readonly string[] | undefined,
   { ownRegion }: Viewpoint,
 ): "none" | "known" | "possible" {
+  // A region can be in both lists, because `regionsWithApp` includes those known only from the index or from a cache.
   const { missing: unansweredRegions, regions: regionsWithApp } = placement;
   // Nothing is lacking if the client named its regions, and each has sent its machines, now or in a cached response.
   if (requestedRegions?.every((name) => hasReported(name, regionsWithApp)) === true) return "none";
 
-  // Not every unresponsive region owes a report: only the agent's own, and those for which the index lists the app.
+  // A region owes a report if its machines are unknown, although the index lists the app there or it is the agent's
+  // own. Other regions are ignored, or one broken region would make proxies everywhere keep their drained machines.
   const isRequestedAndOwesReport = ({ region }: { readonly region: string }): boolean => {
     const isRequested = requestedRegions?.includes(region) ?? true;
     return isRequested && owesReport(region, regionsWithApp, ownRegion);
   };
   if (unansweredRegions.some(isRequestedAndOwesReport)) return "known";
 
-  // If the agent's map of apps to regions is incomplete, the app may run anywhere, so `none` is ruled out. The
-  // gap is `known` if the map does list the app in a requested region, but that region's machines have not arrived.
+  // If the agent has only part of the index, the app may run anywhere, so a gap is at least `possible`. It is `known`
+  // if that part already shows a region that owes a report.
   if (hasPartialMap === true) return regionsWithApp.some(isRequestedAndOwesReport) ? "known" : "possible";
 
   // A name in parentheses is a placeholder for regions whose names the agent does not know.

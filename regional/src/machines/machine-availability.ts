@@ -1,7 +1,13 @@
 /**
- * Collects the reasons why a machine should not get traffic although its row looks healthy. For example, draining the
- * worker `iad-2` changes none of its machines' rows. Every response therefore calls `about`, and sends the result along
- * with the rows. Caches of responses listen to `onChanged`.
+ * Collects the reasons why a machine should not get traffic although its row looks healthy:
+ *
+ * - Its worker is down, or is excluded, for example by a drain.
+ * - Its worker is unconfirmed: it is running, but its latest writes may be missing here.
+ * - The process that registered the machine (its registrar) has let its lease expire.
+ * - Its row comes from a former host with the same worker name.
+ *
+ * None of these changes the row, so every response calls `about`, and sends the result along with the rows. Caches of
+ * responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
 import {
@@ -72,7 +78,7 @@ export class MachineAvailability {
    * Returns the reasons to avoid any of these machines. `columns` are the columns that hold a machine's worker name.
    */
   about(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
-    // Find the machines' workers, and which of them are down. `this` supplies the excluded and the lagging ones.
+    // Find the machines' workers, and which of them are down. `this` supplies the excluded and the unconfirmed ones.
     const { workers, hosts, reasons } = reportOnWorkers(machines, columns, this.#workers.down, this);
     // Rows that come from a former host with the same worker name.
     const leftBehind = findLeftBehind(this.formerHosts, machines, workers, this.#addressColumn);
@@ -114,7 +120,7 @@ export class MachineAvailability {
     return this.#listForRouters.get();
   }
 
-  // Leases. Each process that registers machines (a registrar) holds one.
+  // The registrars' leases.
 
   registrarsOf(worker: string): RegistrarState[] {
     return this.#leases.registrarsOf(worker);
@@ -126,7 +132,7 @@ export class MachineAvailability {
     if (changed.length > 0) this.#notify(changed);
   }
 
-  // Unconfirmed workers. They run, but their latest writes may be missing here, so lookups prefer other machines.
+  // Unconfirmed workers. Lookups prefer the machines of other workers.
 
   get unconfirmed(): ReadonlyMap<string, Unconfirmed> {
     return this.#unconfirmed;

@@ -9,7 +9,7 @@ import { FairShares } from "@patina/base";
 /** The number of connections that may still wait when all slots are taken. */
 const WAITING_MIN = 32;
 
-/** Assigns the slots, without doing any I/O. `open` and `admit` return the connection that must be closed, if any. */
+/** Assigns the slots, without doing any I/O. The listener must close the connections that are evicted. */
 export class ConnectionSlots<Connection> {
   readonly #max: number;
   /** The connections without a slot, oldest first. */
@@ -20,7 +20,10 @@ export class ConnectionSlots<Connection> {
     this.#max = max;
   }
 
-  /** Adds a waiting connection. As many may wait as there are free slots, and at least `WAITING_MIN`. */
+  /**
+   * Adds a waiting connection. As many may wait as there are free slots, and at least `WAITING_MIN`. Beyond that, the
+   * oldest is evicted and returned.
+   */
   open(connection: Connection): Connection | undefined {
     this.#waiting.add(connection);
     if (this.#waiting.size <= Math.max(WAITING_MIN, this.#max - this.#admitted.size)) return undefined;
@@ -29,8 +32,10 @@ export class ConnectionSlots<Connection> {
   }
 
   /**
-   * Gives a connection a slot for the caller that `share` names. If all slots are taken, the caller with the most slots
-   * loses one. If that would be this same caller, the connection keeps waiting, and is itself returned.
+   * Gives a connection a slot for the caller that `share` names. If all slots are taken, it returns one of two things:
+   *
+   * - A connection of the caller with the most slots, which is evicted to make room.
+   * - `connection` itself, if its own caller would be the one to lose a slot. It is then refused, and keeps waiting.
    */
   admit(connection: Connection, share: string): Connection | undefined {
     if (!this.#waiting.has(connection)) return undefined;

@@ -39,9 +39,9 @@ export interface GenerationWatchOptions {
 
 const TICK_MS = 30_000;
 /**
- * While other members respond, a check only requests the next generation's record, and every fortieth check lists the
- * store. A listing costs twelve times as much, but also finds a generation whose record is lost, or for which `region
- * readmit` skipped numbers.
+ * While other members respond, most polls just request the next generation's record. Every fortieth poll calls `check`,
+ * which lists the store. That costs twelve times as much, but also finds a generation whose record is lost, or for
+ * which `region readmit` skipped numbers.
  */
 const LISTING_EVERY = 40;
 /** With more members than this, each one skips ticks, so that the store gets about one request a second. */
@@ -57,6 +57,7 @@ export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #ticks = 0;
+  /** If the agent started without reading the store, this retries `check` until it succeeds. */
   readonly #firstRead: FirstStoreRead;
   #pendingRequest: Promise<PendingRestore> | undefined;
 
@@ -72,8 +73,8 @@ export class GenerationWatch {
   }
 
   /**
-   * Returns the newest generation in the store, and calls `onSuperseded` if it is newer than the agent's. Throws store
-   * errors, and `store-foreign` for another fleet's store.
+   * Lists the store, returns its newest generation, and calls `onSuperseded` if that is newer than the agent's. Throws
+   * store errors, and `store-foreign` for another fleet's store.
    */
   async check(): Promise<number> {
     const { objects, cluster, onSuperseded } = this.#options;
@@ -125,17 +126,17 @@ export class GenerationWatch {
   }
 
   async #onTick(): Promise<void> {
-    if (!this.#firstRead.isDone) return; // Its retries make the checks until then.
+    if (!this.#firstRead.isDone) return; // `#firstRead` is still retrying, so no poll is needed.
     const { objects, cluster } = this.#options;
     const tick = this.#ticks++;
     const others = this.#options.others();
-    const ticksPerCheck = Math.max(1, Math.ceil(others / CHECKS_PER_TICK_MAX));
-    if (tick % ticksPerCheck !== 0) return; // With 90 other members, this agent checks at every third tick.
-    const checkNumber = tick / ticksPerCheck;
+    const ticksPerPoll = Math.max(1, Math.ceil(others / CHECKS_PER_TICK_MAX));
+    if (tick % ticksPerPoll !== 0) return; // With 90 other members, this agent polls at every third tick.
+    const pollNumber = tick / ticksPerPoll;
     try {
-      const isListing = checkNumber % LISTING_EVERY === 0 || others === 0;
+      const isFullCheckDue = pollNumber % LISTING_EVERY === 0 || others === 0;
       const nextRecordKey = generationKey(cluster.name, cluster.generation + 1);
-      if (isListing || (await objects.get(nextRecordKey)) !== undefined) await this.check();
+      if (isFullCheckDue || (await objects.get(nextRecordKey)) !== undefined) await this.check();
     } catch (thrown) {
       this.#options.onFailed(thrown);
     }

@@ -18,8 +18,9 @@ import type { SummaryKeeper } from "./summary-keeper.js";
 export class Auditor {
   readonly #config: BorderConfig;
   /**
-   * Its `state` has the `summary`, and a filter (`indexAudit`) that decides which index rows the summary may repair
-   * now. `state` is undefined while this agent keeps no summary.
+   * Its `state` is undefined while this agent keeps no summary. Beside the `summary`, it has `indexAudit`, a filter
+   * that postpones premature repairs. Removals wait for an audit's last round. A row that is newer than this agent's
+   * data waits too, because it may reflect a change that has not replicated here yet.
    */
   readonly #keeper: SummaryKeeper;
   /** Queues the rows to publish, and chooses the router for the next request. */
@@ -45,14 +46,14 @@ export class Auditor {
   /** Abandons any running audit. Call it when this agent starts or stops publishing. */
   reset({ isEnabled }: { readonly isEnabled: boolean }): void {
     this.#isEnabled = isEnabled;
-    this.#keeper.state?.indexAudit.begin(); // Forgets the removals that the abandoned audit had collected.
+    this.#keeper.state?.indexAudit.begin(); // Forgets the removals that the abandoned audit had postponed.
     this.#rounds.forget();
     this.#effects.cancelTimer("audit");
   }
 
   /**
-   * Starts an audit or its next round. If that is not possible now, `resumeIfWaiting` starts it as soon as it is. It
-   * must not be skipped, because a new publisher relies on its first audit to publish what changed before it took over.
+   * Starts an audit or its next round, or else leaves that to `resumeIfWaiting`. An audit is never skipped, because a
+   * new publisher relies on its first audit to publish the changes from before the takeover.
    */
   audit(now: Now): void {
     if (!this.#isEnabled) {

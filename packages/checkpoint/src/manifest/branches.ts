@@ -5,8 +5,7 @@
  *
  * This file therefore compares the checkpoints' version vectors (`holdings`), which list the transactions that each
  * contains. A checkpoint that is not contained in any other is called the tip of a branch. Usually there is only one
- * tip. Checkpoints are compared within one generation, the numbered period between two restores. The checkpoint from
- * which a restore starts a generation is its initial checkpoint.
+ * tip. Checkpoints are compared within one generation, the numbered period between two restores.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
@@ -31,19 +30,13 @@ export interface CatalogEntry extends IdParts {
 export const COMPARED_MAX = 1000;
 /** Their total size is limited too, because manifests grow with the number of members. */
 const COMPARED_BYTES_MAX = 32 * 2 ** 20;
-/**
- * An agent that starts empty begins with a full checkpoint (a base), so the checkpoint before a base may be the last
- * one with the real data. That checkpoint is therefore compared too, for this many bases.
- */
+/** For this many of the newest full checkpoints (bases), the checkpoint just before the base is compared too. */
 const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
 
 /**
- * Returns the ids of the tips in the generation of the first entry. If that entry's manifest is unreadable, only its id
- * is returned, so that the caller runs into the damage and reports it.
- *
- * The generation's initial checkpoint is compared too if `isUsable` accepts it, because all later checkpoints may come
- * from an empty agent.
+ * Returns the ids of the tips in the newest checkpoint's generation. If that checkpoint's manifest is unreadable, only
+ * its id is returned, so that the caller runs into the damage and reports it.
  */
 export async function findTips(
   objects: ObjectStore,
@@ -53,7 +46,8 @@ export async function findTips(
 ): Promise<string[]> {
   const ids = (await selectForComparison(objects, cluster, newestFirst)).map(({ id }) => id);
   const generation = newestFirst[0]?.generation ?? 0;
-  // Only a generation that began with a restore has an initial checkpoint.
+  // Each generation after the first starts from an initial checkpoint, which its restore wrote. Compare that one too,
+  // because all later checkpoints may come from an empty agent.
   const initialId = generation > 1 ? await initialCheckpointOf(objects, cluster, generation) : undefined;
   if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
@@ -83,7 +77,8 @@ async function selectForComparison(
   const [newest] = newestFirst;
   if (newest === undefined) return [];
   const sameGeneration = newestFirst.filter(({ generation }) => generation === newest.generation);
-  // The list is newest first, so the entry after a base is the checkpoint that was taken just before it.
+  // An agent that starts empty first takes a base, so the previous checkpoint may be the last one with the real data.
+  // The list is newest first, so that checkpoint is the entry after the base.
   const beforeBases = new Set(
     sameGeneration.filter((_, at) => sameGeneration[at - 1]?.level === "base").slice(0, BASES_MAX),
   );

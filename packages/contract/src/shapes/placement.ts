@@ -41,21 +41,19 @@ const out = named("Out", () =>
     .describe("Why machines get no traffic. `endpoints` takes it into account."),
 );
 
-/**
- * A region's record of a machine's move to or from another region. `MoveNote` in `@patina/endpoints` explains the
- * fields.
- */
+/** A region's record of a machine's move to or from another region. */
 export const moveNoteFields = () => ({
-  number: z.int().positive(),
+  number: z.int().positive(), // Rises with each move of this machine id.
   state: z.enum(["leaving", "gone", "here"]),
   region: z.string().min(1).describe("The destination, or for `here` the source."),
-  row: row().optional(),
-  life: z.int().optional(),
-  origin: z.string().min(1).optional(),
-  open: z.literal(true).optional(),
-  copied: z.int().optional(),
+  row: row().optional(), // With `gone`, a copy of the destination's row.
+  life: z.int().optional(), // When the machine's first move began, which tells it from a later machine with its id.
+  origin: z.string().min(1).optional(), // The machine's first region.
+  open: z.literal(true).optional(), // The move is unfinished.
+  copied: z.int().optional(), // When the row was restored from that copy, if its region had lost it.
 });
 
+/** `late` means that the move is old enough for the global index to know of it. */
 export const moveNote = named("MoveNote", () => z.object({ ...moveNoteFields(), late: z.literal(true).optional() }));
 
 /** The fields that accompany an app's rows, and determine which of its machines may be used. */

@@ -80,8 +80,9 @@ export class Merges {
     rowsMax: number,
   ): { rows: ChangedRow[]; isDone: boolean } {
     const { origins, engine } = this.#context;
-    // Start a sweep on the first call, and start again if a schema change has replaced the engine.
+    // Start a sweep on the first call, and again after a schema change, which is recognised by its new `engine` object.
     if (this.#sweep?.engine !== engine) this.#sweep = new RowSweep(this.#context);
+    // The callback returns true for a row that is to be removed.
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
       // `horizon` is the time of the last deletion that the peer has purged. If the row's timestamp (`hlc`) is later,
@@ -126,7 +127,7 @@ export class Merges {
 
   /**
    * Stops waiting for the missing versions of writers that are permanently lost. This is not a step of a merge.
-   * Returns whether rows of an unfinished merge remain.
+   * Returns true if an interrupted merge has left rows here, which peers can get only by merging this replica.
    */
   giveUp(lost: readonly OriginId[]): boolean {
     const { origins, engine } = this.#context;
@@ -137,7 +138,7 @@ export class Merges {
         origins.dropDependency(origin); // Also stop waiting for any versions after 9.
       }
     });
-    // A merge stores rows as they arrive, but their versions are "unheld" until `finish` records them.
+    // A merge stores rows as they arrive. If it never reached `finish`, their versions are still not recorded as held.
     return engine.log.unheld().length > 0;
   }
 
@@ -153,8 +154,8 @@ export class Merges {
   }
 
   /**
-   * Records versions as held although their changes never arrived. Each change normally extends a running hash of its
-   * origin's history (the "link"). That hash cannot be computed without the changes, so it becomes unknown.
+   * Records versions as held although their changes never arrived. The running hash of the origin's changes (the
+   * "link") cannot be computed without them, so it becomes unknown.
    */
   #countAsReceived(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;

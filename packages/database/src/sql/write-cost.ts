@@ -1,6 +1,8 @@
 /**
- * Estimates the cost per row of one INSERT, UPDATE or DELETE, so that `CheapWrites` can decide whether it may run on
- * the agent's main thread. The cost is how many times the statement may copy one value for a row: `a || a` makes two
+ * Estimates the cost per row of one INSERT, UPDATE or DELETE. SQLite cannot be interrupted on the agent's main thread,
+ * so a statement may run there only if this cost is bounded. The rows themselves are counted and limited at run time.
+ *
+ * As a measure of time and memory, the cost is how many times the statement may copy one value: `a || a` makes two
  * copies. A statement that reads other rows, or exceeds a limit below, costs `UNBOUNDED`.
  */
 import { inside, itemsOf } from "./clauses.js";
@@ -10,9 +12,9 @@ import { type FindTarget, targetOf } from "./write-statement.js";
 
 type Tokens = readonly Token[];
 
-/** The most index lookups. A lookup that finds nothing visits no row, so it cannot be counted at run time. */
+/** The most index lookups. A lookup that finds nothing visits no row, so the limit on rows would not catch it. */
 const SEEKS_MAX = 10_000;
-/** The most DO UPDATE clauses in one statement, each of which needs its own counting functions. */
+/** The most DO UPDATE clauses in one statement. Each needs its own SQL functions to count the rows that it updates. */
 const UPSERTS_MAX = 8;
 
 /** `find` looks up a table, and `textOf` gives a token's text value if it is known. Throws for an invalid target. */

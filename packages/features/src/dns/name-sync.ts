@@ -5,9 +5,6 @@
  * - Current (`confirm`): the DNS thread serves it from its cache, until it expires or its app changes.
  * - Outdated (`invalidate`): a query has to ask the main thread. The name is also queued for a background refresh, so
  *   that the DNS thread can soon serve it again, even while the main thread waits for the disk.
- *
- * Each change of state is sent by a flush in a microtask. That happens before the write that caused it is acknowledged,
- * and the DNS thread reads its messages before each query, so no later query gets the old records.
  */
 import type { View } from "@patina/view";
 import { NameExpiry } from "./name-expiry.js";
@@ -50,12 +47,11 @@ export class NameSync {
     this.confirm(name);
   }
 
-  /**
-   * Marks a name as current if it was derived from the latest state of its apps. For a moment after a very large app
-   * changes, the view keeps returning the previous state. A meaning derived from that state serves only one question.
-   */
+  /** Marks a name as current, provided that it was resolved from the latest snapshots of its apps (`dependencies`). */
   confirm(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
+    // For a moment after a very large app changes, the view still returns the previous snapshot. Such a result may
+    // answer the queries that are already waiting, but later queries must ask again.
     if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.invalidate(name);
     this.#refreshes.delete(name);
     this.#expiry.set(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
@@ -123,6 +119,10 @@ export class NameSync {
     this.#flushSoon();
   }
 
+  /**
+   * Uses a microtask, so that a change is sent before the write that caused it is acknowledged. The DNS thread reads
+   * its messages before each query, so a client that writes and then queries never gets the old records.
+   */
   #flushSoon(): void {
     if (!this.#isFlushDue) queueMicrotask(() => this.flush());
     this.#isFlushDue = true;

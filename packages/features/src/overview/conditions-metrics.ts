@@ -35,6 +35,7 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
       const { hurt, regions = [] } = extraFacts();
       const ownCluster = {
         ...ownFacts(daemon, cluster),
+        // Summarise the lists of unhealthy apps. `isWhole` says whether those lists are complete.
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
       };
       const findings = judgeFleet({ clusters: [ownCluster, ...regions] });
@@ -56,12 +57,15 @@ function individualFindings(roots: readonly Finding[]): Finding[] {
   return withEffects(roots).filter((finding) => !isSummary(finding));
 }
 
-/** Describes this agent's cluster. Only this agent's readiness is known, so other running members count as healthy. */
+/** Describes this agent's cluster: the state of each member, and the findings that this agent reports about itself. */
 function ownFacts(daemon: Daemon, cluster: string): ClusterFacts {
   const readiness = daemon.agent.readiness();
+  // The roster lists the members, and asks whether each running one is ready (`alive`) or not (`behind`). Only this
+  // agent's readiness is known, so all others count as ready.
   const roster = new Roster(daemon, (node) => (node === daemon.nodeId && !readiness.ready ? "behind" : "alive"));
+  // The callback says why a member is not ready, and that member can only be this agent.
   const summary = roster.summary(() => readiness.reasons);
   const ownName = summary.by;
-  const notices = reportedIn(readiness).map((finding) => ({ ...finding, worker: ownName }));
-  return factsOfReport(cluster, { ...summary, notices });
+  const ownFindings = reportedIn(readiness).map((finding) => ({ ...finding, worker: ownName }));
+  return factsOfReport(cluster, { ...summary, notices: ownFindings });
 }

@@ -32,10 +32,14 @@ export function watchDownApps(daemon: Daemon, count: () => number | undefined): 
  * gets the previous count and triggers the next one.
  */
 export function countAfterScrapes(source: FleetSource): () => number | undefined {
-  const isSilent = async (region: string): Promise<boolean> => source.agents.isLost(region);
-  const apps = lazy(async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent }));
+  const isUnreachable = async (region: string): Promise<boolean> => source.agents.isLost(region);
+  const loadFleetApps = lazy(
+    async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent: isUnreachable }),
+  );
+  // `Latest` keeps this function's last result, and runs it at most once per `COUNT_EVERY_MS`.
   const latestCount = new Latest(async () => {
-    const { down, uncounted } = await (await apps()).hurt(RECENT_MS);
+    // `hurt` counts the unhealthy apps. If a new count takes longer than `RECENT_MS`, a recent one may be used instead.
+    const { down, uncounted } = await (await loadFleetApps()).hurt(RECENT_MS);
     // If some regions could not be counted, zero would wrongly claim that no app is down.
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;
   }, COUNT_EVERY_MS);

@@ -60,7 +60,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 
   const { name } = applicant;
   const { address, fleet } = accepted;
-  // `fleet` has the fleet's settings. The key for backups is taken from there, since older signers send no other copy.
+  // Take the backup store's key from the fleet's settings. Only newer signers also send it in `accepted` itself.
   const { checkpoint_key: storeKey } = fleet;
   installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
@@ -84,6 +84,8 @@ async function whyFailureIsHarmless(
     return "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.";
   const isTokenRejected = code === "join-token-refused";
   const isSignerDown = TRANSIENT_CODES.has(code);
+  // The signer's remaining faults do not go away with time: it is untrusted, is switched off, or has invalid settings.
+  // The host can ignore those only while it does not need a new certificate.
   const isSignerMisconfigured = !isSignerDown && SIGNER_SPECIFIC_CODES.has(code);
   const isHarmless = isTokenRejected || isSignerDown || (isSignerMisconfigured && hasValidCertificate);
   return isHarmless ? `This host has enrolled before, and keeps its files: ${message}` : undefined;

@@ -2,6 +2,9 @@
  * Plans the repair of replicas that have the same transaction numbers (versions), but different rows. The remedy is a
  * merge, in which one replica pulls all rows of another. This class queues the peers to pull from, and asks peers to
  * pull from this replica.
+ *
+ * One cause is a fork. A database that had written version 8 is restored from a copy that ends at 7, and writes a
+ * different version 8. It then has rows that its peers lack, and they have rows that it lacks.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -16,10 +19,7 @@ export class DivergenceRepair {
   readonly #differingPeers: DifferingPeers;
   #shouldAskPeersToMerge = false;
   #lastComparisonAgreed = false;
-  /**
-   * One cause of different rows is a fork: this database was restored from an old copy, and has reused version numbers.
-   * This flag says that a restart has interrupted the repair of a fork, and that `onRound` has yet to resume it.
-   */
+  /** A restart has interrupted the repair of a fork, and `onRound` has yet to resume it. */
   #hasForkFromLastRun: boolean;
 
   constructor(database: DatabasePort, config: AgentConfig) {
@@ -34,7 +34,7 @@ export class DivergenceRepair {
     else this.#differingPeers.add(peer);
   }
 
-  /** Starts the repair of a fork. Each side has rows that the other lacks, so both must pull. */
+  /** Starts the repair of a fork, in which both sides must pull. */
   noteFork(peer: NodeId): void {
     this.#differingPeers.add(peer);
     this.askPeersToMerge();
@@ -65,8 +65,8 @@ export class DivergenceRepair {
       this.#differingPeers.pauseAfterMerge(hasGainedRows, now);
       return;
     }
-    // This replica was behind, and has merged to catch up. Until now, peers ignored the rows that only it has, because
-    // it might have missed their deletion. If it has such rows from a fork, the peers must pull them again.
+    // Any other merge means that this replica was behind. Peers ignore the extra rows of such a replica, which may have
+    // missed deletions. They will thus have skipped the fork's rows too, so the repair must start again.
     if (this.#hasRecordedFork) this.noteFork(peer);
   }
 

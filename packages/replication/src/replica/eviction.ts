@@ -43,7 +43,10 @@ interface Round {
 export class Eviction {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Keeps two timers for each member. Being absent can lead to a departure, but only being down to an eviction. */
+  /**
+   * Keeps two timers for each member. The absence timer starts as soon as the member is suspected, and can lead to a
+   * departure. The downtime timer starts only once the member is down, and can lead to an eviction.
+   */
   readonly #absences: Absences;
   /** When `due` was first called, on the monotonic clock. */
   #begunMs: number | undefined;
@@ -71,20 +74,22 @@ export class Eviction {
 
   #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
     const { seen, now, rollCall } = round;
-    // The responding member with the lowest id writes the record. It may be too new to have met the node, so in a
-    // small cluster the others follow in the order of their ids, a few seconds apart.
+    // The responding member with the lowest id writes the record. That member may be too new to know the absent node,
+    // so in a small cluster the others get a turn too, in the order of their ids and a few seconds apart.
     if (!isOurTurn(rollCall, now.monotonicMs - absentSinceMs, this.#config)) return undefined;
     const mayBeDownOnlyFromHere = !seen.heardOf.has(node) && !seen.isGone(node);
     if (mayBeDownOnlyFromHere) return undefined;
 
     const { members } = this.#database;
-    // A partition's victims are detected one by one, so count only the members heard from since the node went absent.
+    // Count only the members heard from since the node went absent. In a network partition, the others may be cut off
+    // too, without having been detected yet.
     const hasMajority = hasHeardMajoritySince(absentSinceMs, rollCall, seen.heardOf);
     const hasLowestId = rollCall.lowerIdCount === 0;
     if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return members.eviction(node);
 
     // No eviction is due, but a departure may be: `left` if the node announced that it was stopping, or else `dead`.
-    // `dead` needs a majority. A small cluster records it on suspicion, whereas a large one waits to hear of the node.
+    // `dead` needs a majority. In a small cluster, a suspicion is enough. A large cluster first gives the node time to
+    // be heard.
     const departure = departureToRecord(
       {
         currentRecord: members.departure(node)?.how,
@@ -113,7 +118,7 @@ export class Eviction {
     return hasMetAllMembers && downtimeMs !== undefined && downtimeMs >= this.#timeToMeetAllMembersMs;
   }
 
-  /** How long a node has been down. Undefined if it is up, or is not in the member table. */
+  /** Reads the downtime timer, which ignores `isGone`. Undefined if the node is up, or is not in the member table. */
   goneForMs(node: NodeId, now: Now): number | undefined {
     return this.#absences.downForMs(node, now);
   }

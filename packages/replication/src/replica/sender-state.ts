@@ -14,8 +14,8 @@ interface SenderState {
   /** By writer, the versions that the snapshot contains. Only the first piece lists them. */
   readonly holdings: SnapshotPiece["holdings"];
   /**
-   * By writer, the version that the peer must reach before its data is consistent. If version 9 overwrites a row of
-   * version 5 during the copy, the peer gets only a part of version 5, so it needs version 9 too.
+   * By writer, the version that the peer must reach before its data is consistent. Suppose that version 5 wrote rows A
+   * and B, and version 9 overwrites B before it is copied. The peer gets only half of version 5, and so needs 9 too.
    */
   readonly dependencies: SnapshotPiece["dependencies"];
 }
@@ -28,7 +28,7 @@ export function fullState(database: DatabasePort, config: AgentConfig): SenderSt
 
 /** The state for a later piece. `revision` is the database's change counter at the previous piece. */
 export function stateSince(database: DatabasePort, revision: number): SenderState {
-  // Pieces are read from the live rows. The peer needs each version that has arrived since, which may overwrite some.
+  // Pieces are read from the live rows, so any version since the previous piece may have overwritten uncopied rows.
   const changedWriters = database.held.changedSince(revision);
   const newVersions = changedWriters.map((writer) => [writer, latestVersion(database, writer)] as const);
   // If this replica is itself still waiting for versions to become consistent, the peer needs those as well.
@@ -42,9 +42,9 @@ export function stateSince(database: DatabasePort, revision: number): SenderStat
 export function purgeAnnouncement({ deletions }: DatabasePort): Frame[] {
   const lastPurgedVersions = deletions.forgotten();
   if (lastPurgedVersions.size === 0) return [];
-  // The peer keeps a row that was written after this time, because every purged deletion is older.
+  // A row that is newer than every purged deletion cannot have been deleted by one, so the peer keeps it.
   const newestPurgedTimestamp = deletions.horizon;
-  // It also keeps a row whose version is not among these, because that row had not arrived here.
+  // The peer also keeps a row whose version had not arrived here by the time of the purge.
   const versionsHeldAtPurge = deletions.settled();
   return [...purgeFrames(lastPurgedVersions, newestPurgedTimestamp), { kind: "settled", heads: versionsHeldAtPurge }];
 }

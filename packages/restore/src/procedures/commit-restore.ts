@@ -1,12 +1,7 @@
 /**
- * Builds the database from which a restored cluster will start (the "opening"), has the operator confirm it, and
- * commits it. Each restore increases the cluster's generation number, and writing that number to the object store
- * ("opening the generation") is the commit.
- *
- * A restore preserves the current API tokens and worker drains. A rebuild of the global app index also preserves the
- * user's tables. If somebody revokes a token while the operator is reading the plan, the built database lacks that
- * revocation. The agents are therefore asked again after the confirmation. If preserved data has changed, the database
- * is built a second time, and is then committed without another question.
+ * Builds the database from which a restored cluster will start (the `Opening`), has the operator confirm the plan, and
+ * commits the restore. The database has the backup's data, but preserves the current API tokens and worker drains. A
+ * rebuild of the global app index also preserves the user's tables.
  */
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { openNextGeneration } from "./generations.js";
@@ -39,6 +34,8 @@ export async function buildAndOpen(
     const plan = await planOf(restore, opening, running, generation);
     if (restore.isDryRun === true) return { plan };
     await restore.confirm?.(plan);
+    // If somebody revoked a token while the operator was reading the plan, the built database lacks that revocation.
+    // So ask the agents again. If preserved data has changed, build once more, and commit without another question.
     const runningNow = running.length > 0 ? await askAgents(fleet, cluster) : running;
     const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
     if (isOutdated) return { retryWith: runningNow };
@@ -55,6 +52,7 @@ export async function buildAndOpen(
   });
 }
 
+/** Uploads the database, and then writes the cluster's next generation number to the store, which is the commit. */
 async function commit(
   restore: RestoreCluster,
   objects: ObjectStore,

@@ -14,7 +14,7 @@ const epoch = z.number().int().min(1).max(EPOCH_MAX);
 const document = z
   .strictObject({
     primary: epoch,
-    last: epoch.optional(),
+    last: epoch.optional(), // The highest epoch ever installed, even if its key has since been deleted.
     keys: z
       .array(z.strictObject({ epoch, key: z.base64().length(44, `must be ${KEY_BYTES} bytes in base64`) }))
       .min(1)

@@ -55,7 +55,8 @@ export class Subscription {
     const { isNamed } = this;
     this.reset();
     const newTopic = this.#context.topics.join(this.#app, format, this.#context.outbox);
-    // `this.topic` is still the old topic here, so this moves the subscriber from the old count to the new one.
+    // Each topic counts the subscribers that asked by name. `reset` does not clear `this.topic`, so the first call
+    // lowers the old topic's count, and the second raises the new topic's.
     if (isNamed) this.adjustTopicNamedCount(-1);
     this.topic = newTopic;
     if (isNamed) this.adjustTopicNamedCount(1);
@@ -63,7 +64,7 @@ export class Subscription {
     return newTopic;
   }
 
-  /** `followers` counts the subscribers that asked by name. With any, even a smaller app is sent as patches. */
+  /** A topic uses patches only for apps above a certain size. That size is lower if any subscriber asked by name. */
   adjustTopicNamedCount(by: 1 | -1): void {
     if (this.topic !== undefined) this.topic.followers += by;
   }

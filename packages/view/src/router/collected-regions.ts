@@ -35,7 +35,7 @@ export class CollectedRegions {
   readonly answers: RegionAnswer[] = [];
   /** The regions from which the app has only just been requested, and whose reply may still arrive. */
   readonly awaited = new Set<string>();
-  /** For each live region, a function that computes the age of its data. */
+  /** For each live region, a function that computes how far this router currently lags behind it. */
   readonly liveAges: Composed["ageMs"][] = [];
   /** When the snapshot has to be rebuilt even if nothing changes. */
   expiresAtMs = Infinity;
@@ -70,14 +70,15 @@ export class CollectedRegions {
 
   /** The region is sending its changes, so the cached state is its answer. */
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
-    // A write reaches us in two hops. The first, from its writer to the region's sending agent, gives the answer's age.
+    // One of the region's agents sends us the data. The answer's age says how far that agent lags behind its region.
     const agentDelays = delaysOf(link, entry, nowMs);
-    const stateForCaller = flagIncompleteRows(this.#need, appState); // Only if the caller needs whole rows.
+    // If the cache lacks some columns or long values, a caller that needs whole rows gets a warning.
+    const stateForCaller = flagIncompleteRows(this.#need, appState);
     const machinesWithAge = liveAnswer(region, stateForCaller, agentDelays);
     this.answers.push(machinesWithAge);
-    // The delay of the second hop, from that agent to this router, keeps changing, so it is computed on demand.
-    const computeAge = regionAgeOf(link.mirror, entry, region);
-    this.liveAges.push(computeAge);
+    // This router also lags behind that agent. That lag keeps changing, so it is computed on demand.
+    const computeRouterLag = regionAgeOf(link.mirror, entry, region);
+    this.liveAges.push(computeRouterLag);
   }
 
   /** The answer includes the region's last known machines for up to `silentKeepMs`. The snapshot expires with them. */

@@ -57,6 +57,7 @@ export class AgentDriver {
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
 
+  /** `blackBox` records the current step, so that a watchdog in the membership thread can report one that hangs. */
   private constructor({ dataDir, database, gossip, config }: AgentDriverOptions, blackBox: BlackBox) {
     this.database = database;
     this.upkeep = new DatabaseUpkeep(database, (event) => this.#emit(event));
@@ -64,7 +65,8 @@ export class AgentDriver {
     const remembered = dataDir.rememberedPeers();
     const isNewcomer = startsAsNewcomer({ dataDir, database, gossip }, remembered.length);
     this.beganEmpty = isNewcomer;
-    dataDir.noteJoining(isNewcomer); // A newcomer is not ready until it has joined, even if it restarts meanwhile.
+    // An agent is not ready until it has caught up for the first time. A note on disk keeps it so across restarts.
+    dataDir.noteJoining(isNewcomer);
     this.#agent = new Agent({
       isNewcomer,
       cluster: database.cluster,
@@ -93,7 +95,7 @@ export class AgentDriver {
 
   /** Listens and joins the cluster. Throws `port-in-use` or `config-invalid` when an address cannot be used. */
   static async start(options: AgentDriverOptions): Promise<AgentDriver> {
-    const { blackBox = new BlackBox() } = options; // Shows the current step to the membership thread's watchdog.
+    const { blackBox = new BlackBox() } = options;
     const driver = new AgentDriver(options, blackBox);
     driver.#streams = await openStreams(options, driver.#steps);
     try {
@@ -113,7 +115,8 @@ export class AgentDriver {
   }
 
   #startPeriodicTasks(): void {
-    // The queue is held while other work needs the database to itself. Housekeeping then returns true: "retry soon".
+    // Runs one batch of housekeeping, and returns true if it should be called again soon. While other work has the
+    // database to itself (`isHeld`), the batch is postponed.
     const sweep = (): boolean => this.#steps.queue.isHeld || this.upkeep.sweep();
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),

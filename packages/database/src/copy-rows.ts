@@ -19,7 +19,8 @@ import { parseSchema } from "./tables/schema.js";
 import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
 
 /**
- * Yields the rows one page at a time, without those of the tables in `except`. `scratch` must be an empty database.
+ * Yields the rows one page at a time, without those of the tables in `except`. `select` runs a query on the source.
+ * The encoder needs the hidden and unknown columns in a local database, so they are first copied to an empty `scratch`.
  * Deletions come last, so that a row which is deleted during the copy stays deleted.
  */
 export async function* readRowsToCopy(
@@ -28,11 +29,12 @@ export async function* readRowsToCopy(
   scratch: Database,
 ): AsyncGenerator<RowChange[]> {
   const isWanted = (table: string): boolean => !isReserved(table) && !except.includes(table);
-  await fillScratch(select, scratch);
+  await copyHiddenAndUnknownColumns(select, scratch);
   const unknown = new UnknownColumns(scratch);
   for (const table of tablesOf(scratch, parseSchema(await schemaAt(select)))) {
     const isSchemaHistory = table.name === SCHEMAS_TABLE_NAME;
     if (!isSchemaHistory && !isWanted(table.name)) continue;
+    // The epoch and the hybrid logical clock (HLC) together are a row's timestamp.
     const columns = [EPOCH_COLUMN, HLC_COLUMN, ...table.values.map(({ column }) => quoteName(column))];
     const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
     for await (const page of readPages(select, source)) {
@@ -58,7 +60,7 @@ export async function* readRowsToCopy(
  * Copies what is needed to encode complete rows into the scratch database: the definitions of hidden tables
  * and columns, and the values of unknown columns.
  */
-async function fillScratch(select: Select, scratch: Database): Promise<void> {
+async function copyHiddenAndUnknownColumns(select: Select, scratch: Database): Promise<void> {
   createEngineTables(scratch);
   const hiddenDefinitions = { from: "_patina_hidden", key: ["tbl", "name"], columns: ["definition"] };
   const unknownValues = { from: "_patina_extras", key: ["tbl", "key"], columns: ["state"] };

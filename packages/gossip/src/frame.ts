@@ -12,7 +12,7 @@ import type { PurgeFrame } from "./purge-frames.js";
 import type { ComparisonFrame, PushFrame } from "./sync-frames.js";
 
 export type Frame =
-  | PushFrame // Spreads new writes.
+  | PushFrame // Spreads new writes. Rows travel in its `changes` frames.
   | PurgeFrame // Describes deletions that are too old to be sent.
   | (ComparisonFrame & Report) // Finds the versions that a member has missed.
   | RepairFrame // Fetches those versions.
@@ -61,8 +61,8 @@ type SnapshotFrame =
       readonly kind: "piece";
       readonly number: number;
       /**
-       * 0 if this piece comes with the sender's full state. Otherwise the number of an earlier piece, from which the
-       * receiver already has the `holdings`, the unchanged `dependencies` and the `PurgeFrame`s.
+       * To save space, a piece can omit what an earlier piece has delivered: the `holdings`, the unchanged
+       * `dependencies` and the `PurgeFrame`s. This is the number of that earlier piece, or 0 if nothing is omitted.
        */
       readonly previous: number;
     })
@@ -130,10 +130,10 @@ type LagFrame =
       readonly isStuck: boolean;
       /** Some origins for which the sender has just got new versions. */
       readonly heads: Heads;
-      /** Unrelated to lag: the expired leases that the sender could not write to its database. */
+      /** Piggybacked on the mark: the registrars that have stopped, if the sender cannot write that to its database. */
       readonly lapses: LapseReport;
     }
-  /** Follows a `mark` in a large cluster, to pass on other members' expired leases. */
+  /** Follows a `mark` in a large cluster, to pass on the `lapses` of other members. */
   | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ForwardedLapse[] };
 
 /** Says that the sender holds an origin's versions up to `head`, which was the latest version at most `ageMs` ago. */

@@ -13,8 +13,8 @@ import { hasNotedRow } from "./lives.js";
 export function expectedRow(asRead: MachineAt, toleratesUpdates: boolean | undefined): RowRead {
   if (asRead.row === undefined) return null;
   const app = asRead.app ?? "";
-  // A machine's worker may keep updating it during a move. Unless the caller has chosen, updates are therefore allowed
-  // if the region has a note about this very row (`hasNotedRow`), rather than about an earlier machine with its id.
+  // `hasNotedRow` means that the note is about this very machine, and not about an earlier one with its id. Such a row
+  // may be updated by default, because a worker can keep writing to a machine during its move.
   const mayBeUpdated = toleratesUpdates ?? hasNotedRow(asRead);
   return mayBeUpdated ? { app } : { app, writtenMs: asRead.writtenMs };
 }

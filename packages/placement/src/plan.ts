@@ -32,8 +32,8 @@ export function planResolve(
   const probes = planProbes(view, routes, options, now, config).filter(isWanted);
   const { firstRound, secondRound } = chooseRounds(view, app, { listed, probes }, options, config);
 
-  // If the first round is empty, the second takes its place.
-  const hasFirstRound = firstRound.asks.length > 0;
+  const hasFirstRound = firstRound.asks.length > 0; // If it is empty, the second round takes its place.
+  // A region's cached response is reused, instead of asking again, only if the client has said how old it may be.
   const mustBypassCache = options.requireLive === true || options.wait !== undefined;
   const cachedResponseMaxAgeMs = mustBypassCache ? 0 : (options.maxAgeMs ?? 0);
   return {
@@ -44,7 +44,7 @@ export function planResolve(
     ...describeOmittedRegions(view, { routes, wanted, firstRound, secondRound }),
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
     requireLive: options.requireLive ?? false,
-    maxAgeMs: options.maxAgeMs ?? Infinity,
+    maxAgeMs: options.maxAgeMs ?? Infinity, // Older data is rejected, even if it has just come from the region.
     keptMaxMs: cachedResponseMaxAgeMs,
     wait: options.wait,
     instancesMax: config.instancesMax,

@@ -35,7 +35,7 @@ interface AgentParts {
   readonly replica: Replica;
 }
 
-/** These are passed with each frame. The state explorer copies agents, and a stored closure would act on the original. */
+/** Passed with each frame, because a model checker copies agents, and a stored closure would act on the original. */
 interface AgentActions {
   /** Turns the replica's effects, which address members, into effects that address streams. */
   readonly routeReplicaEffects: (effects: readonly ReplicaEffect[]) => Effect[];
@@ -60,7 +60,7 @@ export class FrameRouter {
       return this.#closeFaultyStream(stream, "malformed-frame", thrown.message);
     }
     if (frame.kind === "hello") return this.#onHello(stream, frame, now, actions);
-    if (streams.isRefused(stream)) return [];
+    if (streams.isRefused(stream)) return []; // This agent has already rejected the stream.
     if (streams.hasOwnNodeId(stream)) return this.#onFrameFromOwnNodeId(stream, frame, now);
     const from = streams.nodeOf(stream);
     if (from !== undefined) return this.#onMemberFrame(from, stream, frame, now, actions);
@@ -75,7 +75,7 @@ export class FrameRouter {
     const { streams, replica } = this.#agent;
     const { effects, node: connectedPeer, refused: refusal } = streams.onHello(stream, hello);
     if (refusal !== undefined) return [...effects, refusalEvent(stream, refusal)];
-    if (connectedPeer === undefined) return effects;
+    if (connectedPeer === undefined) return effects; // The stream is not ready for replication.
     return [...effects, ...actions.routeReplicaEffects(replica.greet(connectedPeer, now))];
   }
 
@@ -109,9 +109,11 @@ export class FrameRouter {
     if (frame.kind === "mark" || frame.kind === "lapses")
       return [...signOfLife, ...freshnessMonitor.onAnswer(from, frame, now)];
 
-    // Everything else is for the replica. Lists of a peer's transactions, and snapshot pieces, have a second reader.
+    // A peer's list of transactions may show that this node has lost its own writes, and so must catch up.
     if (frame.kind === "holdings" || frame.kind === "recent") joining.onHoldings(frame.holdings);
+    // A piece of a snapshot shows that a lagging replica is making progress.
     if (frame.kind === "piece") freshnessMonitor.noteSnapshotPiece(now);
+    // Those frames and all remaining kinds then go to the replica.
     const replicaEffects = actions.routeReplicaEffects(replica.onFrame(from, frame, now));
     return [...signOfLife, ...replicaEffects, ...actions.releaseWrites()];
   }

@@ -45,27 +45,27 @@ export class Entry implements SnapshotOwner {
   /** A snapshot is pending while clients should wait for some region's data, and is ready otherwise. */
   #wasEverReady = false;
   #dependents: SnapshotOwner["dependents"] | undefined;
-  readonly #refresh: (entry: Entry) => void;
+  readonly #composeAgain: (entry: Entry) => void;
 
   /** `refresh` calls this entry's `compose`, and supplies the data source for it. */
   constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;
     this.askedMs = nowMs;
-    this.#refresh = refresh;
+    this.#composeAgain = refresh;
   }
 
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    // This calls `tryToRenew` below, and then tests that the snapshot is `this.snapshot` and has not expired.
+    // True if the snapshot is current or can be renewed now, and has not expired.
     return snapshot.recheck(nowMs);
   }
 
-  /** If this snapshot is waiting for renewal, has `compose` either renew or replace it now. */
+  /** Called by a snapshot's `recheck`. If a change has invalidated that snapshot, it is renewed or replaced now. */
   tryToRenew(snapshot: AppSnapshot): void {
-    if (this.#awaitingRenewal === snapshot) this.#refresh(this);
+    if (this.#awaitingRenewal === snapshot) this.#composeAgain(this);
   }
 
   /** Caches that were built from the snapshot. Unlike `listeners`, they do not keep the entry from being dropped. */
@@ -121,6 +121,7 @@ export class Entry implements SnapshotOwner {
     // A pinned snapshot is still served, so the age that it reports must grow from now on.
     if (snapshot === this.#pin?.snapshot) snapshot.beginAgeing(nowMs);
     this.snapshot = undefined;
+    // Renewal compares only the endpoints' columns, so it would hide changes from callers that want whole rows.
     if (this.need !== "rows" && machineCount(snapshot.placement) >= RENEWED_MACHINES_MIN)
       this.#awaitingRenewal = snapshot;
     for (const listener of this.listeners ?? []) listener();

@@ -43,7 +43,7 @@ export class AppReader {
 
   /**
    * The schema's view or the derived query, for use in a FROM clause. Undefined while the schema has no machine tables
-   * and no view.
+   * and no view, in which case `#readView` returns no rows without running its SQL.
    */
   get #viewSql(): string | undefined {
     const schema = this.#database.schemas.sql;
@@ -85,16 +85,14 @@ export class AppReader {
 
   /**
    * A number that changes whenever the view, or a column that it uses, changes. The publisher then re-examines all
-   * apps. The publisher runs only while there is a number, which matters if this agent has no view:
-   *
-   * - If the cluster's schema defines no apps, the result is 0. The region must still send heartbeats, or
-   *   `patina status` would not find it.
-   * - If this agent has not adopted the cluster's schema, the result is undefined. Publishing would withdraw the apps
-   *   that the other agents have.
+   * apps. Undefined means that this agent must not publish.
    */
   get definition(): number | undefined {
     const { version } = this.#viewDefinition;
     if (version !== undefined) return version;
+    // This agent's schema defines no apps. If the whole cluster has that schema, the publisher must still run and send
+    // heartbeats, or `patina status` would not find the region. But if this agent has merely not adopted the cluster's
+    // schema, publishing would withdraw the apps that the other agents have.
     const hasClusterSchema = this.#database.schemas.unadopted === undefined;
     return hasClusterSchema ? DEFINES_NO_APPS : undefined;
   }

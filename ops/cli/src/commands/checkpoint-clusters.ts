@@ -49,6 +49,7 @@ export async function findClusterAgent(fleet: Fleet, cluster: string): Promise<P
  */
 export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
   const taken = notes.filter(({ level }) => level !== "verified").toSorted((a, b) => a.atMs - b.atMs);
+  // Members keep only one note per level, so a `base` or `verified` note is always the newest of its kind.
   const kept = notes.filter((it) => it === taken.at(-1) || it.level === "verified" || it.level === "base");
   return [...new Set(kept.map(({ manifest }) => manifest))];
 }

@@ -32,14 +32,16 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
 async function explain(app: string, options: CommonOptions & Layout): Promise<void> {
   const facts = await gatherFacts(await fleetToRead(options), app, options);
   const nowMs = systemNow().wallMs;
-  const { next, ...verdict } = adviseOn(facts, nowMs, options.tag);
+  const { next, ...conclusions } = adviseOn(facts, nowMs, options.tag);
   const advice = {
-    ...verdict,
+    ...conclusions,
+    // Add the user's `--fleet` or `--addr` to every suggested command, including those quoted in the text.
     next: next.map(({ advice: text, command }) => ({
       advice: allOnSameFleet(text, options),
       ...(command !== undefined && { command: onSameFleet(command, options) }),
     })),
   };
+  // The JSON output has only the latest changes of the history.
   const { changes, more } = facts.history;
   const latest = { changes: changes.slice(0, CHANGES_SHOWN), more: more || changes.length > CHANGES_SHOWN };
   const json = { ...facts, history: { ...facts.history, ...latest }, ...advice };

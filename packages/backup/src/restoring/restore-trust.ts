@@ -11,7 +11,10 @@ import { type Admission, isAhead, latestStampMs, rejectionCheck, revokedHostsIn,
 export class RestoreTrust {
   readonly #cluster: string;
   #facts: Admission;
-  /** Every node that took a refused checkpoint, because hosts that were excluded together have each other's writes. */
+  /**
+   * Every node that took a refused checkpoint. If A and B were excluded together, A's checkpoint may have B's writes,
+   * so ignoring only the writes of a checkpoint's own author would not be enough.
+   */
   readonly #distrustedNodes = new Set<string>();
   readonly #toleratedCheckpointIds = new Set<string>();
 
@@ -39,11 +42,13 @@ export class RestoreTrust {
     return checkpoints.some((checkpoint) => whyRefused(checkpoint) !== undefined);
   }
 
+  /** Learns of the revoked hosts that a restored database lists. */
   readRevocations(databasePath: string): void {
     const found = revokedHostsIn(queryImage(databasePath, HOST_REVOCATIONS), this.#cluster);
     this.#facts = { ...this.#facts, revoked: [...this.#facts.revoked, ...found] };
   }
 
+  /** The keys of the database rows that record the known revocations. */
   revocationRowIds(): ReadonlySet<string> {
     return new Set(this.#revokedNodes().map((node) => ACCESS_RECORDS.revocation.key.of(hostId(this.#cluster, node))));
   }

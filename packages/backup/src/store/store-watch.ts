@@ -11,9 +11,9 @@ import type { Logger } from "@patina/telemetry";
 /** The whole cluster checks about once in this time, so a large cluster sends no more requests than a small one. */
 const CLUSTER_CHECKS_EVERY_MS = 5 * 60_000;
 const PAUSE_MAX_MS = 6 * 3_600_000;
-/** The pause while there is a problem, or after a sign of one. */
+/** The pause after a check has found a wrong or damaged store, and after `checkSoon`. */
 const RECHECK_PAUSE_MS = 5000;
-/** The pause after any other error, such as an outage, which is reported elsewhere. */
+/** The pause after a check that could not finish, as in an outage, which is reported elsewhere. */
 const FAILED_PAUSE_MS = 60_000;
 const NOT_SHORTENED = Infinity;
 
@@ -25,7 +25,7 @@ export class StoreWatch {
   /** Shortens the pause before the next check only. */
   #shortPauseMs = NOT_SHORTENED;
   #fault: string | undefined;
-  #checks = 0;
+  #latestCheckNumber = 0;
 
   constructor(objects: Pick<CheckpointStore, "keepKey">, log: Logger) {
     this.#objects = objects;
@@ -36,6 +36,7 @@ export class StoreWatch {
   start(members: () => number): void {
     this.#stop = everySecondsWithoutOverlap(1, async () => {
       const pauseMs = Math.min(this.#shortPauseMs, PAUSE_MAX_MS, CLUSTER_CHECKS_EVERY_MS * members());
+      // With `Math.abs`, the checks continue even if the clock is set far back.
       if (Math.abs(systemNow().wallMs - this.#checkedAtMs) >= pauseMs) await this.check();
     });
   }
@@ -54,16 +55,17 @@ export class StoreWatch {
   async check(): Promise<void> {
     this.#checkedAtMs = systemNow().wallMs;
     this.#shortPauseMs = NOT_SHORTENED;
-    const checkNumber = ++this.#checks;
+    const checkNumber = ++this.#latestCheckNumber;
     try {
+      // `keepKey` does both jobs: it throws if the store can no longer be opened, and renews the key's records.
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
       // A slow success must not clear the problem that a newer check has found.
-      if (checkNumber === this.#checks) this.#fault = undefined;
+      if (checkNumber === this.#latestCheckNumber) this.#fault = undefined;
       if (isRepair === true)
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {
       // A newer check has started, perhaps of another store, so this result is obsolete.
-      if (checkNumber !== this.#checks) return;
+      if (checkNumber !== this.#latestCheckNumber) return;
       const { message, hint = "" } = asAppError(thrown);
       const isFault = isWrongStore(thrown) || isDamage(thrown);
       if (isFault) this.#fault = `this agent cannot reopen the checkpoint store: ${message}. ${hint}`;

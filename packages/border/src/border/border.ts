@@ -4,7 +4,8 @@
  * they can take over at once.
  *
  * The class does no I/O. Its driver passes each event to `handle`, performs the returned requests and timers (effects),
- * and reports their results as further events.
+ * and reports their results as further events. For example, when `shop` gets its first machine, the event `touched`
+ * sets the timer `look`. When that fires, `shop` is read into the summary, and its index row goes out to a router.
  */
 import { type Now, unreachable } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -86,7 +87,7 @@ export class Border {
         return this.#scheduleExamination(input.apps, now);
       case "look": // Examine the touched apps without waiting for the timer.
         return this.#examineApps(now);
-      case "region-changed":
+      case "region-changed": // Something has happened that may affect the election, such as a member's failure.
         return this.#role.reviewSoon(now);
       case "wake":
         return this.#onTimer(input.timer, now);
@@ -153,6 +154,7 @@ export class Border {
   #scheduleExamination(changedApps: readonly string[], now: Now): void {
     if (this.#keeper.state === undefined) return;
     this.#keeper.state.pending.touch(changedApps);
+    // An agent that is only next in line waits longer, because nobody needs its result yet.
     const delayMs = this.#isPublishing ? this.#config.gatherMs : this.#config.restingGatherMs;
     this.#effects.wakeAfter("look", delayMs, now);
   }
@@ -176,6 +178,7 @@ export class Border {
 
   #setPublishing(publishing: boolean, now: Now): void {
     this.#isPublishing = publishing;
+    // Tell both the driver and the summary, which is a state machine of its own.
     this.#effects.push({ kind: "role", publishing });
     this.#keeper.stepSummary({ kind: "role", publishing }, now);
     this.#auditor.reset({ isEnabled: publishing && this.#hasRouters });

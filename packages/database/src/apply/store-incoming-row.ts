@@ -21,8 +21,8 @@ export function storeInTable(
   const keyBytes = incoming.row.key;
   const { stored, tombstone } = local;
   const appBefore = table.appOf(key, stored?.values);
-  // A row can move from the app `blog` to `shop`. `noteAppLeft` detects that, and records it as a change of `blog`,
-  // because the time of an app's latest change must never decrease.
+  // An app's latest change is the newest timestamp among its rows, and must never go back in time. It would if that
+  // row moved from `blog` to `shop`, so `noteAppLeft` below saves the time of such a move for `blog`.
   const lastKnownApp = appBefore ?? tombstone?.app;
 
   const isDeletion = newValues === undefined;
@@ -35,6 +35,7 @@ export function storeInTable(
     return { table: table.table.name, key, kind: "delete", appBefore, app: undefined };
   }
 
+  // A copy is also kept if another node overwrites this host's row without becoming its owner.
   if (table.hasOwners && overwritesOurWrite(parts, incoming, local)) saveCopyIfOwn(parts, table, incoming, local);
   const writtenValues = table.putState(key, keyBytes, newValues, clock, stored);
   if (tombstone !== undefined) table.dropTombstone(keyBytes);
@@ -47,7 +48,7 @@ export function storeInTable(
 export function storeAside(parts: RowMergerParts, incoming: IncomingRow, local: LocalRow, clock: HashedClock): void {
   const { db, unknownRows } = parts;
   const { table, key: keyBytes, app } = incoming.row;
-  // These are the values that were hashed. The row as received may also have columns that have been dropped.
+  // Unlike `incoming.row`, this leaves out dropped columns, and so matches the hash in `clock`.
   const encodedValues = incoming.state;
   const isDeletion = encodedValues === undefined;
   if (isDeletion) {

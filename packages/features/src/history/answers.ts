@@ -22,7 +22,8 @@ export function changesIn(
   app: string,
   { sinceMs, untilMs, limit }: HistoryRange,
 ): History {
-  // Include every change at `untilMs` itself. One extra change is read to find out whether there are more.
+  // `journal.changes` returns the newest first, and excludes its upper bound. With `seq: Infinity`, the changes at
+  // `untilMs` itself are included. One extra change is read to find out whether there are more.
   const entries = journal.changes(app, sinceMs, { at: untilMs, seq: Infinity }, limit + 1);
   const changes = entries
     .slice(0, limit)
@@ -43,6 +44,7 @@ export async function machinesAt(
   atMs: number,
 ): Promise<PastMachines> {
   const slices = new Slices();
+  // A journal entry has a machine's state before (`from`) and after (`to`) a change. Here, `to` is its current state.
   const present = journal.present(app, MACHINES_MAX + 1);
   const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
   // Page backwards through the changes, letting other work run between pages. A state of null means that the machine

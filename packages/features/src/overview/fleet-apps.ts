@@ -56,8 +56,9 @@ export class FleetApps {
    */
   async page(question: AppsQuestion): Promise<Page> {
     this.#source.index.assertLoaded();
-    const counted = await this.#recentCount(RECENT_MS);
+    const counted = await this.#recentCount(RECENT_MS); // Waits up to ten seconds for a new count.
     const { limit, app: only } = question;
+    // `namesForPage` returns one name more than `limit` if there is a next page.
     const names = only === undefined ? await namesForPage(question, counted, this.#source.map) : [only];
     const apps = names.slice(0, limit).map((app) => {
       const regions = this.#regionsWithCauses(app, counted.causes);
@@ -78,8 +79,8 @@ export class FleetApps {
   }
 
   /**
-   * Starts a new count if one is due, and returns the latest. With a recent count to fall back on, it waits at most
-   * `patienceMs`. Otherwise, it waits up to `RECENT_MS` (ten seconds), which also serves as the longest wait.
+   * Starts a new count if one is due, and returns the latest. It waits at most `patienceMs` for the new count, or up to
+   * ten seconds if it has no recent one to fall back on.
    */
   async #recentCount(patienceMs: number): Promise<HealthCount> {
     const hasRecentCount = this.#latestCount.ageMs < RECENT_MS;

@@ -59,13 +59,13 @@ export class PossibleReload {
     const notReturned = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
     const hasAnyReturned = notReturned.size < this.#awaitedItems.size;
 
-    // The poll counts as calm, unless one of three signs of a reload resets the count.
+    // The poll counts as calm, unless a sign of a reload resets the count.
     this.#calmPolls++;
-    // Sign 1: items return, and none is lost. If many services were crashing, every poll would lose something.
+    // Returning items are such a sign, provided that none is lost. In crash loops, every poll would lose something.
     if (hasAnyReturned && poll.lostCount === 0) this.#resetCalmPolls();
-    // Sign 2: many checks have come or gone without their services.
     if (poll.isCertainReload) this.#resetCalmPolls();
 
+    // Now decide which items to await. While the reload is still removing items, any new loss belongs to it.
     if (this.#phase === "removing") this.#attributeLossesToReload(poll);
     else this.#observeWhileRestoring(poll, notReturned);
   }
@@ -74,7 +74,7 @@ export class PossibleReload {
   #attributeLossesToReload(poll: PollDifference): void {
     this.#awaitedItems = poll.missing;
     this.#phase = poll.hasGained ? "restoring" : "removing";
-    // Sign 3: many items vanish, and none appears, as in 300, 120, 0.
+    // If many items vanish and none appears, as in 300, 120, 0, the reload is still running.
     if (isMassLoss(poll) && !poll.hasGained) this.#resetCalmPolls();
   }
 

@@ -51,7 +51,8 @@ export function verdictOf(
   lateMembers: readonly LateMember[],
   counts: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
-  // Even without a partition, the replica is stale if it has failed to fetch changes that a third member has.
+  // If so many members are late that this agent may be cut off, they all make the replica stale. Otherwise, a late
+  // member does so only if this agent could have fetched the missing changes from a third member.
   const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter((it) => it.isOffered);
   const isStale = causesOfStaleness.length > 0;
   const stalled = lateMembers.filter((member) => member.isStalled && isStallReported(member, isStale));
@@ -66,7 +67,8 @@ export function verdictOf(
 }
 
 function isStallReported({ kind }: LateMember, isReplicaStale: boolean): boolean {
-  const isDown = kind === "silent" || kind === "ended";
+  const isDown = kind === "silent" || kind === "ended"; // It is unreachable, or has exited.
+  // A running member counts as stalled only if this agent has asked it, and not if a peer merely reported it as late.
   const isMeasuredDirectly = kind === "asked";
   // No progress is expected from a member that is down, so it is reported only if the replica is stale.
   return isDown ? isReplicaStale : isMeasuredDirectly;

@@ -29,7 +29,7 @@ export function departureToRecord(node: AbsentNode, cluster: ClusterView): Depar
   // Correct the record of a node that stopped cleanly, if its connections closed before its leave message arrived.
   if (hasLeft && node.currentRecord === "dead") return "left";
   if (node.currentRecord !== undefined) return undefined;
-  // Record each absence only once. A running node that only this member cannot reach would keep removing the record.
+  // A node that is in fact running removes its record. If only this member cannot reach it, do not record it again.
   if (node.wasRecordedBefore) return undefined;
   // A node that announced its own departure is recorded without a majority.
   if (hasLeft) return "left";
@@ -37,9 +37,11 @@ export function departureToRecord(node: AbsentNode, cluster: ClusterView): Depar
 }
 
 function countsAsDead(node: AbsentNode, cluster: ClusterView): boolean {
+  // A large cluster simply waits. The rest of this function lets a small cluster decide sooner.
   if (!cluster.isSmall) return node.hadTimeToBeHeard();
-  // If the node's connection broke shortly before a partition, the majority that was heard since may no longer exist.
+  // `hasMajority` can be out of date: a partition may have begun just after this member heard from the others.
   if (cluster.mayBePartitioned) return false;
-  // Suspicion is enough. Otherwise, replacing hosts faster than they are declared dead would cost the majority.
+  // Suspicion is enough. If hosts were replaced faster than they are declared dead, the old hosts would otherwise keep
+  // counting, until the running ones no longer formed a majority.
   return node.state === "dead" || node.isSuspected() || node.hadTimeToBeHeard();
 }

@@ -43,13 +43,11 @@ export async function addLatestCheckpoint(
   const damage: string[] = [];
   const isStoreEmpty = storeGeneration === 0;
   const isStoreOlder = storeGeneration < routerGeneration;
-  // The generations decide what is copied:
-  // - If the store's is older, its checkpoints are obsolete, and nothing is copied.
-  // - If they are equal, the checkpoint's transactions are compared with those of each router.
-  // - If the store's is newer, no comparison is possible, and the routers count as having no transactions.
+  // Transactions can be compared only within one generation. Routers in another generation count as having none.
   const comparableRouters = storeGeneration === routerGeneration ? newestRouters : undefined;
   try {
     const routerTransactions = comparableRouters === undefined ? [] : await transactionsHeldBy(comparableRouters);
+    // Checkpoints from before the routers' last restore are obsolete, so nothing is copied from them.
     if (isStoreEmpty || isStoreOlder) return { checkpointTables, damage };
 
     // Before downloading any data, find the latest checkpoints ("tips") that have new writes. There are several if

@@ -20,7 +20,8 @@ export class AppInvalidator {
     this.#subscriptions = subscriptions;
     this.#fallback = fallback;
     links.onChanged((app) => {
-      // A notification without an app is about the regions for which the index may be outdated.
+      // Without an app, the notification is about whole regions. If a region's heartbeats stop reaching this router,
+      // the index may lack that region's new apps too.
       if (app === undefined) this.#onIndexFreshnessChanged();
     });
   }
@@ -40,9 +41,11 @@ export class AppInvalidator {
     const overdue = this.#links.unheard.overdue.join();
     const haveOverdueRegionsChanged = overdue !== this.#overdueRegionsText;
     this.#overdueRegionsText = overdue;
+    // A region that has definitely missed a heartbeat affects the lookups of every app.
     if (haveOverdueRegionsChanged) return this.#invalidate([...this.#subscriptions.apps()]);
-    // In a large fleet, this runs for almost every heartbeat, which is too often to rebuild every app. Only the apps
-    // without a healthy machine are looked for in the regions for which the index may be outdated.
+    // Other regions are merely suspect, because their next heartbeat is not due yet. In a large fleet, they change with
+    // almost every heartbeat, which is too often to rebuild every app. Only apps without a healthy machine are looked
+    // for in those regions, so only those apps are rebuilt.
     this.#invalidate(this.#fallback.unhealthyApps());
   }
 

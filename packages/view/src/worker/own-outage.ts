@@ -28,7 +28,10 @@ export class OwnOutage {
     this.#timing = timing;
   }
 
-  /** Returns `{}` if clients should use the region as usual, which is always so while the worker is not cut off. */
+  /**
+   * Returns `{}` if clients should use the region as usual. That is always so while the worker is not cut off, because
+   * `hasRollCall` is then false, and `lostAtMs` is never reached.
+   */
   labels(hearsRouter: boolean): OutageLabels {
     const routerSeesIntactRegion = this.#seenByRouter.isCurrent;
     if (routerSeesIntactRegion) {
@@ -40,9 +43,9 @@ export class OwnOutage {
       const routersListSurvivors = this.#seenLocally.hasRollCall?.() === true;
       if (routersListSurvivors) return AS_MINORITY;
     }
-    // In the remaining cases, the region's machines seem unusable from here, so it counts as lost after a delay. The
-    // exception is a worker that reaches no router either, because it is probably isolated itself.
+    // A worker that reaches no router either is probably isolated itself, so it does not blame its region.
     if (!hearsRouter) return {};
+    // Either all ports are blocked, or nobody knows which hosts still run. After a delay, the region counts as lost.
     return this.#timing.clock.monotonicMs() >= this.lostAtMs ? { contact: "lost" } : {};
   }
 

@@ -33,12 +33,15 @@ export class RivalPublisher {
     this.#updatedMs = nowMs;
     if (this.#candidate !== undefined && liveMembers.has(this.#candidate.url)) this.#candidate = undefined;
 
+    // An outsider whose heartbeats take turns with another agent's is evidently running, and is a rival at once.
     const alternating = this.#findAlternatingOutsider(heartbeat, liveMembers, nowMs);
     if (alternating !== undefined) {
       this.#candidate = { url: alternating, suspectedAtMs: nowMs, lastHeartbeatMs: nowMs, wasSeenAlternating: true };
       return;
     }
 
+    // A single heartbeat only makes an outsider a candidate, because it may have died since. It becomes a rival
+    // (`hasKeptPublishing`) once it sends another heartbeat clearly after `suspectedAtMs`.
     const { publisher, ageMs } = heartbeat;
     if (publisher === undefined || liveMembers.has(publisher)) return;
     const lastHeartbeatMs = nowMs - ageMs;

@@ -1,18 +1,17 @@
 /**
  * A machine that moves between regions can have a row in several of them. Each region keeps a note about the move, and
- * normally the latest note decides which row is listed. This file makes one exception, after a cancelled move:
+ * normally the latest note decides which row is listed. This file makes one exception:
  *
- *   region   its note                         the machine's row
- *   iad      "arrived here" (the later one)   deleted
- *   fra      "arrived here"                   present
+ * 1. A machine moves from iad to fra, and fra notes "arrived here".
+ * 2. The move is cancelled without fra's knowledge. iad writes a later "arrived here", as if the machine had come back.
+ * 3. The machine's row is then deleted in iad, while fra still lets the app write it there.
  *
- * Here fra has not learnt of the cancellation, so it has let the app create the row again. The later note points to
- * iad, which has nothing to list. The row in fra must therefore be listed, or the machine would appear nowhere.
+ * The latest note now points to iad, which has no row. The row in fra must be listed, or the machine would vanish.
  */
 import { isOpenHere, isSameLife, type RegionNote } from "./move-notes.js";
 import type { RegionMachines } from "./region-machines.js";
 
-/** Whether a row is in fra's situation. `rowNote` is the note of the row's own region. */
+/** True for fra's row: its own note (`rowNote`) says "arrived here", and every later arrival has lost its row. */
 export function isLastSurvivingArrival(
   rowNote: RegionNote,
   id: string,

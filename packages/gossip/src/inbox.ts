@@ -33,7 +33,10 @@ export interface Ready {
   readonly early: readonly Change[];
 }
 
-/** Which origins a slice serves: `all`, or only `fresh` ones, from which no slice has taken anything yet. */
+/**
+ * Which origins a slice serves. While a timer works through one writer's backlog, other writers' new changes should not
+ * wait for it. They get an extra `fresh` slice, which serves only the origins that have not had a turn yet.
+ */
 export type SliceScope = "all" | "fresh";
 
 /** An origin's buffer, with the range of versions (`next` to `last`) that may be applied next. */
@@ -103,6 +106,7 @@ export class Inbox {
     let bytes = 0;
     let more = false;
     let waiting = this.#queuesInTurnOrder(holdings, scope);
+    // Each pass gives every waiting origin one turn.
     while (waiting.length > 0) {
       const nextTurns: OriginQueue[] = [];
       for (const queue of waiting) {
@@ -111,7 +115,9 @@ export class Inbox {
         for (const arrival of turn.arrivals) arrivals.push(arrival);
         bytes += turn.bytes;
         if (turn.early !== undefined) early.push(turn.early);
-        if (!turn.more) continue;
+        if (!turn.more) continue; // This origin has nothing more to apply.
+
+        // The origin has changes left. If it could not take a single one, the slice has no room for them.
         const isSliceFull = turn.arrivals.length === 0;
         // If the database had 1–4 and 7–9, this turn may have taken 5–6. Version 10 then waits for the next slice.
         const hasFilledGap = turn.next > queue.last;

@@ -11,8 +11,8 @@ import { firstNote, followingNote, step, stepAt, type Stepping } from "./steps.j
 import type { Survey } from "./survey.js";
 
 /**
- * A region has room for one row and one note per id. It is `occupied` if a row is in the way, or if its note is still
- * reserved for another app's machine with the same id.
+ * A region has room for one row and one note per id, although two apps may each have a machine `m1`. The region is
+ * `occupied` if a row is in the way, or if its note is "reserved", because the other app's move still needs it.
  */
 type StepOrObstacle = Stepping | { readonly kind: "occupied"; readonly region: string };
 
@@ -22,7 +22,8 @@ export function planLeaving(survey: Survey, from: MachineAt, to: MachineAt): Ste
   const reserved = [from, to].find((place) => survey.isReserved(place, from.app));
   if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
   const note = leavingNote(from, to.region, survey.nextNumber);
-  // A step is a compare-and-set on the row and note that were read. This one tolerates updates by the machine's worker.
+  // A step normally fails if the row or the note has changed since it was read. Here, the machine is still running in
+  // iad, so its worker may go on updating the row.
   const atSource = stepAt(from, from.app, { toleratesUpdates: true });
   return step({ ...atSource, kind: "leave", note });
 }
@@ -32,7 +33,7 @@ export function planLeaving(survey: Survey, from: MachineAt, to: MachineAt): Ste
  * be reused, so `life` identifies the machine by the time of its first move.
  */
 function leavingNote(from: MachineAt, destination: string, moveNumber: number): MoveNote {
-  // If iad still has a note from an earlier move of this same machine, the new note copies its `life`.
+  // If iad has an unexpired note about this same row, the machine has moved before, and keeps that note's `life`.
   const hasNoteOfEarlierMove = isNoted(from) && hasUnexpiredNotedRow(from);
   const firstMoveMs = from.note?.life; // Notes of earlier releases lack it.
   if (hasNoteOfEarlierMove && firstMoveMs !== undefined) return followingNote(from, moveNumber, "leaving", destination);

@@ -23,17 +23,19 @@ export function collectRegions(
   // needed, such a region counts only if it has reported the app anyway.
   const secondRound = plan.fallback
     .filter((ask) => needsSecondRound || answers.get(ask.region)?.outcome === "here")
-    .map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region) ?? notAsked(ask), elapsedMs));
+    .map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region) ?? pendingAnswer(ask), elapsedMs));
 
-  // Some regions are skipped, because they have no known address or exceed the limit on requests. Those that belong in
-  // the second round are reported as missing, and those for which the index lists the app are shown from the index.
+  // The plan skips regions that have no known address, or exceed the limit on requests. It has two lists of them.
+  // `unverified`: the region would have been asked in the second round, so it is missing only if that round is needed.
   const skippedInSecondRound = needsSecondRound ? plan.unverified : [];
+  // `unasked`: the index says that the region has the app, so the region is shown, although without its machines.
   const fromIndex = plan.unasked.map(({ ask, note: reason }) => contributionFromIndex(plan, ask, reason, elapsedMs));
 
   const contributions = [...firstRound, ...secondRound, ...fromIndex];
   const withApp = contributions.flatMap(({ placed }) => placed ?? []);
   const unanswered = contributions.flatMap(({ missing }) => missing ?? []);
   return {
+    // The regions that are known only from the index come last.
     regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
     // `plan.missing` was known before any request, such as a region whose name the client has misspelt.
     missing: [...unanswered, ...plan.missing, ...skippedInSecondRound],
@@ -41,7 +43,7 @@ export function collectRegions(
 }
 
 /** A region of the second round counts as missing until it has been asked. */
-function notAsked({ region, grade }: Ask): RegionAnswer {
+function pendingAnswer({ region, grade }: Ask): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }
 

@@ -33,10 +33,11 @@ export async function isIdleBranch(
   idleIds: ReadonlySet<string>,
 ): Promise<boolean> {
   const cluster = { name: tip.cluster, generation: tip.generation };
-  const shared = intersection(tip, localTransactions);
+  const sharedTransactions = intersection(tip, localTransactions);
   const visitedIds = new Set([tip.id]);
   let untilMs = tip.takenAtMs;
   for (let step = 0; step < STEPS_MAX; step++) {
+    // Read the checkpoints that were the newest at `untilMs`, which moves further back with each step.
     const manifests = await readNewestManifests(objects, { cluster, sinceMs: 0, nowMs: untilMs, known: visitedIds });
     const earlier = manifests.filter(({ id }) => !visitedIds.has(id));
     if (earlier.length === 0) return false;
@@ -49,9 +50,10 @@ export async function isIdleBranch(
       if (!hasSameRows) return false;
       const endsSearch = idleIds.has(manifest.id) || includes(localTransactions, manifest);
       if (!endsSearch) continue;
-      // Equal rows prove nothing if both sides received a transaction after A. That transaction may have inserted a
-      // row, which the branch then deleted: C would equal A, although this agent lacks the deletion.
-      const hasEverySharedTransaction = includes(manifest, shared);
+      // One case remains. After A, but before the partition, both sides received a new row, which the branch later
+      // deleted. C then equals A, although this agent lacks a real deletion. To rule that out, A must already contain
+      // every transaction that both sides have.
+      const hasEverySharedTransaction = includes(manifest, sharedTransactions);
       return hasEverySharedTransaction;
     }
   }

@@ -13,7 +13,7 @@ import { findTrustedAlternatives } from "./trusted-alternatives.js";
 
 export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
-  /** Checks whether other members are running, in which case the limit on future timestamps is stricter. */
+  /** Checks whether other members of the cluster are running. */
   readonly findMembers?: () => Promise<boolean>;
   /** Whether the caller can fall back on the checkpoint to which an operator last restored the cluster. */
   readonly hasInitialCheckpoint?: boolean;
@@ -44,7 +44,8 @@ export class GuardedSearch {
   async next(): Promise<Branches | undefined> {
     const { findMembers } = this.#options;
     const proposed = await this.#search.next();
-    // Finding the members can take seconds, so it is done only if the result matters.
+    // A checkpoint from 12:00 may have a row that a fast clock dated 13:00. It is refused if members are running,
+    // because it would undo their deletion of 12:30. Finding them can take seconds, so it is done only if it matters.
     if (findMembers !== undefined && this.#trust.wouldRefuseIfMembersRun(proposed?.map(tipOf) ?? []))
       this.#trust.hasMembers = await findMembers();
     this.#leftOut = [];
@@ -58,6 +59,7 @@ export class GuardedSearch {
     if (untrusted.length === 0) return proposed;
 
     const tips = untrusted.map(tipOf);
+    // If this search finds nothing, it also tells `#trust` to let the untrusted chains pass step 3.
     const alternatives = await findTrustedAlternatives(this.#search, this.#trust, tips);
     const hasOtherSourceOfData = alternatives !== undefined || this.hasMembers || hasInitialCheckpoint;
     if (hasOtherSourceOfData) {
@@ -65,7 +67,7 @@ export class GuardedSearch {
       this.#leftOut = untrusted;
       return alternatives;
     }
-    // An untrusted checkpoint is better than an empty cluster. `findTrustedAlternatives` has exempted it from step 3.
+    // An untrusted checkpoint is better than an empty cluster.
     for (const tip of tips) say(`${tip.id} is restored for lack of another checkpoint, although ${whyRefused(tip)}`);
     return proposed;
   }

@@ -18,7 +18,7 @@ export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;
   readonly #cluster: string;
   readonly #onDismissed: () => void;
-  /** Caches each file's id by its path, because computing an id reads the whole file. */
+  /** Caches ids by path, because computing one reads the whole file. `version` is the file's size and mtime. */
   readonly #ids = new Map<string, { readonly version: string; readonly id: string }>();
 
   constructor(nodeDir: string, cluster: string, onDismissed: () => void) {
@@ -50,13 +50,14 @@ export class SalvageFiles implements SalvagePort {
   }
 
   async list(): Promise<SalvageFile[]> {
-    return (await this.#identified()).map(({ id, path, bytes, rollback }) => ({ id, path, bytes, rollback }));
+    return (await this.#pendingFilesWithIds()).map(({ id, path, bytes, rollback }) => ({ id, path, bytes, rollback }));
   }
 
   async read(id: string): Promise<ReadableStream<Uint8Array>> {
     return Readable.toWeb(createReadStream((await this.#find(id)).path)) as ReadableStream<Uint8Array>;
   }
 
+  /** Leaves the file on disk, and writes a marker beside it. The file is reported again only if its version changes. */
   async dismiss(id: string): Promise<void> {
     const { path, version } = await this.#find(id);
     try {
@@ -73,14 +74,14 @@ export class SalvageFiles implements SalvagePort {
   }
 
   async #find(id: string): Promise<PendingFile> {
-    const found = (await this.#identified()).find((file) => file.id === id);
+    const found = (await this.#pendingFilesWithIds()).find((file) => file.id === id);
     if (found !== undefined) return found;
     throw new AppError("salvage-unknown", `this agent has no salvage file ${id}`, {
       hint: "It was dismissed or has changed. Run the command again.",
     });
   }
 
-  async #identified(): Promise<(PendingFile & SalvageFile)[]> {
+  async #pendingFilesWithIds(): Promise<(PendingFile & SalvageFile)[]> {
     const files: (PendingFile & SalvageFile)[] = [];
     for (const file of findPendingFiles(this.#nodeDir)) {
       const { path, version } = file;

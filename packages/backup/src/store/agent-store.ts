@@ -2,13 +2,11 @@
  * Holds the object store and key that an agent currently uses, and lets `patina fleet move-store` change them without a
  * restart. The command sends each agent three steps:
  *
- * 1. `check`: write a test object to the new store.
- * 2. `pause`: notice the marker with which the command has closed the old store, and finish the writes in progress.
- * 3. `switch`: once the command has copied the checkpoints, open the new store. A local file, the move note, records
- *    the new store, and overrides the agent's configuration until that names the new store too.
+ * 1. `check`: the command has prepared the new store. Write a test object to it.
+ * 2. `pause`: the command has closed the old store with a "move marker". Notice it, and finish the writes in progress.
+ * 3. `switch`: the command has copied the checkpoints. Open the new store, and remember it in a local "move note".
  *
- * The new URL is only ever taken from an operator's request. The agent also insists that its old store is marked as
- * moved, because it would otherwise miss a restore that is started there.
+ * The new URL is only ever taken from an operator's request.
  */
 import type { CheckpointStorePort } from "@patina/api";
 import { AppError, asAppError } from "@patina/base";
@@ -59,6 +57,7 @@ export class AgentStore implements CheckpointStorePort {
     // The store and its watch refer to each other, but neither callback runs during construction.
     this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
     this.objects = this.#switching;
+    // Each periodic check first picks up a changed URL or key file.
     const reopenAndKeepKey = async () => this.#queueReopen().then(async () => this.objects.keepKey());
     this.watch = new StoreWatch({ keepKey: reopenAndKeepKey }, log);
     this.createOnly = new CreateOnlyWatch(this.objects, log);
@@ -66,7 +65,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Opens the store without sending any request. */
   static async open(config: Config, log: Logger): Promise<AgentStore> {
-    // The note of an earlier move is obsolete once the configuration names the new store.
+    // A move note overrides the configured store. It is obsolete once the configuration names the new store too.
     await dropSettledNote(config).catch((err: unknown) =>
       log.warn({ err }, "cannot delete the note of a store's move"),
     );
@@ -136,6 +135,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Tests write access to the new store. It writes only if a move has prepared that store. */
   async #writeTestObject(store: string, ring: KeyRing | undefined): Promise<string> {
+    // The command records its progress in the new store, and `readIncomingMove` reads that record.
     if ((await readIncomingMove(openObjectStore(store, FAIL_FAST))).state === "none") {
       throw new AppError("store-differs", `no move has begun in ${store}, as this host sees it`, {
         hint: "All hosts and the command must reach the same store under this URL.",
@@ -170,6 +170,7 @@ export class AgentStore implements CheckpointStorePort {
   /** Switches only if the command has closed the old store, and has recorded in the new one that its copy is done. */
   async #switch(store: string, ring: KeyRing | undefined): Promise<void> {
     const former = this.location.store;
+    // If the old store were still open, this agent would miss a restore that an operator starts there.
     if ((await readMoveMarker(openObjectStore(former, FAIL_FAST))) === undefined) throw this.#notMovedError();
     const copyProgress = await readIncomingMove(openObjectStore(store, FAIL_FAST));
     if (copyProgress.state !== "done") throw unfinishedMove({ url: store }, copyProgress);

@@ -9,8 +9,8 @@ import { isDamage, type Level, type Manifest, type ObjectStore, partsOfId, readC
 export class SkippedBase {
   readonly #objects: ObjectStore;
   /**
-   * For each delta level, the last base that needs no further check. This saves reading a whole chain of manifests each
-   * time.
+   * Deltas are taken at several intervals, called levels. For each level, this is the last base that needs no further
+   * check, which saves reading a whole chain of manifests each time.
    */
   readonly #settled = new Map<Level, string>();
 
@@ -19,12 +19,13 @@ export class SkippedBase {
   }
 
   /**
-   * Whether `parent`, the checkpoint on which the next delta would build, descends from neither `base` nor a later
-   * base.
+   * The next delta is about to build on the checkpoint `tip`. Returns true if that would skip `base`, because the chain
+   * that leads to `tip` starts with an older base.
    */
-  async isSkipped(base: string, parent: Manifest, level: Level): Promise<boolean> {
-    if (parent.level === "base" || this.#settled.get(level) === base) return false;
-    if (parent.parent !== base && !(await this.#buildsOn(base, parent))) return true;
+  async isSkipped(base: string, tip: Manifest, level: Level): Promise<boolean> {
+    if (tip.level === "base" || this.#settled.get(level) === base) return false;
+    // The chain need not be read if `tip` directly follows `base`.
+    if (tip.parent !== base && !(await this.#buildsOn(base, tip))) return true;
     this.settle(base, level);
     return false;
   }

@@ -20,6 +20,7 @@ const tileState = named("TileState", () =>
     ),
 );
 
+/** The fields of a cluster's health report. `NEWER` is a sentence which says that older agents omit a field. */
 const reportFields = () => {
   const isProblem = z.boolean().optional().describe(`True if the notice makes \`patina status\` fail. ${NEWER}`);
   const kind = { name: z.string().optional().describe(NEWER), severity: severity().optional() };
@@ -139,6 +140,7 @@ export const pageRoutes = declare({
     right: "public",
     gives: "text/html",
   },
+  // Only routers serve this route. At a worker, the same path is `getClusterReport` below.
   getFleetOverview: {
     at: "GET /v1/overview",
     summary: "Sums up the health of every region.",
@@ -169,6 +171,8 @@ export const pageRoutes = declare({
     right: "read",
     answer: restorePreview,
   },
+
+  // Workers serve the remaining routes, about their own region. `guestsAt` allows the routers to call them.
   getClusterReport: {
     at: "GET /v1/overview",
     summary: "Sums up the health of this region.",

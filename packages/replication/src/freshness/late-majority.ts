@@ -27,15 +27,16 @@ export interface MemberCounts {
 export function mayBeCutOff(lateMembers: readonly MemberContact[], { members, weight }: MemberCounts): boolean {
   const lateCount = estimateClusterWide(lateMembers, weight);
   if (lateCount > members / 2) return true;
-  // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
-  // one of its processes has exited.
+  // Exactly half is enough, because that half may still be writing behind a network partition. But if one of them has
+  // exited, fewer than half are left on the other side.
   return lateCount === members / 2 && lateMembers.every(({ kind }) => kind !== "ended");
 }
 
-/** Whether those of the given members that are running make up more than half of the cluster. */
+/** Whether more than half of the cluster is late although it is running. */
 export function isRunningMajority(lateMembers: readonly MemberContact[], { members, weight }: MemberCounts): boolean {
-  const running = lateMembers.filter(({ kind }) => kind === "asked");
-  return estimateClusterWide(running, weight) > members / 2;
+  // The `told` members are running too, but scaling up the asked ones already accounts for them.
+  const askedMembers = lateMembers.filter(({ kind }) => kind === "asked");
+  return estimateClusterWide(askedMembers, weight) > members / 2;
 }
 
 /** Scales a sample up to the cluster. If one member in ten is asked, for example, each asked member counts as ten. */

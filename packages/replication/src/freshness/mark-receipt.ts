@@ -58,14 +58,16 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
     const atMs = askedMs - ageMs;
     // The evaluator measures a reportedly late member itself if it can, and otherwise believes the peer.
     if (isLate === true) evaluator.onReportedLate(node, atMs, nowMs);
+
+    // A mark is of use only while a measurement of its member is outstanding.
     const watermark = members.watermarks.get(node);
     if (watermark === undefined) continue;
-    const isBeingMeasured = watermark.outstandingSinceMs !== undefined;
-    if (!isBeingMeasured) continue;
+    const isAwaitingMember = watermark.outstandingSinceMs !== undefined;
+    if (!isAwaitingMember) continue;
 
-    // Suppose that a wrong MTU lets these small responses through, but no data. Marks about idle members, whose latest
-    // version is already here, would still make most members look up to date, and so hide the fault. Such a mark is
-    // therefore ignored if it comes second-hand from a peer that is itself behind.
+    // A mark whose version is already here advances the watermark without any data having to arrive. If a wrong MTU
+    // blocks data but not these small responses, such marks about idle members would hide the fault. They are
+    // therefore ignored if they come second-hand from a peer that is itself behind.
     const isThirdMember = node !== from;
     const isSecondHandFromStalePeer = frame.isStale && isThirdMember;
     if (isSecondHandFromStalePeer && latestVersion(database, origin) >= head) continue;
@@ -77,7 +79,10 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
   }
 }
 
-/** Members are normally measured in turn. One whose writes have reached the peer, but not us, becomes due at once. */
+/**
+ * Besides its marks, a response lists the versions that the peer has just received (`heads`). If we lack one of them,
+ * its writer is measured at once, instead of waiting for its turn.
+ */
 function startMeasuringRecentWriters({ agent, members }: MonitorState, response: PeerResponse): void {
   const { frame, askedMs, nowMs } = response;
   for (const [databaseId, versionAtPeer] of frame.heads) {

@@ -30,7 +30,7 @@ export class MeasuredMembers {
   readonly watermarks = new Map<NodeId, Watermark>();
   /** The members that the database still records as dead or stopped, but that have been seen running since. */
   readonly returned = new ReturnedMembers();
-  /** All other members, whether up or down, that have not left the cluster. Majorities are counted among these. */
+  /** All other members, whether up or down, except those that have stopped cleanly. A majority is most of these. */
   counted: readonly NodeId[] = [];
   /** The counted members that are up and directly connected. A large cluster connects only some of its members. */
   askable: ReadonlySet<NodeId> = new Set();
@@ -47,7 +47,7 @@ export class MeasuredMembers {
   update(freshness: Freshness, nowMs: number): void {
     const { node: self, peers, delivery } = this.#agent;
     const allMembers = this.#findAllMembers(freshness, nowMs);
-    this.counted = [...allMembers].filter((node) => node !== self && !this.#hasLeft(node));
+    this.counted = [...allMembers].filter((node) => node !== self && !this.#hasStoppedCleanly(node));
     this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     this.#dropUnusedWatermarks(allMembers);
   }
@@ -62,11 +62,12 @@ export class MeasuredMembers {
     return new Set([...recordedAsPresent, ...this.returned.nodes, ...peers.up().keys()]);
   }
 
+  /** Keeps only the watermarks of the members that can be asked, or are down. */
   #dropUnusedWatermarks(allMembers: ReadonlySet<NodeId>): void {
     for (const node of this.watermarks.keys()) {
       if (this.askable.has(node)) continue;
       // A member that is down keeps its watermark, because it may still be writing behind a network partition.
-      const mayStillWrite = allMembers.has(node) && this.#isDown(node) && !this.#hasLeft(node);
+      const mayStillWrite = allMembers.has(node) && this.#isDown(node) && !this.#hasStoppedCleanly(node);
       if (!mayStillWrite) this.watermarks.delete(node);
     }
   }
@@ -75,7 +76,7 @@ export class MeasuredMembers {
     return !this.#agent.peers.up().has(node);
   }
 
-  #hasLeft(node: NodeId): boolean {
+  #hasStoppedCleanly(node: NodeId): boolean {
     return this.#agent.peers.member(node)?.state === "left";
   }
 
@@ -94,7 +95,10 @@ export class MeasuredMembers {
     this.#schedule.queue(node);
   }
 
-  /** Returns this round's members: those in `scope`, and those that owe a proof, are queued, or are down. */
+  /**
+   * Returns the members to ask in this round. Normally a few take their turn, but `all` are asked at the first sign of
+   * a network partition. Members that still owe a proof, are queued or are down come in addition.
+   */
   takeMembersToAsk(owingProof: readonly NodeId[], scope: "all" | "next-in-rotation"): Set<NodeId> {
     const { marksPerRound: membersPerRound } = this.#agent.config;
     const inScope = scope === "all" ? this.askable : this.#schedule.nextInRotation(this.askable, membersPerRound);

@@ -3,8 +3,8 @@
  * There are three reasons. Each has its own helper, to which this class passes the news from peers.
  *
  * - `behind`: very many versions are missing here. This merge starts at once, and the others in a later round.
- * - `lost-writer`: peers send a version without the rows that a later version has overwritten. If that later version
- *   is lost together with its writer, only a merge can bring those rows.
+ * - `lost-writer`: a peer has sent version 5 without one row, because version 8 overwrites it. This replica now awaits
+ *   that row. If version 8 is lost together with its writer, only a merge can bring the row.
  * - `differing`: a peer has the same versions, but different rows (divergence).
  */
 import type { Holdings, NodeId, Now } from "@patina/base";
@@ -53,12 +53,15 @@ export class MergePlanner {
 
   /** Repairing a lost writer takes priority over peers with different rows. */
   #beginNextMerge(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    if (this.#database.isComplete) this.#merge.dropInterrupted(); // A replica that awaits no rows need not resume.
+    // If this replica no longer awaits any rows, an interrupted merge need not be resumed.
+    if (this.#database.isComplete) this.#merge.dropInterrupted();
+
     // A lost-writer repair merges one peer after another. If `nextPeer` finds none left, it marks the repair as done.
     const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
     const repairEndEffects = this.#endLostWriterRepairIfDone();
     if (repairEndEffects.length > 0) return repairEndEffects;
     if (repairPeer !== undefined) return this.#merge.begin(repairPeer, "lost-writer", now);
+
     const differingPeer = this.#divergenceRepair.nextPeer(now);
     return differingPeer === undefined ? [] : this.#merge.begin(differingPeer, "differing", now);
   }
@@ -102,7 +105,7 @@ export class MergePlanner {
 
   // News for the `lost-writer` case.
 
-  /** A peer is comparable if it awaits no rows, which makes it a good source for the repair. */
+  /** "Comparable" means that the peer awaits no overwritten rows itself, so it is a good source for the repair. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
     this.#lostWriterRepair.noteComparable(peer, isComparable);
   }

@@ -28,7 +28,7 @@ import { PieceWriter } from "./piece-writer.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
-/** A numbered piece of a snapshot. It does not repeat what the piece `previous` has said about the peer's state. */
+/** A batch of the peer's rows. `number` identifies it, and `previous` is the number of the piece that it builds on. */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
 /** The timer that makes `RemoteChanges` call `sweep` again. */
@@ -94,15 +94,15 @@ export class Merge {
     return this.#snapshot?.cursor ?? NO_CURSOR;
   }
 
-  /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
+  /** Step 1: merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
   onPiece(from: NodeId, piece: Piece, senderPurge: PurgeAnnouncement | undefined, now: Now): MergeStep {
     const transfer = this.#transfer;
     if (transfer?.peer !== from || this.isSweeping) return { effects: [] };
     if (!answersLastRequest(piece, transfer, this.#cursor)) return { effects: [] };
     noteReceived(transfer); // Resets the count of retries.
 
-    // Some pieces, such as the first, come with the peer's full state: its versions, and what it has purged. After a
-    // further purge, rows from earlier pieces may have been deleted without a trace, so the merge starts again.
+    // Some pieces, such as the first, also carry the peer's full state: its versions, and what it has purged. If it has
+    // purged more meanwhile, a row from an earlier piece may have been deleted without a trace, so start again.
     if (hasFullState(piece) && this.#snapshot?.isInvalidatedBy(senderPurge) === true) {
       this.#discardSnapshot();
       return { effects: [this.#requestPiece(transfer, now)] };
@@ -123,25 +123,26 @@ export class Merge {
   }
 
   #writeRows(piece: Piece, reason: MergeReason, snapshot: IncomingSnapshot, now: Now): ReplicaEffect[] {
-    snapshot.markRows(piece); // The sweep spares marked rows.
+    snapshot.markRows(piece); // Remembers that the peer has these rows, so that step 2 does not remove them.
     const effects = this.#writer.writeNewVersions(piece, snapshot.progress, now);
     // In a repair, rows may be missing even from versions that this replica already holds.
     if (!isCatchUp(reason)) effects.push(...this.#writer.rewriteAppliedVersions(piece, snapshot.progress, now));
     return effects;
   }
 
-  /** Removes the next batch of rows that the snapshot lacks because the peer deleted them. Throws `store-failed`. */
+  /** Step 2: removes a batch of rows that the snapshot lacks because the peer deleted them. Throws `store-failed`. */
   sweep({ monotonicMs }: Now): MergeStep {
     const transfer = this.#transfer;
     const snapshot = this.#snapshot;
     if (transfer === undefined || snapshot?.missedPurge === undefined) return { effects: [] };
     transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs; // `onRoundDue` retries after this deadline.
     const { rows, isDone } = snapshot.sweep(snapshot.missedPurge, this.#config.sweepRowsMax);
-    // Removed rows are announced first. Even after the last batch, finishing is then left to the next call.
+    // A call either announces removed rows or finishes the merge, but never both.
     if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SCHEDULE_SWEEP] };
     return isDone ? this.#finish(transfer, snapshot, []) : { effects: [SCHEDULE_SWEEP] };
   }
 
+  /** Step 3. */
   #finish({ peer, reason }: Transfer, snapshot: IncomingSnapshot, effects: ReplicaEffect[]): MergeStep {
     const { skippedVersions, first, hasRecovered, removed } = snapshot.progress;
     snapshot.recordVersions();

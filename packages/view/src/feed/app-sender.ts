@@ -32,8 +32,10 @@ export class AppSender {
   }
 
   /**
-   * Takes the app out of the queue, and sends its update, or starts a transfer if the message is long. A change that
-   * had to wait for a transfer was never queued, so its time is passed as `heldBackSinceMs`.
+   * Takes the app out of the queue, and sends its update, or starts a transfer if the message is long.
+   *
+   * If an app changes during its transfer, the change is held back instead of being queued. `sendPiece` calls this
+   * method for it afterwards, with the time of the change as `heldBackSinceMs`.
    */
   sendApp(app: string, heldBackSinceMs?: number): void {
     const { clock, connection, queue, subscriptions, transfers } = this.#context;
@@ -84,14 +86,14 @@ export class AppSender {
     const { app, version, isEarlier: reusedOldPieces, changedMs: heldBackSinceMs } = finished;
     const subscription = subscriptions.get(app);
     if (subscription !== undefined && reusedOldPieces) {
-      // The transfer reused old pieces that were cached for another subscriber. This subscriber only stores them, and
-      // is still waiting for the patch that brings them up to date.
+      // Say that the app is at version 8, but the transfer reused the pieces of version 7 that were cached for another
+      // subscriber. This subscriber only stores them, and its reply is not complete until it has the patch from 7 to 8.
       subscription.deliveredVersion = version;
       subscription.mustSend = true;
     } else if (subscription !== undefined) {
       subscriptions.noteDelivered(app, subscription, version);
     }
-    // The time is set whenever the pieces lack a change, whether it came before or during the transfer.
+    // Send a patch if the pieces were old, or the app has changed during the transfer. The time is set in both cases.
     if (heldBackSinceMs !== undefined) this.sendApp(app, heldBackSinceMs);
   }
 }

@@ -17,7 +17,7 @@ type ResponderContext = Pick<OutboxContext, "options" | "topics"> & { readonly r
 export type WaitOutcome = Pick<Answer<never>, "waited" | "failure">;
 
 /**
- * Unusually slow apps are listed with their own lag, as in `late: [["shop", 920]]`, so that the others do not look old.
+ * Unusually late apps are listed with their own lag, as in `late: [["shop", 920]]`, so that the others do not look old.
  * If there are more than this many, `lag_ms` is raised to cover the rest.
  */
 const LATE_MAX = 32;
@@ -43,15 +43,15 @@ export class Responder {
     // Read the apps and the status from `source`, which is this agent's data. `owed` names the apps that are left out,
     // because they are too large for this response or are not ready.
     const { replies: appsAsJson, owed } = gatherReplies(apps, allColumnsFormat, source, this.#outbox);
-    const { lag_ms: lagMs, late: lagsOfSlowApps, excluded, ...status } = source.status(allColumnsFormat);
+    const { lag_ms: lagMs, late: lateApps, excluded, ...status } = source.status(allColumnsFormat);
     const regions = source.regions?.();
 
-    // A change is delayed twice. First, it has to reach this agent.
-    // A legacy subscriber (0.2.0) reads only `lag_ms`, so that number must cover the delays in all other fields.
-    const incomingLag = { lag_ms: isLegacy ? lagMs + longestDelayInStatusMs(status) : lagMs, late: lagsOfSlowApps };
-    const slowAppsMax = isLegacy ? 0 : LATE_MAX;
-    // Second, it waits to be sent, in the queue for all subscribers (`topics`) and in this subscriber's outbox.
-    const totalLag = addQueueLag(incomingLag, this.#context.topics, this.#outbox, slowAppsMax, clock.monotonicMs());
+    // The lag has two parts: the time that a change takes to reach this agent, and its wait in the queues here.
+    // A legacy subscriber (0.2.0) reads only `lag_ms`, so all other delays are folded into it, and no app is listed.
+    const incomingLag = { lag_ms: isLegacy ? lagMs + replicaOrRegionDelayMs(status) : lagMs, late: lateApps };
+    const lateAppsMax = isLegacy ? 0 : LATE_MAX;
+    // There is one queue for all subscribers (`topics`), and then this subscriber's own outbox.
+    const totalLag = addQueueLag(incomingLag, this.#context.topics, this.#outbox, lateAppsMax, clock.monotonicMs());
 
     const responseJson = JSON.stringify({
       answered: requestId,
@@ -70,7 +70,7 @@ export class Responder {
 }
 
 /** Besides its lag, an agent reports whether its own replica is stale, and which regions are slow to reach it. */
-function longestDelayInStatusMs(status: Pick<AgentStatus, "stale_ms" | "slow">): number {
+function replicaOrRegionDelayMs(status: Pick<AgentStatus, "stale_ms" | "slow">): number {
   const staleReplicaMs = status.stale_ms ?? 0;
   const slowRegionsMs = (status.slow ?? []).map(([, delayMs]) => delayMs);
   return Math.max(0, staleReplicaMs, ...slowRegionsMs);

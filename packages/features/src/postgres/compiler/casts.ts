@@ -51,16 +51,22 @@ export function castTo(value: Typed, type: SqlType): Typed {
     const [, fraction] = /^-?\d+\.?(\d*)$/.exec(value.literal ?? "") ?? [];
     return { ...coerce(value, type), scale: fraction?.length };
   }
-  // A cast to the same type does nothing, except for numbers, because a SQLite column may hold values of another type.
+
+  // A cast to the same type leaves the SQL unchanged, and `withDefaultType` merely fills in a parameter's type. Numbers
+  // are still cast, because SQLite lets an INTEGER column hold 1.5 or a text.
   if (from === type && type !== "int8" && type !== "float8") return withDefaultType(value);
+
+  // JSON and arrays have their own rules.
   if (type === "json" && from === "text")
     return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', ${UNKNOWN_SCALE}))`, type };
   if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Extract a value with ->>.");
   const isImplicitArrayCast = isArrayType(from) && widens(from, type);
   if (isImplicitArrayCast) return coerce(value, type);
+
+  // Everything else goes through `patina_cast`.
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
-  if (type === "text") assertReturnable(value);
+  if (type === "text") assertReturnable(value); // The cast needs the same text form that a client would be sent.
   const sql = `patina_cast(${castInputSql(value, type)}, '${from}', '${type}', ${value.scale ?? UNKNOWN_SCALE})`;
   return { sql, type, scale: scaleOf(value) };
 }

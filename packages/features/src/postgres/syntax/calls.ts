@@ -32,6 +32,7 @@ function readArguments(parser: ExpressionParser, name: string): Call {
   if (cursor.take("*") || cursor.word() === ")") return call(name);
   if (name === "extract")
     return call(name, { kind: "string", text: cursor.until("from", () => cursor.name()) }, parser.read());
+  // In `position('a' IN name)`, the first argument is read above IN's precedence, so that it ends before the IN.
   if (name === "position")
     return call(
       name,
@@ -42,6 +43,7 @@ function readArguments(parser: ExpressionParser, name: string): Call {
   const isDistinct = cursor.takeOne("distinct", "all") === "distinct";
   const args = parser.list();
   if (name === "substring" && args.length === 1) {
+    // `substring(name FROM 2 FOR 3)` becomes `substring(name, 2, 3)`. Without FROM, it starts at 1.
     args.push(parser.after("from") ?? { kind: "number", text: "1" });
     if (cursor.take("for")) args.push(parser.read());
   }
@@ -68,6 +70,7 @@ export function readOrder(parser: ExpressionParser): Sort[] {
   });
 }
 
+/** Parses `(w PARTITION BY … ORDER BY … ROWS …)`. Each part is optional. `w`, the base, is a named window to extend. */
 export function readWindow(parser: ExpressionParser): Window {
   const { cursor } = parser;
   return cursor.inParentheses(() => {
@@ -75,9 +78,10 @@ export function readWindow(parser: ExpressionParser): Window {
     const base = hasBase ? cursor.name() : undefined;
     const partition = cursor.take("partition", "by") ? parser.list() : [];
     const order = readOrder(parser);
+    // The frame is not parsed. Its words and numbers are copied into SQLite's SQL as they are.
     let frame = "";
-    const piece = (): string => (cursor.peek()?.kind === "number" ? (cursor.peek()?.value ?? "") : cursor.word());
-    while (FRAME.test(piece())) frame += ` ${cursor.next().value}`;
+    const peekText = (): string => (cursor.peek()?.kind === "number" ? (cursor.peek()?.value ?? "") : cursor.word());
+    while (FRAME.test(peekText())) frame += ` ${cursor.next().value}`;
     if (frame !== "" && cursor.word() !== ")")
       throw unsupported("a frame with anything but plain integers", "For an interval, order by extract(epoch from …).");
     return { base, partition, order, frame };

@@ -36,7 +36,7 @@ export function originsWithMissedDeletions(target: ReplicatedDatabase, purgedUpT
 export function applyPurgedDeletions(
   target: ReplicatedDatabase,
   source: ReplicatedDatabase,
-  { settled, horizon }: PurgeRecord,
+  { settled: completeUpToAtPurge, horizon: newestPurgedDeletion }: PurgeRecord,
 ): void {
   // First mark every row that the source still has.
   let after: Uint8Array | undefined;
@@ -45,17 +45,18 @@ export function applyPurgedDeletions(
     target.merges.mark(changes);
     after = next;
   } while (after !== undefined);
-  // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged.
+  // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged: A's 1-10,
+  // without any that failed to apply. For other versions, a row's absence does not prove a purged deletion.
   const appliedAtPurge = new Map(
     [...source.holdings()].map(([origin, holding]) => {
       const failedToApply = source.quarantinedIn(origin);
-      const heldAtPurge = Ranges.of(1, settled.get(origin) ?? 0);
+      const heldAtPurge = Ranges.of(1, completeUpToAtPurge.get(origin) ?? 0);
       return [origin, heldVersions(holding).subtract(failedToApply).intersect(heldAtPurge)];
     }),
   );
-  // A row that is newer than `horizon` stays, because it was written after every purged deletion.
+  // The sweep also spares a row that was written after every purged deletion.
   let isDone = false;
-  while (!isDone) isDone = target.merges.sweep(appliedAtPurge, horizon, ROWS_AT_ONCE).isDone;
+  while (!isDone) isDone = target.merges.sweep(appliedAtPurge, newestPurgedDeletion, ROWS_AT_ONCE).isDone;
 }
 
 /** Step 4, after the caller has copied the missing versions: records that the target lacks these tombstones too. */

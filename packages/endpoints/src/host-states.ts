@@ -17,7 +17,7 @@ export interface AgentSeen {
   readonly node: string;
   /** Undefined for an agent of an earlier release, which does not record its worker name. */
   readonly worker: string | undefined;
-  /** The agent's state in the membership protocol, or undefined if the protocol does not know the agent. */
+  /** Gossip's `alive`, `suspect`, `dead` or `left`, if it knows the agent. This is one input to the host's state. */
   readonly state: MemberState | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
@@ -96,7 +96,7 @@ export const HOST_STATES = {
 
 export type HostState = keyof typeof HOST_STATES;
 
-/** A host's state judged by contact alone, before name conflicts and an operator's removal are considered. */
+/** A host's provisional state, judged by contact alone. `stateOf` may still change it to `waiting` or `removed`. */
 export type Presence = Exclude<HostState, "waiting" | "removed">;
 
 export interface ObservedHost {
@@ -116,7 +116,7 @@ export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): Agen
   return wasDead === true ? "dead" : undefined;
 }
 
-/** `presences` must include the agent itself, and the older hosts with its worker name. */
+/** The host's final state. `presences` must include the agent itself, and the older hosts with its worker name. */
 export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presence>): HostState {
   const presence = presences.get(agent.node) ?? "gone";
   if (agent.isRemoved === true) return "removed";

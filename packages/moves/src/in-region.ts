@@ -84,13 +84,17 @@ function firstRegionExpiryMs({ life: firstMoveMs }: MoveNote): number {
 
 /** For this long, readers may hold a response from fra that predates the move, and need iad's copy of the row. */
 export const MOVE_COPY_FOR_MS = 600_000;
-/** Within this time, the global index tells readers to ask fra about the app. It takes longer to stop naming iad. */
+/**
+ * Readers learn an app's regions from the global index. Within this time of a move, the index lists fra. It keeps
+ * listing iad for longer than that.
+ */
 export const MOVE_INDEXED_AFTER_MS = 3000;
 
 function withCopyWhileNeeded(note: MoveNote, row: MachineRow, ageMs: number): MoveNote {
   // At first, readers may not know that they must ask fra, so they list the machine from the copy.
   if (ageMs < MOVE_INDEXED_AFTER_MS) return { ...note, row };
-  // By now, having no response from fra means that the app has left fra. `late` tells such a reader to ignore the copy.
+  // By now, the index should list fra, so the copy is needed only by readers with an old response from there. If a
+  // reader has no response from fra at all, the app has left fra, and `late` tells that reader to ignore the copy.
   if (ageMs < MOVE_COPY_FOR_MS) return { ...note, row, late: true };
   return note;
 }

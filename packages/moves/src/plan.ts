@@ -71,7 +71,8 @@ function planWhileLeaving(survey: Survey, source: NotedAt, requested: MachineAt)
   const leavingFor = source.note.region;
   const isAskedToStay = requested.region === source.region;
   if (isAskedToStay) {
-    // Undefined leaves the cancelling to `finishOrCancelOpenMoves`. That needs fra's answer, so without one, do it now.
+    // Either way, the move is cancelled. If fra has answered, undefined makes `planMove` continue to its usual cleanup
+    // of open moves. That cleanup would wait for an unreachable fra, so in that case, cancel the move in iad directly.
     const hasDestinationAnswered = survey.at(leavingFor) !== undefined;
     return hasDestinationAnswered ? undefined : cancelMoveFrom(survey, source);
   }
@@ -105,7 +106,10 @@ function finishOrCancelOpenMoves(
   return proposal;
 }
 
-/** Whether the proposed step would complete the machine's move away from the requested region (`to`). */
+/**
+ * The machine has arrived in fra, and the new request is for iad, so `to` is the source of the unfinished move.
+ * Returns whether the proposed step is that move's `depart`, which would delete the very row that is wanted again.
+ */
 function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
   const deletesRequestedRow = kind === "depart" && region === to.region;
   if (!deletesRequestedRow || !isNoted(to)) return false;

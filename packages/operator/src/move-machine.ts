@@ -89,12 +89,16 @@ async function moveOverConnections(reachableRegions: readonly Region[], move: Mo
     throw thrown instanceof AppError ? await cancelOrExplain(thrown, move, progress) : thrown;
   });
   const row = await assignWorkerAndColumns(finalStates, target, move);
+  // If the machine was halfway through leaving the requested region, this command has cancelled that earlier move.
   const cancelled = findCancelledMove(initialStates, target);
   const warnings = await trafficWarnings(target, move.to);
   return { id: move.id, worker: move.to, region: target.name, row, ...(cancelled && { cancelled }), warnings };
 }
 
-/** Performs steps until the machine is in the destination region, and returns each region's final state. */
+/**
+ * Performs steps until the machine is in the destination region, and returns each region's final state. It only writes
+ * `progress`, which matters only if this function throws.
+ */
 async function runSteps(
   move: MoveMachine,
   regions: readonly Region[],
@@ -118,7 +122,7 @@ async function runSteps(
 
     progress.sent = step; // If the request fails, the step stays recorded as sent but unconfirmed.
     const wasApplied = await performStep(step, move, regions, states);
-    progress.isOpen = true;
+    progress.isOpen = true; // Assumed until the next round has read the notes again.
     progress.sent = undefined;
     if (!wasApplied) continue; // The state has changed since it was read, so plan again.
     const progressMessage = effectOf(step);

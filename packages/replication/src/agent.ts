@@ -41,7 +41,7 @@ export class Agent {
   readonly #joining: Joining;
   readonly #streamUpkeep: StreamUpkeep;
   readonly #frameRouter: FrameRouter;
-  /** Set once the agent has caught up with a peer, or has found that it is alone. */
+  /** Set once the agent has caught up with a peer, or is alone. The getter `hasSynced` adds two conditions. */
   #hasSynced: boolean;
   /** The factor by which an overloaded host lengthens the intervals of its periodic work. */
   #slowdown = 1;
@@ -145,7 +145,7 @@ export class Agent {
           ...this.#updateMemberTable(now),
           ...this.#routeReplicaEffects(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
         ];
-      default:
+      default: // The replica's other timers need no list of peers.
         return this.#routeReplicaEffects(this.#replica.onWake(timer, [], now));
     }
   }
@@ -188,8 +188,9 @@ export class Agent {
   #onSynced(syncedEvent: Effect): Effect[] {
     // This ends the joining if the received data lists the live members, which shows that it is the cluster's data.
     this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-    // If the agent is still joining now, its peer may have been empty too, so the event is dropped. The exception is an
-    // agent that the routers keep waiting (`clusterMayExist`): its event counts, and `isJoining` keeps it unready.
+    // An agent can still be joining for two reasons:
+    // - The routers know of other agents (`clusterMayExist`). The event counts, but readiness waits for the joining.
+    // - Otherwise, the data did not list the members. The peer may have been empty too, so the event is dropped.
     const mayHaveSyncedWithEmptyPeer = this.isJoining && !this.#joining.clusterMayExist;
     if (mayHaveSyncedWithEmptyPeer) return [];
     this.#hasSynced = true;

@@ -29,7 +29,7 @@ export interface EndpointsOptions extends ListContext {
 
 /** The size of the response cache, which drops the least recently used entries. */
 const PREPARED_BYTES_MAX = 32 << 20;
-/** An allowance for each entry's overhead. An entry also retains its key and, once outdated, its machines. */
+/** An allowance for each entry's overhead. The machines that an outdated entry keeps in memory are not counted. */
 const ENTRY_BYTES = 300;
 
 /** Adds the route to the framework, and returns the direct route that serves cached responses. */
@@ -69,11 +69,7 @@ export function addEndpointsRoute(app: Hono, options: EndpointsOptions): DirectR
   };
 }
 
-/**
- * Waits until the view has the app. A request for only this worker's region normally needs no subscription to other
- * regions. It does if the app is not found here, or if it selects tags while no local machine is healthy. The other
- * regions then decide whether to fail open, that is, to return machines whose workers are unreachable.
- */
+/** Waits until the view has the app. It avoids subscribing to other regions if this worker's own region is enough. */
 async function snapshotFor(
   { view, ownRegion, rules }: EndpointsOptions,
   app: string,
@@ -84,6 +80,8 @@ async function snapshotFor(
     const local = await settled(view, app, "own");
     const hasHealthyMachine = (): boolean => callerList(local, {}, { rules }).regions.some((it) => it.passing > 0);
     const isFound = local.placement.result === "found";
+    // Without a healthy machine, the list falls back to unreachable ones. With tags, that depends on the other regions:
+    // a request for the tag `primary` must not get our unreachable former primary while another region has the new one.
     if (isFound && (tags.length === 0 || hasHealthyMachine())) return local;
   }
   return settled(view, app, "endpoints"); // Subscribes to the app's endpoints in all regions.

@@ -28,6 +28,8 @@ export class View {
     this.#entries = new Entries(options);
   }
 
+  // Three reads build on each other: `peek` reads, `poll` may reuse a recent `peek`, and `settled` polls and waits.
+
   /** Returns the app as it is known now. The snapshot `isPending` if a region has yet to send the app. */
   peek(app: string, need: Need = "rows"): AppSnapshot {
     const entry = this.#entries.getOrAdd(app, need);
@@ -36,6 +38,7 @@ export class View {
     const cached = entry.snapshot;
     const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
     // If a machine is moving between this region and another, only the other region can tell whether it still counts.
+    // This region alone is then not enough, so read again with the need that covers all regions.
     if (need === "own" && hasMovingMachine(snapshot)) return this.peek(app, "endpoints");
     return snapshot;
   }
@@ -99,7 +102,7 @@ export class View {
     }
   }
 
-  /** Adds an app to the cache without reading it. The view's data source must already be subscribed to it. */
+  /** Adds an app that was loaded from disk, without reading it. The data source must already be subscribed to it. */
   adopt(app: string, need: Need): void {
     this.#entries.getOrAdd(app, need);
   }

@@ -86,14 +86,15 @@ async function rotate(givenUrl: string | undefined, options: RotateFlags): Promi
   // This throws if none of the file's keys opens the store. Only an empty store has no key.
   const hasStoreKey = (await findStoreKey(objects, ring)) !== undefined;
   // Rotating the wrong store would later retire the keys that the fleet's real store needs.
-  const owner = await findKeyOwner(keyFile, options);
-  if (owner !== undefined) await refuseUnusedStore(objects, ring, owner);
+  const fleetUsingKeyFile = await findKeyOwner(keyFile, options);
+  if (fleetUsingKeyFile !== undefined) await refuseUnusedStore(objects, ring, fleetUsingKeyFile);
   if (!(await hasCheckpoints(objects)))
     note(
       `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that store.`,
     );
 
   if (options.retire === true) {
+    // An empty store passes `isRotated` above, because it has nothing to rotate. It still needs step 1 first.
     if (!hasStoreKey) throw rotationUnfinishedError(url, keyFile);
     return retireKeys({ url, objects, keyFile, ring }, options);
   }
@@ -122,7 +123,7 @@ async function retireKeys({ url, objects, keyFile, ring }: Rotation, options: Ro
   const audit = new ReportedEvent(fleet ?? noAgents, GLOBAL_CLUSTER, "rotate-key", objects.url);
   await audit.begin("The current key still opens the store. Run the command again to delete the remaining old keys.");
   await audit.around(async () => {
-    // A store written by an earlier release has only one copy of its wrapped key, so add the others first.
+    // The wrapped store key is kept in several copies, but an earlier release wrote only one. Add any missing copies.
     await rewrapStoreKey(objects, ring, newBytes);
     writeKeyFile(keyFile, { ...ring, keys: [must(currentKey, "a current key")] });
     await retireOldKeys(objects, ring);

@@ -31,6 +31,7 @@ interface ChangesToUndo {
   readonly oldest: HistoryChange;
   /** A description of the run for the operator. */
   readonly text: string;
+  /** Whether the run is recent enough to be suspected of causing the app's problem. */
   readonly isRecent: boolean;
   /** Whether the history was cut off, so that the run may have begun before `oldest`. */
   readonly isTruncated: boolean;
@@ -84,13 +85,14 @@ function selectRows(
   }
   const where = whereFlag(app, appColumn);
 
-  // Omit --where after a single DELETE. It usually hits many apps, and those that keep some machines go unnoticed.
+  // Omit --where if the suspected cause is one recent DELETE. Such a statement usually hits many apps, and nobody may
+  // have noticed the damage to the apps that still have some machines. An older DELETE gets the narrower undo below.
   const isOneDelete = run.every(({ at, to: rowAfter }) => rowAfter === null && at === lastWriteToRows?.at);
   if (isRecent && isOneDelete)
     return { flags: until, scope: `It covers every app that this write changed. To limit it, add ${where}.` };
 
-  // Omit --until if there is no later change to protect. It would skip rows with a later write that the history does
-  // not record, such as a scheduler's timestamp.
+  // Omit --until if the app has no later change to protect. The flag could then only do harm: the undo would skip any
+  // row with a later write that the history does not record, such as a scheduler's timestamp.
   const hasLaterChange = lastWriteToRows !== changes[0];
   if (!hasLaterChange) {
     const scope = `To include other apps that changed at the same time, replace --where with ${until}.`;

@@ -11,8 +11,8 @@ import type { MissingBranches } from "./missing-branches.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
 /**
- * Every member reads the notes this often, because in a large cluster it seldom checks the backup itself. It must learn
- * of lost writes before it purges its tombstones, which are kept for two hours.
+ * Every member must learn of lost writes before it purges its tombstones, which are kept for two hours. In a large
+ * cluster, its own turn to check the backup comes too seldom for that, so it reads the others' notes this often.
  */
 const READ_NOTES_EVERY_MS = 3_600_000;
 
@@ -39,6 +39,7 @@ export class LossNotes {
 
   isReadDue(): boolean {
     const { clock, takesTurns: hasBackupSchedule } = this.#options;
+    // With `Math.abs`, a clock that was set far back does not suspend the reads.
     return hasBackupSchedule && Math.abs(clock.estimateMs() - this.#readAtMs) >= READ_NOTES_EVERY_MS;
   }
 
@@ -54,8 +55,8 @@ export class LossNotes {
 
   async writeNewNotes(): Promise<void> {
     if (!this.#options.hasSynced()) return; // The running members may still supply the writes.
-    // A checkpoint counts as `lost` if its host can no longer supply the writes, and if they changed at least one row.
-    // This call finds out which ones changed none ("idle"), so it must come first.
+    // First rule out the "idle" checkpoints, whose missing writes changed no row. Any other checkpoint has the status
+    // `lost` if its host can no longer supply the writes.
     await this.#ownFindings.findIdleBranches();
     for (const checkpoint of this.#ownFindings.withStatus("lost")) {
       if (this.#notes.some(({ id }) => id === checkpoint.id)) continue;

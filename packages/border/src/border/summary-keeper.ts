@@ -61,7 +61,8 @@ export class SummaryKeeper {
   queueAllAppsIfRedefined(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
-    // The apps that are already known must be examined too, because they may no longer exist.
+    // `review` does nothing unless the SQL is new. It then queues the database's apps, and also the two lists given to
+    // it, because those apps may not exist under the new definition.
     const publishedApps = summary.apps();
     const appsWaitingForRoom = summary.overflow.apps(); // A region may publish only a limited number of apps.
     const hasQueuedAllApps = pending.review(publishedApps, appsWaitingForRoom);
@@ -83,12 +84,12 @@ export class SummaryKeeper {
       const hasVanished = appClass === undefined;
       const isUnchanged = !hasVanished && appClass === summary.classOf(app);
       if (isUnchanged) continue;
-      const changedAt = this.#view.highWater(app);
+      const changedAt = this.#view.highWater(app); // The latest timestamp of the app's rows.
       this.stepSummary({ kind: "observed", app, class: appClass, highWater: changedAt }, now);
     }
   }
 
-  /** Passes an input to the summary, and queues the rows that it publishes or withdraws. */
+  /** The summary is a state machine. This gives it one input, and queues the rows that it publishes or withdraws. */
   stepSummary(input: SummaryInput, now: Now): void {
     if (this.#state === undefined) return;
     const { summary, indexAudit } = this.#state;
@@ -127,7 +128,7 @@ export class SummaryKeeper {
     return { transitions, repaired, held: counts?.held ?? 0 };
   }
 
-  /** The class that the index should have for the app. */
+  /** The class that the index should have. Unlike `classOf`, it includes a vanished app whose row awaits removal. */
   advertised(app: string): PlacementClass | undefined {
     const summarized = this.#state?.summary.advertised(app);
     const isSummaryComplete = this.#state?.pending.waiting === 0;

@@ -21,8 +21,9 @@ export class RowFilter {
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
   /**
-   * Each region verifies its stored routes by checksums, which are computed from the map. A wrong row that is kept out
-   * of the map would escape that check, so it must be in the quarantine or be reported with `noteIgnoredRow`.
+   * Regions compare checksums to verify their rows in the index. These are computed from the map, so they say nothing
+   * about a row that was kept out of it. A checksum is therefore withheld if it covers a quarantined row, or one that
+   * was passed to `noteIgnoredRow`.
    */
   readonly #checksums: RouteChecksums;
 
@@ -68,6 +69,7 @@ export class RowFilter {
     const entry = { table, app, region, reason, state: keyAndTimestampOf(row), origin, sinceMs, lastGood };
     const isNew = this.#quarantine.put(entry);
     if (isNew) this.#options.onQuarantined(entry);
+    // A full quarantine does not list the row, so its checksum has to be withheld explicitly.
     const isQuarantineFull = !this.#quarantine.has(row);
     if (isQuarantineFull) this.#checksums.noteIgnoredRow(row);
     return lastGood;
@@ -82,7 +84,7 @@ export class RowFilter {
       if (route !== undefined) routes.push(route);
     }
     const switches = this.#options.switches();
-    // An operator can switch off whole tables, or the rows from certain sources (`origins`), such as a region.
+    // An operator can switch off whole tables, or sources of rows (`origins`): a region, or a single writer.
     const isAnythingOff = switches.tables.length + switches.origins.length > 0;
     return isAnythingOff ? [...routes, ...this.#retainDeletedRoutes(app, rows, switches)] : routes;
   }

@@ -1,7 +1,7 @@
 /**
  * Manages the replication streams to the other members: dialling, greeting, reconnecting and queueing frames. Each
- * member dials the others, and prefers to send on the stream that it opened. A stream starts with a greeting (`hello`)
- * that names the cluster and the node, and no other frame is read before that.
+ * member dials the others, so a pair can have two streams, and each end prefers to send on the one that it opened.
+ * A stream starts with a greeting (`hello`) that names the cluster and the node, and no other frame is read before it.
  *
  * The class has no sockets. It returns effects for the daemon to carry out, and the daemon reports back through the
  * `on…` methods. For example, `close` only returns a `close-stream` effect. The stream is forgotten, and its redial is
@@ -219,14 +219,17 @@ export class PeerStreams {
     return this.#streams.get(id)?.direction === "in" ? this.close(id, reason) : [];
   }
 
-  /** Handles a closed stream. Schedules a redial if this agent opened the stream and still needs it. */
-  onClosed(id: StreamId, isConnectionRefused = false): { effects: Effect[]; node: NodeId | undefined } {
+  /**
+   * Handles a closed stream. Schedules a redial if this agent opened the stream and still needs it. `foundNoListener`
+   * means that the dial got TCP's ECONNREFUSED.
+   */
+  onClosed(id: StreamId, foundNoListener = false): { effects: Effect[]; node: NodeId | undefined } {
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
     this.#reachable = undefined;
     if (stream === undefined) return { effects: [], node: undefined };
     const { node, address } = stream;
-    if (address !== undefined && !stream.isReady) this.#noteFailedDial(address, isConnectionRefused);
+    if (address !== undefined && !stream.isReady) this.#noteFailedDial(address, foundNoListener);
     if (node === undefined || stream.direction === "in") return { effects: [], node };
 
     // This was our own stream to a member, so redialling is up to this agent.
@@ -234,13 +237,13 @@ export class PeerStreams {
     const queuedDials = this.#startQueuedDials();
     const isStillWanted = this.#schedule.wantedAddresses.has(node);
     if (!isStillWanted) {
-      this.#schedule.resetBackoff(node);
+      this.#schedule.resetBackoff(node); // If the member is wanted again later, its old failures should not count.
       return { effects: queuedDials, node };
     }
     const { wasFirstRedial, timers: redialTimers } = this.#schedule.onFailure(node);
     // If a stream breaks and the first redial finds nothing listening, tell the failure detector. Later redials of the
     // same outage are not reported.
-    const unreachableReport: Effect[] = isConnectionRefused && wasFirstRedial ? [{ kind: "unreachable", node }] : [];
+    const unreachableReport: Effect[] = foundNoListener && wasFirstRedial ? [{ kind: "unreachable", node }] : [];
     return { effects: [...unreachableReport, ...queuedDials, ...redialTimers], node };
   }
 
@@ -333,8 +336,8 @@ export class PeerStreams {
   }
 
   /** Records whether a failed dial to this address ended with "connection refused". */
-  #noteFailedDial(address: string, isConnectionRefused: boolean): void {
-    if (!isConnectionRefused) return void this.#addressesWithoutListener.delete(address);
+  #noteFailedDial(address: string, foundNoListener: boolean): void {
+    if (!foundNoListener) return void this.#addressesWithoutListener.delete(address);
     this.#addressesWithoutListener.add(address);
     const [oldest = ""] = this.#addressesWithoutListener;
     if (this.#addressesWithoutListener.size > REFUSING_MAX) this.#addressesWithoutListener.delete(oldest);

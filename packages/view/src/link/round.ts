@@ -11,12 +11,13 @@ import type { Mirror } from "./mirror.js";
 import type { Peer } from "./peer.js";
 
 export type AskResult<Part> =
-  /** An agent responded. `isUnsent` means that the app's latest state is still on its way. */
+  /** An agent responded. */
   | {
       readonly api: string;
       readonly reply: AppReply<Part> | undefined;
-      /** If the request waited for a write, whether that write belongs to the agent's region. */
+      /** A request may ask the agent to wait for a write. It can do so only for a write in its own region. */
       readonly waited: boolean | undefined;
+      /** There is no `reply`, because the app's latest state is still on its way. */
       readonly isUnsent: boolean;
       /** How stale the responding agent's replica is. */
       readonly staleMs: number;
@@ -76,13 +77,15 @@ export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirro
 
   return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
-    // An `owed` app was too large for the response, or its latest state is still on its way.
+    // Take the app from the response, or else from the mirror. If the agent says that it still owes us the app, which
+    // was too large for the response or has an update on its way, neither has the latest state.
     const reply = owed.includes(app) ? undefined : (embeddedReplies.get(app) ?? cachedReply(mirror, app));
     const arrivedMs = embeddedReplies.has(app) ? undefined : mirror?.get(app)?.atMs;
     return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
   };
 }
 
+/** Presents a cached app like a reply. An entry without a state counts as a failure, even if it has no reason. */
 function cachedReply<Part>(mirror: Mirror<Part> | undefined, app: string): AppReply<Part> | undefined {
   const cached = mirror?.get(app);
   if (cached === undefined) return undefined;

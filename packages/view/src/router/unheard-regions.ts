@@ -10,9 +10,9 @@ import type { Now } from "@patina/base";
 import { gradeOf, type RouterConfig, type RouterView } from "@patina/placement";
 
 export interface Unheard {
-  /** The `overdue` regions, and those without a heartbeat since the index became stale. */
+  /** The regions that are at least suspected of being unheard. The router distrusts their entries in the index. */
   readonly all: readonly string[];
-  /** The regions whose next heartbeat is overdue. */
+  /** Those of them that have definitely missed a heartbeat. Only these are reported to clients. */
   readonly overdue: readonly string[];
 }
 
@@ -42,6 +42,7 @@ export class UnheardRegions {
         .map(([region]) => region);
     const overdueMs = this.#config.freshMs * OVERDUE_SHARE;
     const staleMs = now.monotonicMs - this.#staleSinceMs;
+    // If the index became stale 2 s ago, a region without a heartbeat in those 2 s is suspected before it is overdue.
     return {
       all: regionsWithoutHeartbeatFor(Math.min(overdueMs, staleMs)),
       overdue: regionsWithoutHeartbeatFor(overdueMs),

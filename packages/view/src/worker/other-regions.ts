@@ -25,7 +25,7 @@ export interface OtherRegions {
   readonly expectsNoOtherRegion?: boolean;
   /** When the snapshot has to be rebuilt even if nothing changes. */
   readonly expiresAtMs: number;
-  /** Computes the age of the link to the router. It is set only while a router is sending the app's changes. */
+  /** Computes how far the router's updates may be lagging. It is set only while a router is sending them. */
   readonly liveAge?: Composed["ageMs"];
 }
 
@@ -50,10 +50,10 @@ export function otherRegions(
 ): OtherRegions {
   const { part: appState } = entry;
   const whyUpdatesStopped = link.whyStale(entry, nowMs);
-  const waitMs = 2 * viewConfig.firstReplyMs;
+  const waitMs = 2 * viewConfig.firstReplyMs; // The router itself may wait `firstReplyMs` for the regions.
   if (appState === undefined) {
     // Nothing has arrived yet. Callers wait only if a response is expected: `NOT_AWAITED` is a deadline in the past.
-    const { atMs: requestedAtMs } = entry;
+    const { atMs: requestedAtMs } = entry; // Once a state arrives, `atMs` becomes the time of that arrival.
     const deadlineMs = link.isAwaited(entry) ? requestedAtMs + waitMs : NOT_AWAITED;
     return pendingUntil(deadlineMs, whyUpdatesStopped ?? NO_ANSWER_YET, nowMs);
   }
@@ -84,7 +84,7 @@ function lastKnownRegions(cached: CachedApp, reason: string, keepMs: number, now
 
   const servable = servableRegions(appState, entry.atMs, need, nowMs);
   const regions = servable.regions.map((region): PlacedRegion => {
-    if (!hasRows(region)) return region;
+    if (!hasRows(region)) return region; // Only the index names this region, so it has no machines to mark as stale.
     // If the router's own link to this region was slow, the region's data is older by that much.
     const extraLagMs = mirror.slowerMs(region.region);
     const ageMs = Math.max(sinceConfirmedMs + extraLagMs, region.ageMs);

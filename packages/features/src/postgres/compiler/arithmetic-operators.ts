@@ -64,15 +64,18 @@ function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
   if (operator === "+" && isTime(rightType) && !isTime(leftType)) return timeArithmetic(operator, right, left);
   if (operator === "*" && leftType !== "interval" && rightType === "interval")
     return timeArithmetic(operator, right, left);
+  // A date plus or minus a number of days, as in `current_date - 7`.
   if (leftType === "date" && rightType === "int8" && isAdditive) {
     return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
   }
-  // An untyped operand is read as an interval after `+`, but as another time after `-`.
+  // A time plus or minus an interval. An untyped operand is an interval after `+`, as in `now() + '1 hour'`. After `-`
+  // it is another time, as in `now() - '2026-01-01'`, which is the next case.
   const isRightInterval = rightType === "interval" || (rightType === "unknown" && operator === "+");
   if (isTime(leftType) && isAdditive && isRightInterval) {
     return shiftedBy(left, 0, `${operator}${coerce(right, "interval").sql}`);
   }
   // The difference of two dates is a number of days. For other times it is an interval, held as microseconds.
+  // `isElapsed` marks such a difference, which is the only kind of interval that can be returned to clients.
   if (operator === "-" && (isTime(leftType) || isTime(rightType))) {
     const type = commonType([left, right], "comparison");
     const sql = `patina_elapsed(${coerce(left, type).sql}, ${coerce(right, type).sql})`;
@@ -81,13 +84,15 @@ function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
       : { sql, type: "interval", isElapsed: true };
   }
   if (isTime(leftType) || isTime(rightType) || operator === "%") throw noSuchOperator(operator, left, right);
-  // What remains is an interval plus or minus another, or an interval multiplied or divided by a number.
+  // What remains is an interval plus or minus another, or an interval multiplied or divided by a number. The
+  // latter is computed as a float, and cast back to whole microseconds (the -1 is an unknown scale).
   const [first, second] = [coerce(left, "interval").sql, coerce(right, isAdditive ? "interval" : "float8").sql];
   const args = `'${operator}', ${first}, ${second}`;
   const sql = isAdditive ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;
   return { sql, type: "interval" };
 }
 
+/** Compiles the addition of months and microseconds to a time. A date becomes a timestamp. */
 export function shiftedBy(time: Typed, months: number, microsSql: string): Typed {
   const type = typeOf(time) === "date" || typeOf(time) === "timestamp" ? "timestamp" : "timestamptz";
   return { sql: `patina_shift(${coerce(time, type).sql}, ${months}, ${microsSql})`, type };

@@ -21,12 +21,14 @@ const NUMBER_FUNCTIONS =
 export function asNumber(value: Typed): Typed {
   if (typeOf(value) === "text")
     return { sql: `patina_number(${coerce(value, "any").sql})`, type: "any", loose: "number" };
+  // A number that was already computed from text needs no conversion, but may be an integer or a float at run time.
   return value.loose === "number" ? { ...value, type: "any" } : value;
 }
 
 /** Returns a number or a time as its untyped stored value, which can then be used as text. */
 export function asStored(value: Typed): Typed {
   const type = typeOf(value);
+  // For a time column, `sql` converts the value to a uniform format, and `stored` is the SQL of the bare column.
   return isNumber(type) || isTime(type) ? { sql: value.stored ?? value.sql, type: "any" } : value;
 }
 

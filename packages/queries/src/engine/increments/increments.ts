@@ -89,8 +89,8 @@ export class Increments<Query> {
       const rowsSql = must(source.rowsSql, "a statement for result rows");
       for (const key of keys) {
         const oldMatches = new Set(source.matches.get(key));
-        // This set normally starts empty, and is filled from the result rows below. Only a LEFT JOIN can have matches
-        // without a result row, so only then does `read` run a query.
+        // The new matches normally all come from the result rows below, and `read` returns nothing. But a LEFT JOIN can
+        // have matches without a result row, as under `WHERE hosts.id IS NULL`, so for such a query `read` finds them.
         const newMatches = new Set(this.#matches.read(source, key));
         // Remove all the old result rows, and then put back those that the database returns now.
         for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
@@ -115,7 +115,8 @@ export class Increments<Query> {
         for (const group of this.#matches.refresh(source, key)) groups.add(group);
       }
     }
-    // The database may have further rows in these groups that have not been reported yet. Remember those too.
+    // Recomputing a group also counts new rows that have not been reported yet. `syncGroups` remembers their matches,
+    // or else a later deletion of such a row could not be traced to its group.
     if (syncGroups(this.#matches, statements, groups) === "needs-whole-run") return "needs-whole-run";
 
     const updates: RowUpdates = new Map();

@@ -55,11 +55,12 @@ function chooseUnit(query: SelectParts, context: PlanContext): { unit: Unit; gro
 
 /**
  * Returns the WHERE conditions that use no table on the right side of a LEFT JOIN. Only these may filter the matches.
- * For example, under `WHERE h.id IS NULL`, a task enters the result when its host is deleted, so the match of that task
- * and host must be known although it was never in the result.
+ * For example, in `tasks LEFT JOIN hosts … WHERE hosts.id IS NULL`, a task enters the result when its host is deleted,
+ * so the match of that task and host must be known although it was never in the result.
  */
 function filtersBeforeLeftJoins(query: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
   // A condition qualifies if it compiles against the part of the FROM clause that precedes the first LEFT JOIN.
+  // Left-joined (optional) tables always come last here, so that part is the text up to the last other table.
   const lastInnerSource = query.sources.findLast(({ isOptional }) => !isOptional);
   const inner = `SELECT 1 FROM ${textOf(lastInnerSource?.fromSoFar ?? [])}`;
   if (!compiles(inner)) return undefined;

@@ -35,12 +35,7 @@ export function moveTableOut(
 }
 
 /** Moves a column's values to the value archive, and drops the column. */
-export function moveColumnOut(
-  db: Database,
-  table: Table,
-  name: string,
-  { columns: valueArchive }: UnknownData,
-): void {
+export function moveColumnOut(db: Database, table: Table, name: string, { columns: valueArchive }: UnknownData): void {
   const index = table.values.findIndex((column) => column.name === name);
   const stored = table.values[index];
   // `table.values` omits generated columns, which have no values to keep.

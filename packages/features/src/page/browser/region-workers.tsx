@@ -63,7 +63,7 @@ export function Workers(props: {
         />
       ),
     };
-  }, [tiles.join(), text, isOld]);
+  }, [region, tiles.join(), text, isOld]);
   return (
     <>
       <div class="legend">

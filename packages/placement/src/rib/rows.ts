@@ -96,6 +96,6 @@ function json(value: SqlValue): unknown {
   try {
     return JSON.parse(value);
   } catch {
-    return undefined; // Invalid JSON is reported by the caller.
+    return undefined; // Invalid JSON counts as a missing value.
   }
 }

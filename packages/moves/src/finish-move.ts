@@ -22,52 +22,54 @@ import { step, stepAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
 /**
- * Returns the next step or an obstacle, or undefined if the move is finished. `arrival` is fra's row and note.
- * `survey.places` has such an entry for each region that answered, and `survey.notes` only the entries with a note.
+ * Returns the next step or an obstacle, or undefined if the move is finished. `survey` holds the row and the note of
+ * every region that responded, and `arrival` is fra's entry in the survey.
  */
 export function finishMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const otherRegions = survey.places.filter((place) => place !== arrival);
-  // Until step 1, this finds iad. `isRowOf` matches a row of the moved machine, but not of another with the same id.
+  // iad has the old row until step 1. `isRowOf` ignores the row of another machine that merely has the same id.
   const regionWithOldRow = otherRegions.find((place) => isRowOf(place, arrival));
 
-  // Conflict: someone has deleted fra's row during the move. The row in iad may be the only one left, so it stays.
+  // Conflict: someone has deleted fra's row during the move. Step 1 could now delete the machine's only remaining row.
   if (regionWithOldRow !== undefined && wasNewRowDeletedEarly(arrival))
     return keepOldRow(survey, arrival, regionWithOldRow);
-  // Conflict: a concurrent move has also taken the machine to syd. A newer note in fra makes fra's row win.
+  // Conflict: a concurrent move has also taken the machine to syd. Lookups follow the latest note, so fra writes a
+  // newer note to make its own row win.
   const hasAlsoMovedElsewhere = survey.notes.some((other) => isRivalMove(other, arrival));
   if (hasAlsoMovedElsewhere) return overruleRivalMove(survey, arrival);
 
-  // Without a conflict, step 1 is next while iad still has its row, and step 2 after that.
+  // The normal case: plan step 1 if iad still has the old row, and otherwise step 2.
   if (regionWithOldRow !== undefined) return planDeparture(arrival, regionWithOldRow);
   return addMissingNote(survey, arrival, otherRegions) ?? closeMove(survey, arrival);
 }
 
-/** Whether fra's row is gone, although the move is not known to have finished. */
+/** Whether fra's row has been deleted while the move counts as unfinished. */
 function wasNewRowDeletedEarly(arrival: NotedAt): boolean {
   const hasNewRow = hasNotedRow(arrival);
   if (hasNewRow) return false;
-  // Notes from earlier releases, which lack the field `life`, always count as unfinished here.
+  // A move that an earlier release recorded always counts as unfinished. Only such notes lack the field `life`.
   const isFromEarlierRelease = arrival.note.life === undefined;
   return arrival.note.open === true || isFromEarlierRelease;
 }
 
-/** In two rare cases, iad needs another note before step 2. Otherwise this returns undefined. */
+/** Plans a note that iad needs before step 2. Returns undefined in the normal case, in which no note is missing. */
 function addMissingNote(survey: Survey, arrival: NotedAt, otherRegions: readonly MachineAt[]): Settling | undefined {
   // If iad's row has disappeared without step 1, iad must still note "gone to fra".
   const withoutGoneNote = otherRegions.find((place) => lacksGoneNote(survey, place, arrival));
   if (withoutGoneNote !== undefined) return planGoneNote(arrival, withoutGoneNote);
 
-  // If iad has reused the id, lookups mistake the new machine for the old row, until it gets a note of its own.
+  // If iad has given the id to a new machine, lookups mistake that machine's row for the old row, and hide it. The new
+  // machine needs a note of its own.
   const withReusedId = otherRegions.find((place) => hasHiddenNewMachine(place, arrival));
   if (withReusedId !== undefined) return revealNewMachine(survey, arrival, withReusedId);
   return undefined;
 }
 
-/** Step 2. */
+/** Plans step 2. Returns undefined if the move is already closed. */
 function closeMove(survey: Survey, arrival: NotedAt): Settling | undefined {
   const { open, ...closedNote } = arrival.note;
   if (open !== true) return undefined;
-  if (!survey.isWhole) return { kind: "unread" }; // A region that has not answered may still have an old row.
+  if (!survey.isWhole) return { kind: "unread" }; // A region that has not responded may still have an old row.
   // `stepAt` addresses the step to fra. The kind `stay` writes the note, and leaves the row as it is.
   return step({ ...stepAt(arrival, appOfNote(arrival)), kind: "stay", note: closedNote });
 }

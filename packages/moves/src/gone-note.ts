@@ -1,7 +1,6 @@
 /**
- * Decides which regions need a forwarding note for a machine that has moved. After `m1` moves from iad to fra, its old
- * worker or a delayed move could create its row in iad again. The note "gone to fra" in iad prevents that. A region has
- * at most one row and one note for each machine id.
+ * Decides which regions need a `gone` note, which records that a machine has moved away. After `m1` moves from iad to
+ * fra, its old worker or a delayed move could create its row in iad again. iad's note "gone to fra" prevents that.
  */
 import { originOf } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -18,38 +17,38 @@ import {
 import type { Survey } from "./survey.js";
 
 /**
- * Whether "gone to fra" still has to be written in a region that does not have `m1`. `candidate` is what that region
- * stores under the id. `arrival` is what fra stores, including the note "here, from iad".
+ * Whether a region without the moved machine's row still has to note "gone to fra". `candidate` holds that region's row
+ * and note for the id `m1`, if any. `arrival` holds fra's row, and fra's note "here, from iad".
  */
 export function lacksGoneNote(allRegions: Survey, candidate: MachineAt, arrival: NotedAt): boolean {
-  // A note such as "leaving for fra" shows this machine's move as still under way, and must always be replaced.
+  // The candidate still says, for example, "leaving for fra". The machine has arrived, so that note must be replaced.
   if (hasUnfinishedNoteAbout(candidate, arrival)) return true;
   if (hasExpired(arrival)) return false; // Notes are needed for only a week after the move has finished.
-  // The region has room for only one note, and another machine with the same id takes priority.
+  // A region stores only one note per id. If another machine named `m1` uses the id, that machine takes priority.
   if (isIdUsedByAnotherMachine(allRegions, candidate, appOfNote(arrival))) return false;
 
-  // Only two regions need the note: the source of the last move, and the region in which the machine was created.
-  // The note in fra reads, for example, "here, from iad, by move 3".
+  // Only two regions need the note: the source of the last move, and the first region, where the machine was created.
   const { region: sourceRegion, number: moveNumber } = arrival.note;
-  // The source must record this very move, so a note about move 2 is not enough there.
+  // The source must record the last move. If fra's note is about move 3, a note about move 2 is not enough.
   if (candidate.region === sourceRegion) return lastRecordedMove(candidate) < moveNumber;
   // The first region only has to keep the row from being created again, and any unexpired note does that.
   if (candidate.region === firstRegionOf(arrival)) return !hasUnexpiredNote(candidate);
   return false;
 }
 
+/** Whether another machine has a claim to the id in the candidate region. `app` is the moved machine's app. */
 function isIdUsedByAnotherMachine(allRegions: Survey, candidate: MachineAt, app: string | undefined): boolean {
   // The same app has since created a new `m1` in this region.
   const hasSameAppReusedId = candidate.row !== undefined && isSameApp(candidate.app, app);
   if (hasSameAppReusedId) return true;
-  // Another app's `m1` is in this region. That matters only if the existing note describes a move of that machine.
+  // Another app's `m1` is in this region, and the region's note describes a move of that machine.
   const isNoteAboutLocalRow = hasNotedRow(candidate);
   if (isNoteAboutLocalRow) return true;
   // Even without a row here, another app's `m1` may still need this region's note for its own move.
   return allRegions.isReserved(candidate, app);
 }
 
-/** The moves of an id are numbered from 1. */
+/** Returns the move number in the region's note, or 0 if the region has no note. */
 function lastRecordedMove({ note }: MachineAt): number {
   return note?.number ?? 0;
 }
@@ -58,9 +57,11 @@ function hasUnexpiredNote(candidate: MachineAt): boolean {
   return isNoted(candidate) && !hasExpired(candidate);
 }
 
-/** The region in which the machine was created. Undefined from a week after its first move, to free the id there. */
+/**
+ * Returns the region in which the machine was created. A week after the machine's first move, the result becomes
+ * undefined, so that the first region can reuse the id.
+ */
 export function firstRegionOf(arrival: NotedAt): string | undefined {
-  // The note records that region in a field which expires separately from the rest.
   const unexpiredFields = visibleNoteAt(arrival);
   if (unexpiredFields === undefined) return undefined;
   return originOf({ region: arrival.region, note: unexpiredFields });

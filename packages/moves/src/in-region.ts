@@ -1,7 +1,9 @@
 /**
- * What one region stores about a machine that moves between regions, and for how long. Beside the machine's row, each
- * region keeps a note, which tells readers (the agents that build endpoint lists) where the machine is. In a move from
- * iad to fra, iad's note is `leaving` and then `gone`. fra's note is `here`, and is `open` until the move is finished.
+ * Defines what one region stores about a machine that moves between regions, and when each part expires.
+ *
+ * Beside the machine's row, each region keeps a note, which tells readers (the agents that build endpoint lists) where
+ * the machine is. The comments assume a move from iad to fra. iad's note says `leaving` and then `gone`. fra's note
+ * says `here`, and has the flag `open` until the move is finished.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 
@@ -10,23 +12,25 @@ export interface MachineAt {
   readonly region: string;
   readonly row: MachineRow | undefined;
   readonly note: MoveNote | undefined;
-  /** The row's app, and when the row was last written. */
+  /** The app to which the row belongs. */
   readonly app?: string | undefined;
+  /** When the row was last written. */
   readonly writtenMs?: number | undefined;
-  /** The note's app, and when the note was written. */
+  /** The app whose machine the note describes. */
   readonly noteApp?: string | undefined;
+  /** When the note was written. */
   readonly notedMs?: number | undefined;
-  /** The region's clock. */
+  /** The current time by the region's clock. */
   readonly nowMs?: number | undefined;
 }
 
 /**
- * Each step of a move is planned by reading the machine's row, and is applied later. This is the row that was read, or
- * null if there was none. Without `writtenMs`, the step tolerates updates to the row in between.
+ * The row on which a step of a move was planned, or null if the region had no row. If `writtenMs` is omitted, the step
+ * stays valid even if the row is updated before the step runs.
  */
 export type RowRead = { readonly app: string; readonly writtenMs?: number | undefined } | null;
 
-/** Whether the region's row is still the one on which the step was planned. */
+/** Whether the region's current row still matches the row on which the step was planned. */
 export function isAsRead(planned: RowRead, current: MachineAt): boolean {
   if (planned === null) return current.row === undefined;
   if (current.row === undefined || current.app !== planned.app) return false;
@@ -48,17 +52,17 @@ export function isUnfinished({ state, open }: MoveNote): boolean {
 }
 
 /**
- * How long a finished move's note is valid. Readers need it while they hold old responses, and the old worker may keep
- * writing for a while. A later move deletes expired notes.
+ * How long a finished move's note is valid. Readers need the note while they hold responses from before the move. The
+ * note also guards against the old worker, which may keep writing the row for a while.
  */
 export const MOVE_NOTES_FOR_MS = 7 * 86_400_000;
 
-/** An expired note has no effect, even if it has not been deleted yet. */
+/** Whether the note has expired. An expired note has no effect, and a later move deletes it. */
 export function isExpired({ note, atMs }: StoredNote, nowMs: number): boolean {
   return !isUnfinished(note) && nowMs - atMs >= MOVE_NOTES_FOR_MS;
 }
 
-/** Whether the app may not create a row with this id, because it would be mistaken for the machine that has left. */
+/** Whether the note forbids `app` to create a row with this id. Such a row would look like the machine that left. */
 export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): boolean {
   if (stored.note.state === "here" || isExpired(stored, nowMs)) return false;
   const isAppUnknown = stored.app === "";
@@ -66,8 +70,10 @@ export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): bo
 }
 
 /**
- * The note as readers receive it now. Two of its fields expire before the note itself: the region in which the machine
- * was created (`origin`), and iad's copy of the machine's new row in fra (`row`).
+ * Returns the note as readers receive it now, or undefined if it has expired. Two fields expire earlier than the rest:
+ *
+ * - `origin` is the machine's first region, where the machine was created.
+ * - `row` is a copy of fra's new row, which iad keeps in its `gone` note.
  */
 export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undefined {
   if (isExpired(stored, nowMs)) return undefined;
@@ -82,26 +88,28 @@ function firstRegionExpiryMs({ life: firstMoveMs }: MoveNote): number {
   return (firstMoveMs ?? 0) + MOVE_NOTES_FOR_MS;
 }
 
-/** For this long, readers may hold a response from fra that predates the move, and need iad's copy of the row. */
+/**
+ * How long readers receive iad's copy of the row. A reader needs the copy if its response from fra predates the move.
+ */
 export const MOVE_COPY_FOR_MS = 600_000;
 /**
- * Readers learn an app's regions from the global index. Within this time of a move, the index lists fra. It keeps
- * listing iad for longer than that.
+ * How long the global index may take to list fra among the app's regions. Readers ask only the listed regions. iad
+ * stays listed for longer than this time, so readers can get the copy meanwhile.
  */
 export const MOVE_INDEXED_AFTER_MS = 3000;
 
 function withCopyWhileNeeded(note: MoveNote, row: MachineRow, ageMs: number): MoveNote {
-  // At first, readers may not know that they must ask fra, so they list the machine from the copy.
+  // The index may not list fra yet. Readers then do not ask fra, and must use the copy.
   if (ageMs < MOVE_INDEXED_AFTER_MS) return { ...note, row };
-  // By now, the index should list fra, so the copy is needed only by readers with an old response from there. If a
-  // reader has no response from fra at all, the app has left fra, and `late` tells that reader to ignore the copy.
+  // The index has had time to list fra. If the index does not list fra now, the app has stopped running in fra. `late`
+  // therefore tells readers to use the copy only if they have a response from fra that predates the move.
   if (ageMs < MOVE_COPY_FOR_MS) return { ...note, row, late: true };
   return note;
 }
 
 /**
- * After a recent move, both regions must report the app even if they have no machine of it. Readers need iad's response
- * for the copy of the row, and fra's response to learn that the copy is outdated.
+ * Whether the note is open or less than ten minutes old. During that time, a region must report the app even without a
+ * machine of the app: iad's response carries the copy, and fra's response tells readers when the copy is outdated.
  */
 export function isRecentMove({ note, atMs }: StoredNote, nowMs: number): boolean {
   return note.open === true || nowMs - atMs < MOVE_COPY_FOR_MS;

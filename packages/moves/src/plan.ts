@@ -37,22 +37,22 @@ export type MovePlan =
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
 
 /**
- * Each of `places` is one region's row and note for the machine's id, either of which may be missing. While the machine
- * leaves iad for fra, iad's place has `region: "iad"`, and its note has `region: "fra"`, the other end of the move.
+ * Returns the next step towards the requested region, `done`, or the reason why the machine cannot move. Each of
+ * `places` holds one region's row and note for the machine's id. The row and the note may each be missing.
  */
 export function planMove(places: readonly MachineAt[], request: MoveRequest): MovePlan {
   const survey = new Survey(places, request.isWhole); // `survey.at("fra")` is fra's place, if fra has answered.
   const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
-  // `machine` is the place whose row is the machine now. Old rows that a move has left behind do not qualify.
+  // `machine` is the place that has the machine's current row, as opposed to an old row that a move has left behind.
   const [machine, ...otherMachines] = survey.machines().filter((it) => isSameApp(it.app, request.app));
   if (machine !== undefined && otherMachines.length > 0)
     return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
-  // An id can be reused, so several machines may have had it. These places have the latest note of each.
+  // Several machines may have used the id in turn. `heads` returns the place with each machine's latest note.
   const latestNotes = survey.heads().filter((place) => isSameApp(appOfNote(place), app));
 
-  // If the machine is already leaving, `arrive` is next. `hasNotedRow` rules out a note about an earlier row.
+  // If the machine is already leaving, `arrive` is next. `hasNotedRow` checks that the note is about this machine.
   const source = latestNotes.find((place) => place === machine && place.note.state === "leaving" && hasNotedRow(place));
   const continuation = source && planWhileLeaving(survey, source, to);
   if (continuation !== undefined) return continuation;
@@ -66,13 +66,16 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   return machine === to ? { kind: "done" } : planLeaving(survey, machine, to);
 }
 
-/** The machine is leaving iad for fra. A request for iad cancels that, one for syd fails, and one for fra continues. */
+/**
+ * Plans for a machine that is already leaving iad for fra. A request for fra continues the move, a request for iad
+ * cancels the move, and a request for any other region fails.
+ */
 function planWhileLeaving(survey: Survey, source: NotedAt, requested: MachineAt): MovePlan | undefined {
   const leavingFor = source.note.region;
   const isAskedToStay = requested.region === source.region;
   if (isAskedToStay) {
-    // Either way, the move is cancelled. If fra has answered, undefined makes `planMove` continue to its usual cleanup
-    // of open moves. That cleanup would wait for an unreachable fra, so in that case, cancel the move in iad directly.
+    // Returning undefined leaves the cancellation to `finishOrCancelOpenMoves`, which runs next. That function needs
+    // fra's answer, so if fra has not answered, cancel the move right here.
     const hasDestinationAnswered = survey.at(leavingFor) !== undefined;
     return hasDestinationAnswered ? undefined : cancelMoveFrom(survey, source);
   }
@@ -80,26 +83,30 @@ function planWhileLeaving(survey: Survey, source: NotedAt, requested: MachineAt)
   return planArrival(survey, source, requested);
 }
 
-/** Replaces the source's note `leaving` with a newer note `here`, so that its row remains the machine. */
+/** Plans a step that replaces iad's note `leaving` with a newer note `here`, so that the machine stays in iad. */
 function cancelMoveFrom(survey: Survey, source: NotedAt): MovePlan {
   const placeToKeep = source;
   const abandonedDestination = source.note.region;
   return keepMachineAt(survey, source, placeToKeep, abandonedDestination);
 }
 
-/** Finishes a move whose machine has arrived, or cancels one whose machine has not. Undefined if none is in the way. */
+/**
+ * Plans the next step of an unfinished move. The move is finished if the machine has arrived, and is otherwise
+ * cancelled. Returns undefined if no unfinished move holds up the request.
+ */
 function finishOrCancelOpenMoves(
   survey: Survey,
   latestNotes: readonly NotedAt[],
   to: MachineAt,
   machine: MachineAt | undefined,
 ): MovePlan | undefined {
-  // `settleLives` proposes the next step without knowing the request. The request overrides it in the cases below.
+  // `settleLives` proposes a step without knowing the request. The three cases below override the proposal.
   const proposal = settleLives(survey, latestNotes);
   if (proposal === undefined) return undefined;
   // A move that only waits for an unreachable region does not hold up this request.
   if (proposal.kind === "unread") return undefined;
-  // The new row was deleted during the move. This request implies that the machine still runs, so revive the old row.
+  // Someone has deleted fra's row during the move. Whoever asks to move the machine implies that it still runs, so make
+  // iad's old row current again.
   if (proposal.kind === "orphaned") return step(proposal.revival);
   // The machine has arrived in fra, but is now wanted back in iad. Keep iad's old row instead of deleting it.
   if (proposal.kind === "step" && isTurningBack(proposal.step, to, machine)) return cancelMoveFrom(survey, to);
@@ -107,8 +114,8 @@ function finishOrCancelOpenMoves(
 }
 
 /**
- * The machine has arrived in fra, and the new request is for iad, so `to` is the source of the unfinished move.
- * Returns whether the proposed step is that move's `depart`, which would delete the very row that is wanted again.
+ * Whether the request sends the machine back to the region that it is still leaving. For example, the machine has
+ * arrived in fra, and the proposed step would delete iad's old row, but the requested region (`to`) is iad.
  */
 function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
   const deletesRequestedRow = kind === "depart" && region === to.region;
@@ -121,8 +128,9 @@ function isTurningBack({ kind, region, note }: MoveStep, to: MachineAt, machine:
 }
 
 /**
- * Handles a machine that no longer exists anywhere. If it once left the requested region, the note `gone` there would
- * make a new row with its id look like a leftover. This replaces the note, so that such a row counts as a new machine.
+ * Plans for a machine that no region has. The result is normally `absent`. But if the machine once left the requested
+ * region, that region's note `gone` would make a new row with the same id look like an old row. The result is then a
+ * step that replaces the note, which frees the id for a new machine.
  */
 function planForAbsentMachine(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
   if (!isNoted(to) || hasExpired(to)) return { kind: "absent" };

@@ -11,28 +11,27 @@ import { isNeededByLookups } from "./needed-notes.js";
 interface NotesOfId {
   readonly allNotes: readonly NotedAt[];
   /**
-   * If iad says "gone to fra", but fra has no note of the arrival, for example after a restore, the move must be
-   * repeated. This list then has iad's note.
+   * The source region's note for each move that the destination has lost. For example, iad says "gone to fra", but a
+   * restore has removed fra's note of the arrival.
    */
   readonly movesToRepeat: readonly NotedAt[];
 }
 
-/** `target` is the region in which `app` wants to write a note, with the note that is already there, if any. */
+/** Whether another app's move forbids `app` to write a note in a region. `target` has that region's current note. */
 export function isReservedForOtherApp(
   target: MachineAt,
   app: string | undefined,
   { allNotes, movesToRepeat }: NotesOfId,
 ): boolean {
-  // A move that must be repeated is recognised only by the mismatch between its two regions' notes. A new note at
-  // either end would hide that mismatch.
+  // Suppose that fra has lost the arrival of shop's `m1`. The only evidence is that iad says "gone to fra" while fra
+  // has no note as new as iad's. If blog wrote a note in either region, shop's move would never be repeated.
   for (const source of movesToRepeat) {
     // `source` is where the move began, and `source.note.region` is its destination.
     const startsOrEndsAtTarget = source === target || source.note.region === target.region;
     if (startsOrEndsAtTarget && isUnexpiredNoteOfOtherApp(source, app)) return true;
   }
   if (!isNoted(target)) return false; // There is no note to overwrite.
-  // Lookups need a note during its move, and for ten minutes afterwards. If the machine first ran in `target`, they
-  // also need that note for as long as any of `allNotes` names `target` as the machine's origin.
+  // Lookups need a note during its move and for ten minutes afterwards, or up to a week in the machine's first region.
   return isUnexpiredNoteOfOtherApp(target, app) && isNeededByLookups(target, allNotes);
 }
 

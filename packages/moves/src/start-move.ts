@@ -11,37 +11,37 @@ import { firstNote, followingNote, step, stepAt, type Stepping } from "./steps.j
 import type { Survey } from "./survey.js";
 
 /**
- * A region has room for one row and one note per id, although two apps may each have a machine `m1`. The region is
- * `occupied` if a row is in the way, or if its note is "reserved", because the other app's move still needs it.
+ * The next step, or the region in which the id is taken. Two apps may each have a machine `m1`, but a region stores
+ * only one row and one note per id.
  */
 type StepOrObstacle = Stepping | { readonly kind: "occupied"; readonly region: string };
 
-/** Step 1: iad notes "leaving for fra". */
+/** Plans step 1, in which iad notes "leaving for fra". */
 export function planLeaving(survey: Survey, from: MachineAt, to: MachineAt): StepOrObstacle {
   if (to.row !== undefined) return { kind: "occupied", region: to.region };
+  // The move overwrites the note in both regions. A note is reserved if another app's `m1` still needs it.
   const reserved = [from, to].find((place) => survey.isReserved(place, from.app));
   if (reserved !== undefined) return { kind: "occupied", region: reserved.region };
   const note = leavingNote(from, to.region, survey.nextNumber);
-  // A step normally fails if the row or the note has changed since it was read. Here, the machine is still running in
-  // iad, so its worker may go on updating the row.
+  // The machine is still running in iad, so the step must succeed even if the worker updates the row meanwhile.
   const atSource = stepAt(from, from.app, { toleratesUpdates: true });
   return step({ ...atSource, kind: "leave", note });
 }
 
 /**
- * Builds a note such as `{ number: 3, state: "leaving", region: "fra", life: … }` for the third move of an id. Ids can
- * be reused, so `life` identifies the machine by the time of its first move.
+ * Builds the note "leaving for fra". An id can be reused, so each note identifies its machine by the time of that
+ * machine's first move, in the field `life`.
  */
 function leavingNote(from: MachineAt, destination: string, moveNumber: number): MoveNote {
-  // If iad has an unexpired note about this same row, the machine has moved before, and keeps that note's `life`.
+  // If iad has an unexpired note about this row, the machine has moved before. The new note then copies `life`.
   const hasNoteOfEarlierMove = isNoted(from) && hasUnexpiredNotedRow(from);
-  const firstMoveMs = from.note?.life; // Notes of earlier releases lack it.
+  const firstMoveMs = from.note?.life; // Notes of earlier releases lack this field.
   if (hasNoteOfEarlierMove && firstMoveMs !== undefined) return followingNote(from, moveNumber, "leaving", destination);
   // Otherwise, this counts as the machine's first move, and `life` is the current time.
   return firstNote(from, moveNumber, "leaving", destination);
 }
 
-/** Step 2: fra creates the machine's row, and notes "here, from iad" under the same move number. */
+/** Plans step 2, in which fra creates the machine's row, and notes "here, from iad" under the same move number. */
 export function planArrival(survey: Survey, from: NotedAt, to: MachineAt): StepOrObstacle {
   if (to.row !== undefined || survey.isReserved(to, from.app)) return { kind: "occupied", region: to.region };
   // The note stays `open`, or unfinished, until iad has deleted the old row.

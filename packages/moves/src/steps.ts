@@ -21,7 +21,7 @@ export type MoveStep = {
   readonly region: string;
   readonly note: MoveNote;
   readonly app: string | undefined;
-  /** What the planner read of the row, which must still be true. Null if the region had no row. */
+  /** The row as the planner read it, or null if the region had no row. */
   readonly read: RowRead;
 } & (
   | { readonly kind: "leave" | "stay" } // These only write the note.
@@ -51,15 +51,17 @@ export function stepAt(
   return { region: place.region, app, read: expectedRow(place, options?.toleratesUpdates) };
 }
 
-/** Builds the note for a machine that has none yet. */
+/**
+ * Builds a machine's first note. A new machine may reuse an id, so the note identifies its machine by two fields:
+ * `life` is the time of the first note, and `origin` is the region that the machine first left.
+ */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], otherRegion: string): MoveNote {
   const { nowMs: regionClockMs, writtenMs: rowWrittenMs } = place;
-  // A new machine may reuse an old one's id. Notes therefore identify their machine by when it got its first note
-  // (`life`), and by the region that it first left (`origin`). That time must not precede the row's last write.
+  // A row written after `life` would look like a newer machine, so `life` must not precede the row's last write.
   const firstNotedMs = Math.max(regionClockMs ?? 0, rowWrittenMs ?? 0);
   const note = { number, state, region: otherRegion, life: firstNotedMs };
-  // A first note can also say "here", so that an old machine's note "gone" does not hide a new machine with its id.
-  // The new machine has left no region, so it has no `origin`.
+  // A first note says "here" if it only marks a new machine, which an earlier machine's note "gone" would otherwise
+  // hide. The new machine has left no region, so it has no `origin`.
   return state === "leaving" ? { ...note, origin: place.region } : note;
 }
 
@@ -76,11 +78,11 @@ export function followingNote(
 }
 
 /**
- * Makes lookups use the row in `home`. For example, to cancel move 3 from iad to fra, iad notes "move 4: here, from
- * fra", as if the machine had come back. `allRegions` has every region's note, and so knows the next unused number.
+ * Plans a step that makes lookups use the row in `home`. For example, to cancel move 3 from iad to fra, iad notes "move
+ * 4: here, from fra", as if the machine had come back.
  */
 export function keepMachineAt(allRegions: Survey, latestNote: NotedAt, home: MachineAt, fromRegion: string): Stepping {
   const arrivalNote = followingNote(latestNote, allRegions.nextNumber, "here", fromRegion);
-  // The row is already there, so only the note is written. While it is `open`, it cannot expire.
+  // The note is `open`, as after `arrive`, so it cannot expire. The kind is `stay`, because the row needs no writing.
   return step({ ...stepAt(home, appOfNote(latestNote)), kind: "stay", note: { ...arrivalNote, open: true } });
 }

@@ -15,7 +15,7 @@ export class Survey {
   readonly places: readonly MachineAt[];
   /** Every region of the fleet has answered. */
   readonly isWhole: boolean;
-  /** The regions that have a note, with the latest note first. */
+  /** The places that have a note, with the latest note first. */
   readonly notes: readonly NotedAt[];
 
   constructor(places: readonly MachineAt[], isWhole: boolean) {
@@ -33,13 +33,16 @@ export class Survey {
     return (this.notes[0]?.note.number ?? 0) + 1;
   }
 
-  /** An id can be reused. This returns the latest note of each machine that has had it, with the oldest first. */
+  /**
+   * Returns one place for each machine that has used this id: the place with that machine's latest note. The machine
+   * that moved longest ago comes first.
+   */
   heads(): NotedAt[] {
     const isLatest = (noted: NotedAt): boolean => this.notes.find((it) => isSameMachine(noted, it)) === noted;
     return this.notes.filter(isLatest).reverse();
   }
 
-  /** The regions whose row is a current machine, rather than the leftover of a move. */
+  /** Returns the places that have a machine's current row, as opposed to an old row that a move has left behind. */
   machines(): MachineAt[] {
     return this.places.filter((place) => {
       if (place.row === undefined) return false;
@@ -50,7 +53,7 @@ export class Survey {
     });
   }
 
-  /** Whether the region to which a machine has gone has no note of its arrival, for example after a restore. */
+  /** Whether the note says "gone to fra", but fra has no note of the arrival, for example after a restore. */
   isArrivalLost({ note }: RegionNote): boolean {
     const destination = this.at(note.region);
     if (note.state !== "gone" || destination === undefined) return false;
@@ -58,7 +61,9 @@ export class Survey {
     return (destination.note?.number ?? 0) < note.number;
   }
 
-  /** Whether a move of `app` must leave this region's note alone, because another app with the same id needs it. */
+  /**
+   * Whether `app` must not write a note in this place, because another app's machine with this id needs it unchanged.
+   */
   isReserved(place: MachineAt, app: string | undefined): boolean {
     const movesToRepeat = this.heads().filter((latest) => this.isArrivalLost(latest));
     return isReservedForOtherApp(place, app, { allNotes: this.notes, movesToRepeat });

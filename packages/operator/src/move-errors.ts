@@ -1,9 +1,8 @@
 /**
- * Tells the operator why `patina move` failed, and what to do next. A move between regions takes several steps, so a
- * failure can leave it "open": begun, but neither finished nor cancelled. To "settle" a move is to finish or cancel it.
+ * Builds the errors of `patina move`, and tries to cancel a move whose destination has rejected the machine's row.
  *
- * For example, if the destination rejects the new row, the move is cancelled here. If that request only times out, the
- * row may exist, so the operator is told to repeat the command.
+ * A move between regions takes several steps, so a failure can leave the move "open": begun, but neither finished nor
+ * cancelled. To "settle" a move is to finish or cancel it.
  */
 import { AppError } from "@patina/base";
 import type { MovePlan, MoveStep } from "@patina/moves";
@@ -21,7 +20,8 @@ export interface Progress {
 }
 
 /**
- * Adds the state of the move to an error's hint. If the destination rejected the row, first tries to cancel the move.
+ * Returns the error with a hint that says what became of the move. If the destination rejected the row, this first
+ * tries to cancel the move. After a mere timeout, the row may exist, so the hint says to repeat the command.
  */
 export async function cancelOrExplain(
   error: AppError,
@@ -36,9 +36,10 @@ export async function cancelOrExplain(
   if (!isOpen && !mayStepHaveSucceeded) return error; // The move has not begun.
   const withHint = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
-  // The step `arrive` writes the row at the destination. Its `note.region` is the region that the machine comes from.
+  // `arrive` is the step that writes the row at the destination. `sent.note.region` is then the source region.
   const didDestinationReject = sent?.kind === "arrive" && !mayStepHaveSucceeded;
-  // With `copied`, the step was only recreating a row that was lost after an earlier move, which cannot be cancelled.
+  // `copied` marks a step that recreates a row which was lost after an earlier move. It is too late to cancel that
+  // move.
   if (didDestinationReject && sent.note.copied === undefined) {
     const isCancelled = await tryToCancel(move);
     if (isCancelled) return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
@@ -47,7 +48,7 @@ export async function cancelOrExplain(
   return withHint(`${state}: repeat the command to continue it, or end it with \`${moveCommandFor(move)} --settle\`.`);
 }
 
-/** Settling cancels a move whose destination has no row. Returns whether the move is certainly no longer open. */
+/** Settles the move, which cancels it if the destination has no row. Returns true if the move has certainly ended. */
 async function tryToCancel(move: MoveMachine): Promise<boolean> {
   const { open, unread: unreadRegions } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
   return open.length === 0 && unreadRegions.length === 0;

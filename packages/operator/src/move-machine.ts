@@ -30,14 +30,14 @@ import { findCancelledMove, trafficWarnings } from "./move-report.js";
 import type { MoveMachine, MovedMachine } from "./move-request.js";
 
 /**
- * Concurrent moves share commits, which makes them faster. A higher limit would only keep the two agents from other
- * work.
+ * The most moves that run concurrently. Concurrent moves are faster because they share commits, but a higher limit
+ * would only keep the source and destination agents from other work.
  */
 const MOVED_AT_ONCE_MAX = 16;
 
 /**
- * Throws `row-absent`, `region-unreachable`, `bad-request` for a row that a registrar manages, and `version-mismatch`
- * if another move or machine is in the way.
+ * Moves one machine. Throws `row-absent` or `region-unreachable` if the machine cannot be found or reached,
+ * `bad-request` if `patina register` manages the row, and `version-mismatch` if another move or machine is in the way.
  */
 export async function moveMachine(move: MoveMachine): Promise<MovedMachine> {
   return moveOverConnections(await openRegions(move), move);
@@ -73,31 +73,31 @@ export async function moveMachines(
 /** Moves one machine. Each `Region` is a connection to one agent of that region. */
 async function moveOverConnections(reachableRegions: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
   const target = findDestination(reachableRegions, move);
-  // `target` connects to the new worker. In the other regions, switch to the agent of the machine's current worker if
-  // it is up, so that competing moves meet at one agent, which lets only one of them succeed.
+  // `target` connects to the new worker. In the source region, connect to the machine's current worker if it is up.
+  // Competing moves then send their steps to the same agent, and that agent lets only one move succeed.
   const regions = await Promise.all(
     reachableRegions.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
   );
   const initialStates = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
-  refuseRegistered(initialStates, move); // No registrar would maintain its row after the move.
+  refuseRegistered(initialStates, move); // `patina register` would no longer maintain a row of its own after a move.
   refuseFixedColumns(initialStates, move); // `--set` must not change the id, the app or the worker.
 
-  // `runSteps` records here how far it got. If the destination rejects the row, `cancelOrExplain` tries to cancel the
-  // move. After other failures, it tells the user whether the move was left open.
+  // `runSteps` updates `progress`. After a failure, `cancelOrExplain` reads `progress` to decide whether to cancel the
+  // move, or to tell the user that the move is still open.
   const progress: Progress = { isOpen: false };
   const finalStates = await runSteps(move, regions, target, initialStates, progress).catch(async (thrown: unknown) => {
     throw thrown instanceof AppError ? await cancelOrExplain(thrown, move, progress) : thrown;
   });
   const row = await assignWorkerAndColumns(finalStates, target, move);
-  // If the machine was halfway through leaving the requested region, this command has cancelled that earlier move.
+  // Moving a machine to iad while it was halfway from iad to fra cancels the earlier move. Report that cancellation.
   const cancelled = findCancelledMove(initialStates, target);
   const warnings = await trafficWarnings(target, move.to);
   return { id: move.id, worker: move.to, region: target.name, row, ...(cancelled && { cancelled }), warnings };
 }
 
 /**
- * Performs steps until the machine is in the destination region, and returns each region's final state. It only writes
- * `progress`, which matters only if this function throws.
+ * Performs steps until the machine is in the destination region, and returns each region's final row and note. Keeps
+ * `progress` up to date, so that the caller knows how far the move got if this function throws.
  */
 async function runSteps(
   move: MoveMachine,
@@ -122,7 +122,7 @@ async function runSteps(
 
     progress.sent = step; // If the request fails, the step stays recorded as sent but unconfirmed.
     const wasApplied = await performStep(step, move, regions, states);
-    progress.isOpen = true; // Assumed until the next round has read the notes again.
+    progress.isOpen = true; // If the next read fails, assume that the move is open.
     progress.sent = undefined;
     if (!wasApplied) continue; // The state has changed since it was read, so plan again.
     const progressMessage = effectOf(step);
@@ -134,8 +134,8 @@ async function runSteps(
 }
 
 /**
- * Once the row is in the destination region, has the new worker `take` it over and set the requested columns, if that
- * is still needed. A move within one region has only this step. Returns the final row.
+ * Assigns the row to the new worker and applies `--set`, unless both are already done, and returns the final row. The
+ * row must already be in the destination region. A move within one region needs only this step.
  */
 async function assignWorkerAndColumns(
   states: readonly MoveState[],

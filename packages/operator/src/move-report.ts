@@ -17,10 +17,10 @@ import type { MovedMachine } from "./move-request.js";
 type Note = NonNullable<MoveState["note"]>;
 
 /**
- * Detects that this move has cancelled an earlier one. Suppose that a move from iad to fra was interrupted, and the
- * operator has now moved the machine to a worker in iad. Then iad is `home`, and fra is the abandoned destination.
+ * Returns the earlier move that this command has cancelled, if any. Suppose that a move from iad to fra was
+ * interrupted, and this command has moved the machine to a worker in iad. Then `home` is iad, and the result names fra.
  *
- * `statesBefore` has what each region held before this command: the machine's row, and a `note` about its last move.
+ * `statesBefore` has each region's row and note from before this command.
  */
 export function findCancelledMove(statesBefore: readonly MoveState[], home: Region): MovedMachine["cancelled"] {
   const homeState = statesBefore.find(({ region }) => region === home.name);
@@ -30,17 +30,17 @@ export function findCancelledMove(statesBefore: readonly MoveState[], home: Regi
   return wasUnfinished ? { to: note.region, worker: worker ?? null } : undefined;
 }
 
-/** iad still said "leaving for fra", and no region knew of a later move. */
+/** Whether iad still said "leaving for fra", and no region knew of a later move. */
 function wasStillLeaving(homeNote: Note, states: readonly MoveState[]): boolean {
   return homeNote.state === "leaving" && states.every(({ note }) => (note?.number ?? 0) <= homeNote.number);
 }
 
-/** An earlier attempt to cancel the move had updated iad's note, but was interrupted before it updated fra's. */
+/** Whether an earlier cancellation was interrupted after updating iad's note, but before updating fra's note. */
 function wasHalfCancelled(home: string, homeNote: Note, states: readonly MoveState[]): boolean {
   const destinationNote = states.find(({ region }) => region === homeNote.region)?.note;
   const stillSaysArrivedFromHome = destinationNote?.state === "here" && destinationNote.region === home;
   if (!stillSaysArrivedFromHome) return false;
-  // The cancellation gave iad's note a higher number than fra's. A note is `open` while its move is unfinished.
+  // A cancellation first gives iad a note with a higher number. That note stays `open` until the cancellation ends.
   const isUnfinishedAtHome = homeNote.open === true;
   return isUnfinishedAtHome && homeNote.number > destinationNote.number;
 }
@@ -54,7 +54,7 @@ export async function trafficWarnings({ name, client, drained }: Region, worker:
       : [];
   try {
     const { out } = await client.call(API.getWorker, { path: { name: worker } });
-    // `out` says why the worker gets no traffic, and is null if it does.
+    // `out` is the reason why the worker gets no traffic, or null for a worker that gets traffic.
     if (typeof out !== "string" || out === "region-drained") return regionWarnings;
     const remedy = `If it is drained or removed, \`patina workers resume ${shellWord(worker)}\` restores its traffic`;
     return [...regionWarnings, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];

@@ -70,7 +70,7 @@ async function statesIn(
   ids: readonly string[],
   notes: readonly NoteRead[],
 ): Promise<MachineAt[]> {
-  // The response for any one id gives the region's clock and the table's app column.
+  // Ask about an arbitrary id, only to learn the region's time and which column of the table holds the app's name.
   const { region: name, now, app_column: appColumn } = await readMoveState(region, { table, id: ids[0] ?? "" });
   const rows = await callRegion(region, async (client) => rowsIn(client, table, ids));
   const notesById = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));
@@ -91,14 +91,14 @@ async function statesIn(
   });
 }
 
-/** Reads the app's name from the column that the agent has reported, or else from the default column. */
+/** Returns the row's app, "" if the row has no app, or undefined if the app cannot be determined. */
 function appOf(row: NonNullable<MoveState["row"]>, reportedColumn: string | undefined): string | undefined {
   if (reportedColumn === undefined) {
-    // The default column is only a guess, so the app stays unknown unless that column holds text.
+    // The agent has not named the app column, so try the default column, and trust only a text value.
     const guess = row[APP_COLUMN];
     return typeof guess === "string" ? guess : undefined;
   }
-  // The column is certain, so a value such as NULL means that the row has no app name.
+  // The agent has named the app column, so a value such as NULL really means that the row has no app.
   const value = row[reportedColumn];
   return isTextOrNumber(value) ? String(value) : "";
 }
@@ -111,8 +111,7 @@ type RowsRead = Map<string, { readonly row: MoveState["row"]; readonly writtenMs
 
 async function rowsIn(client: PatinaClient, table: string, ids: readonly string[]): Promise<RowsRead> {
   const rowsById: RowsRead = new Map();
-  // The underlying table also has each row's timestamp, `_patina_hlc`. The query returns the id and that timestamp
-  // first, and then the whole row.
+  // Read the table in which Patina stores the rows internally, because it has each row's timestamp, `_patina_hlc`.
   const storageTable = `"_patina_rows_${table.replaceAll('"', '""')}"`;
   for (let from = 0; from < ids.length; from += IDS_PER_QUERY) {
     const page = ids.slice(from, from + IDS_PER_QUERY);

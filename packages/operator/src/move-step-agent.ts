@@ -7,7 +7,10 @@ import type { MoveStep } from "@patina/moves";
 import { atOwner, atWorker, type MoveState, type MachineKey, type Region } from "./move-regions.js";
 import type { RegionConnections } from "./region-connections.js";
 
-/** A `Region` is a connection to one of a region's agents. The machine's `state` was read through `current`. */
+/**
+ * Returns a connection (`Region`) to the agent that should perform the step, or "worker-down" if the step requires an
+ * owner that is down. `current` is the existing connection to the step's region, through which `state` was read.
+ */
 export async function connectionForStep(
   step: MoveStep,
   key: MachineKey,
@@ -16,13 +19,13 @@ export async function connectionForStep(
   { failed: failedUrls }: RegionConnections,
 ): Promise<Region | "worker-down"> {
   if (step.kind !== "arrive") {
-    // The step deletes the row or records progress, which any agent can do. Look up the row's owner, and prefer it
-    // unless it is down or has already failed in this run.
+    // The step deletes the row or records progress, which any agent can do. Prefer the owner, unless the owner is down
+    // or a request to the owner has already failed in this run.
     const ownerConnection = await atOwner(current, key);
     return failedUrls.has(ownerConnection.client.url) ? current : ownerConnection;
   }
-  // An `arrive` step inserts a row that the region has lost, from the copy in `step.row`. Only the worker that the copy
-  // names may do that. If it names none, any agent may.
+  // During a repair, `arrive` recreates a row that the region has lost, from the copy in `step.row`. Only the owner may
+  // recreate a row. If the copy names no owner, any agent may.
   const worker = step.row[state?.worker_column ?? WORKER_COLUMN];
   if (typeof worker !== "string" || worker === "") return current;
   const workerConnection = atWorker(current, worker);

@@ -18,21 +18,23 @@ import { type SettleMoves, type SettleRun, recordUnreadRegion } from "./settle-r
 export interface OpenMove extends MachineKey, MoveProblem {}
 
 export interface SettledMove extends MachineKey {
+  /** Describes what the steps have changed, for the operator. */
   readonly effects: readonly string[];
 }
 
 export interface MovesFound {
   readonly settled: readonly SettledMove[];
   readonly open: readonly OpenMove[];
-  /** The regions that could not be read, so that their side of a move is unknown. */
+  /** The regions that could not be read. Their part in any move is unknown. */
   readonly unread: readonly { readonly region: string; readonly reason: string }[];
 }
 
 const POLL_EVERY_MS = 500;
 
 /**
- * Settles the open moves, or only reports them if `mayWrite` is false. Failing regions are listed in the result instead
- * of throwing, because a restore must work without them. Throws `table-unknown` if no region has the requested table.
+ * Settles the open moves, or only reports them if `mayWrite` is false. A failing region is listed in `unread` and
+ * causes no exception, because a restore must work without that region. Throws `table-unknown` if no region has the
+ * requested table.
  */
 export async function settleMoves(options: SettleMoves): Promise<MovesFound> {
   const run: SettleRun = { ...options, connections: new RegionConnections(options.fleet), unread: new Map() };
@@ -50,7 +52,8 @@ export async function settleMoves(options: SettleMoves): Promise<MovesFound> {
       if (moveProblem !== undefined) open.push({ table, id, ...moveProblem });
       else if (steps.length > 0) settled.push({ table, id, effects: steps.flatMap((step) => effectOf(step) ?? []) });
     } catch (thrown) {
-      // A region's failure is recorded in `run.unread`. Any other error concerns this move, which stays open.
+      // If a whole region has failed, `recordUnreadRegion` adds the region to `run.unread` and returns true. Any other
+      // error concerns only this move, which stays open.
       if (!recordUnreadRegion(run, thrown)) open.push({ table, id, ...problemOfError(thrown) });
     }
   });
@@ -66,8 +69,8 @@ export async function persistentOpenMoves(fleet: Fleet, withinMs: number): Promi
   while (found.open.length > 0 && systemNow().monotonicMs < untilMs) {
     await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
     const again = await settleMoves({ fleet, mayWrite: false, only: found.open });
-    // A region that was unread earlier stays listed, because this pass rechecked only the moves already known to be
-    // open.
+    // Keep the unread regions of earlier passes. Such a region may have responded now, but this pass checked only the
+    // known open moves, and did not search the region for others.
     const unread = new Map([...found.unread, ...again.unread].map((it) => [it.region, it]));
     found = { ...again, unread: [...unread.values()] };
   }

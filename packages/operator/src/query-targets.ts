@@ -9,7 +9,7 @@ import { API } from "@patina/contract";
 import { findAgent, isDenied } from "./find-agent.js";
 import { entryAgentOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, outOfReach } from "./fleet-file.js";
 
-/** Workers are asked in groups of this size whether their region is standalone, until one answers. */
+/** How many workers are asked at once for their setup, which says whether the fleet is standalone or has routers. */
 const ASKED_AT_ONCE = 5;
 const ASKED_MAX = 15;
 const TIMEOUT_MS = 2000;
@@ -21,20 +21,21 @@ export interface QueryTargets {
   /** How error messages refer to these agents, such as "the global tier". */
   readonly what: string;
   /**
-   * `routers` and the workers of a `standalone` fleet know the whole fleet. Other `workers` know only their region.
-   * They can still resolve an app, because they query their own routers, and flag an incomplete result.
+   * `routers` and the workers of a `standalone` fleet know the whole fleet. Other `workers` know only their region, but
+   * can still resolve a single app: a worker queries its own routers, and flags an incomplete result.
    */
   readonly kind: "routers" | "standalone" | "workers";
   /**
-   * For `workers`, the reason why they may not know the whole fleet. Undefined if none of them answered the request for
-   * its setup, which says whether its fleet is standalone and which routers it uses.
+   * The error to throw if a query needs the whole fleet. It is set only for the kind `workers`, and is missing if no
+   * worker has reported its setup, because the fleet may then still be standalone.
    */
   readonly partialViewError?: AppError;
 }
 
 /** Returns the best available agents, which may know only one region. */
 export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
-  // An entry agent is the one at the other end of a tunnel or local socket, and may be the only one within reach.
+  // If the command connects through a tunnel or a local socket, the entry agent is the agent at the other end. No other
+  // agent may be within reach.
   const entryAgent = entryAgentOf(fleet);
   if (fleet.global.length > 0) return targetsWithRouters(fleet, entryAgent);
   const workers = entryAgent === undefined ? Object.values(fleet.regions).flat() : [entryAgent];
@@ -49,8 +50,8 @@ function targetsWithRouters(fleet: Fleet, entryAgent: ReturnType<typeof entryAge
 }
 
 /**
- * Chooses workers. The fleet counts as standalone only if the `setups` that they have just reported confirm it, because
- * a file or a cached result may predate the fleet's routers.
+ * Chooses workers, because `fleet` lists no routers. `fleet` may come from a file or a cache that was written before
+ * routers were added. The fleet therefore counts as standalone only if the workers' current `setups` say so.
  */
 function targetsWithoutRouters(
   fleet: Fleet,
@@ -72,17 +73,17 @@ function targetsWithoutRouters(
  * `region-unreachable` if the available workers may know only part of it.
  */
 export async function wholeFleetTargets(fleet: Fleet): Promise<QueryTargets> {
-  // A caller that needs a tunnel to a worker may still reach the routers directly.
+  // Prefer the routers even if the command uses a tunnel to a worker, because they may be directly reachable.
   const targets = fleet.global.length > 0 ? routersIn(fleet) : await bestQueryTargets(fleet);
   if (targets.kind === "routers" || targets.kind === "standalone") return targets;
   if (targets.partialViewError !== undefined) throw targets.partialViewError;
 
-  // Only one case is left: every request for a worker's setup has failed. Ask once more, and this time keep the error.
+  // No worker has reported its setup, and `setupsOf` has discarded the errors. Ask once more to learn the cause.
   const agent = await findAgent(targets.agents, targets.what);
   const setup = await agent.call(API.getFleet).catch(asAppError);
   if (setup instanceof AppError) {
-    // A token that is limited to lookups cannot read the setup. It is safe to continue, because on the routes that such
-    // a token can use, a worker checks by itself whether it knows the whole fleet.
+    // A lookup-only token may not read the setup. Continuing is safe: on every route that accepts such a token, the
+    // worker itself checks whether it knows the whole fleet.
     if (isDenied(setup)) return targets;
     throw setup;
   }

@@ -41,10 +41,11 @@ export async function settleOne(
     const { step } = plan;
     const index = regions.findIndex(({ name }) => name === step.region);
     const queriedAgent = must(regions[index], "the region of a step");
-    // The result is "worker-down" if the step would restore a lost row, and the only worker that may do so is down.
+    // "worker-down" means that the step would restore a lost row, but the row's owner, which must do that, is down.
     const ownerAgent = await connectionForStep(step, key, queriedAgent, states[index], connections);
-    // Only report the problem if the operator has not allowed giving that row up (`--abandon`), or any writes at all.
+    // The move can continue without the lost row only if the operator has passed `--abandon`.
     if (ownerAgent === "worker-down" && abandons !== true) return lostRowProblem(step, key);
+    // A read-only run reports the step instead of performing it.
     if (!mayWrite) return { problem: describeMissingStep(step), remedy: ADVICE_TO_SETTLE };
 
     if (ownerAgent === "worker-down") {
@@ -52,17 +53,19 @@ export async function settleOne(
       const noteOnlyStep = abandoningRow(step);
       if (await performStep(noteOnlyStep, key, regions, states)) taken.push(noteOnlyStep);
     } else if (ownerAgent.client.url === queriedAgent.client.url) {
-      // The usual case. If the state has changed meanwhile, nothing is written, and the next round plans again.
+      // The usual case: the state was read from the owner. If the state has changed since, the step writes nothing, and
+      // the next round plans again.
       if (await performStep(step, key, regions, states)) taken.push(step);
     } else {
-      // A step must be based on the state at the agent that performs it, so the next round reads from that agent.
+      // The state was read from another agent, but the owner's step must be planned from the owner's own state. Switch
+      // to the owner, and read again in the next round.
       regions = regions.with(index, ownerAgent);
     }
   }
   return { problem: "it keeps changing", remedy: `Another client may be moving it. ${ADVICE_TO_SETTLE}` };
 }
 
-/** A `stay` step writes only the move note, and not the row. */
+/** Turns a step that would restore a lost row into a `stay` step, which writes only the move note. */
 function abandoningRow(step: MoveStep): MoveStep {
   return { ...step, kind: "stay" };
 }

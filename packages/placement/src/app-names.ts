@@ -9,9 +9,9 @@ import { emptyBytes } from "./names/page.js";
 
 /** What a lower-case name can refer to, apart from the app with exactly that name. */
 export interface Spellings {
-  /** The apps with capitals whose names differ from this name only in case. */
+  /** The apps that spell the name with capitals, such as `Shop` and `SHOP` for `shop`. */
   readonly others?: readonly string[];
-  /** This is a parent name: some app's name ends with a dot followed by this name. */
+  /** Set if the name is a parent name, as `shop` is for the app `api.shop`. */
   readonly isAbove?: true;
 }
 
@@ -30,7 +30,7 @@ export class AppNames {
   readonly #byParentName = new NameTable();
 
   set(app: string, appExists: boolean): void {
-    if (app.length > APP_CHARS_MAX) return; // No caller can ask for it.
+    if (app.length > APP_CHARS_MAX) return; // Lookups cannot ask for such a long name.
     const lower = app.toLowerCase();
     // An empty value adds the key to a table, and undefined removes it.
     const value = appExists ? NOTHING : undefined;
@@ -38,7 +38,7 @@ export class AppNames {
     if (lower !== app) this.#capitalized.set(keyPrefix(lower) + app, value);
   }
 
-  /** Undefined if the name stands for nothing else. */
+  /** Looks up a lower-case name. Returns undefined if the name has no other spelling and is not a parent name. */
   spellingsOf(lower: string): Spellings | undefined {
     const others = appsOf(this.#capitalized, lower, SPELLINGS_MAX);
     const isAbove = appsOf(this.#byParentName, lower, 1).length > 0;
@@ -55,12 +55,12 @@ function keyPrefix(lower: string): string {
 function appsOf(table: NameTable, lower: string, count: number): string[] {
   if (table.size === 0) return [];
   const start = keyPrefix(lower);
-  // `names` returns the keys from `start` on. Most names have no entry, which reading a single key reveals.
+  // `names` returns keys in order, beginning at `start`. Most names have no entry, so test one key before reading more.
   if (table.names(start, 1)[0]?.startsWith(start) !== true) return [];
   return table.names(start, count).flatMap((key) => (key.startsWith(start) ? key.slice(start.length) : []));
 }
 
-/** The other names whose spellings depend on this app. */
+/** Returns the names whose `Spellings` depend on this app. For `Api.shop`, these are `api.shop` and `shop`. */
 export function relatedNames(app: string): string[] {
   const lower = app.toLowerCase();
   return lower === app ? parentNames(lower) : [lower, ...parentNames(lower)];

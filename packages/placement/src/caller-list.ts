@@ -24,8 +24,8 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
    */
   readonly isPlain: boolean;
   /**
-   * Whether every selected region that is known to have the app has reported its machines, now or earlier. Unlike
-   * `complete`, this can be true although some of those machines were omitted.
+   * Whether every selected region that has the app has reported its machines, now or earlier. If fra has reported, but
+   * its data is too old for this caller, `isTold` can be true while `complete` is false.
    */
   readonly isTold: boolean;
 }
@@ -34,13 +34,15 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
 const SHARE_DIGITS = 6;
 
 /**
+ * Builds the caller's endpoint list.
+ *
  * @param known The app's placement, as far as this agent knows it.
- * @param question What the client selects, such as `{ near: "fra", tags: ["primary"] }`.
+ * @param question What the caller selects, such as `{ near: "fra", tags: ["primary"] }`.
  * @param viewpoint This agent's own region and health rules.
  */
 export function callerList(known: KnownApp, question: Question, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
-  const { nearest } = question; // Set if the client wants only the nearest few machines.
+  const { nearest } = question; // Set if the caller wants only the nearest few machines.
   const machines = evaluateHealth(known, question, viewpoint);
   // Rank the regions for the caller, and divide its traffic among them.
   const regions = listRegions(known.placement, machines, question, viewpoint);
@@ -51,8 +53,8 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   // If the list is empty only because `fra` has not responded, for example, the result is `unknown`, and the caller
   // keeps its previous list.
   const { isUnknown, haveAllRegionsReported, omissions } = judgeList(known, machines, endpoints, question, viewpoint);
-  // A region can be `missing` for all clients, or omitted for this client, for example because its data is older than
-  // the client's `max_age`. Both kinds are reported as missing, without duplicates.
+  // `missing` has the regions that the placement lacks for every caller. `omissions` has the regions that only this
+  // list lacks, for example because their data is older than the caller's `max_age`. Report each region once.
   const newlyMissing = omissions.filter((it) => !missing.some(({ region }) => region === it.region));
   return {
     app,
@@ -66,12 +68,12 @@ export function callerList(known: KnownApp, question: Question, viewpoint: Viewp
   };
 }
 
-/** A region's `used` machines are those that receive any traffic that goes to the region. */
+/** Whether the region's `used` machines, which are the machines that receive its traffic, all have the same weight. */
 function hasEqualWeights({ used }: ListedRegion): boolean {
   return used.every(({ weight }) => weight === used[0]?.weight);
 }
 
-/** Lists the used machines region by region. Those of unreachable ("lost") regions follow as backups. */
+/** Lists the used machines region by region. The machines of unreachable ("lost") regions follow as backups. */
 function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
   const backups = omitsLost === true ? [] : backupsIn(regions);
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...backups];
@@ -80,12 +82,13 @@ function allEndpoints(regions: readonly ListedRegion[], isPlain: boolean, { omit
 }
 
 function backupsIn(regions: readonly ListedRegion[]): Endpoint[] {
-  // Backups are never listed alone, or a caller that looks for a database's primary could find only a replaced one.
+  // Never list backups alone. A database's primary in an unreachable region may have been replaced, and a caller that
+  // asks for the primary would then get only the former primary.
   const hasUsableMachine = regions.some(({ used }) => used.length > 0);
   return hasUsableMachine ? regions.flatMap(({ lost }) => lost) : [];
 }
 
-/** The part of all traffic that each of a region's used machines gets. */
+/** Returns the region's used machines, each with its fraction of the caller's total traffic. */
 export function machineShares({ used, share }: ListedRegion): (Endpoint & { readonly share: number })[] {
   const weights = used.reduce((sum, { weight = WEIGHTS.usual }) => sum + weight, 0);
   return used.map((it) => ({ ...it, share: (share * (it.weight ?? WEIGHTS.usual)) / weights }));
@@ -102,11 +105,11 @@ export function withEndpoints(
 }
 
 /**
- * Like `withEndpoints`, but first builds the placement from the `answers` of the regions that a router has asked.
- * `plan` lists those regions. The endpoints follow the plan's order, whatever the order of the answers.
+ * Builds a placement and its endpoint list from the `answers` of the regions that a router has asked. `plan` lists
+ * those regions, and determines the order of the endpoints.
  *
- * `earlier` is a previous result for the same request. If nothing has changed, that same object is returned, so that
- * whatever was derived from it can be reused.
+ * `earlier` is the previous result for the same request. If nothing has changed, `earlier` itself is returned, so that
+ * data derived from that object can be reused.
  */
 export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now, earlier?: Placement): Placement {
   const placement = mergeRegions(plan, answers, now);

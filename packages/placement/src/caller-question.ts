@@ -9,11 +9,13 @@ import type { Location, Near } from "./near.js";
 
 /** What a caller selects. */
 export interface Question {
-  /** Where the caller is. By default, a worker uses its own region, and a router does not reorder the regions. */
+  /**
+   * The caller's location. If it is omitted, a worker assumes its own region, and a router keeps the regions' order.
+   */
   readonly near?: Near | undefined;
-  /** The tags, in lower case, that a machine must all have. */
+  /** Selects the machines that have all of these tags. The tags are in lower case. */
   readonly tags?: readonly string[];
-  /** Only these regions, or only the first one that would get traffic. */
+  /** Limits the list to the named regions, or to the first region that would get traffic. */
   readonly regions?: readonly string[] | "first" | undefined;
   /** Limits the list to `count` machines. `seed` differs between agents, so that they choose different machines. */
   readonly nearest?: { readonly count: number; readonly seed: string } | undefined;
@@ -23,7 +25,7 @@ export interface Question {
   readonly tooOld?: readonly TooOld[];
 }
 
-/** The machines of these workers, or else of the whole region. */
+/** Identifies machines with outdated data: those on `workers`, or the whole region's if `workers` is omitted. */
 export interface TooOld {
   readonly region: string;
   readonly workers?: readonly string[];
@@ -36,8 +38,8 @@ export interface KnownApp {
   /** The agent's map of apps to regions is incomplete, so the app may run in further regions. */
   readonly hasPartialMap?: boolean;
   /**
-   * There is no further region to wait for, despite `hasPartialMap`. Either a router has named the app's regions
-   * earlier, or the fleet has no routers.
+   * True if the agent expects no further regions even though its map is incomplete. Either a router has told the agent
+   * the app's regions earlier, or the fleet has no routers.
    */
   readonly expectsNoOtherRegion?: boolean | undefined;
 }
@@ -47,7 +49,7 @@ export interface Viewpoint {
   readonly rules: EndpointRules;
   /** The known regions and their locations. If omitted, any region name is assumed to be valid. */
   readonly places?: ReadonlyMap<string, Location | undefined>;
-  /** Set on a worker, and undefined on a router. */
+  /** The agent's region. Undefined on a router, which belongs to no region. */
   readonly ownRegion?: string | undefined;
 }
 

@@ -32,7 +32,10 @@ export interface LookupParts {
   readonly routers: Routers;
 }
 
-/** Serves an app's placement: the regions in which it runs, with their machines. Returns the route's fast path. */
+/**
+ * Adds the route for an app's placement: the regions in which the app runs, with their machines. Returns a second
+ * handler for the same route, a fast path that caches its responses.
+ */
 export function addPlacementRoute(
   server: Hono,
   { daemon, worker: resolver, endpointRules, routers }: LookupParts,
@@ -53,7 +56,7 @@ export function addPlacementRoute(
   serve(server, API.getPlacement, async (c) => {
     const { waited: hasWaited = false } = await awaitRequestedWrite(c, writeWaiter);
     const query = new URL(c.req.url).searchParams;
-    // The finder may forward the query to a router, which need not wait for the same write again.
+    // The finder may forward the query to a router. If the write has already arrived here, the router need not wait.
     if (hasWaited) query.delete("wait");
     const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
     const placement = await finder.find({ app: c.req.param("app"), isEverywhere, query });
@@ -61,7 +64,7 @@ export function addPlacementRoute(
     return hasWaited ? { ...placement, hasWaited: true } : placement;
   });
   return directPlacement(finder, {
-    // The fast path caches its responses, so it must be told when they become outdated.
+    // Clear an app's cached responses when the app changes, and all responses when `isWholeFleet` changes.
     onChanged: (clearCached) => {
       localApps.onChanged(clearCached);
       const allApps = undefined;
@@ -70,7 +73,7 @@ export function addPlacementRoute(
   });
 }
 
-/** Serves one page of an app's machines in this region. */
+/** Adds the route that returns one page of an app's machines in this region. */
 export function addInstancesRoute(server: Hono, { daemon, appReader, workers, worker: resolver }: LookupParts): void {
   const { waiting: writeWaiter, parts: localApps } = resolver;
   const { name: region, generation } = daemon.database.cluster;
@@ -84,8 +87,8 @@ export function addInstancesRoute(server: Hono, { daemon, appReader, workers, wo
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
     if (appSummary === undefined) {
-      // The region has the final say on whether it has an app. `generation` rises with each restore from a backup, and
-      // lets the router check that this response does not predate the last restore.
+      // A router takes this response as proof that the region lacks the app. `generation` rises with each restore from
+      // a backup, so the router can check that the response does not predate the last restore.
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
         region,
         generation,
@@ -95,7 +98,7 @@ export function addInstancesRoute(server: Hono, { daemon, appReader, workers, wo
     const options = { limit, after: c.req.query("after") };
     const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
     const paging = leftOut === 0 ? {} : { left_out: leftOut, next };
-    // The response may be as outdated as these machines' rows, or as this agent's replica as a whole.
+    // Report the greater of two ages: the age of these machines' rows, and the age of this agent's whole replica.
     const ageMs = Math.max(localApps.ageMsOf(found.machines), staleMsOf(daemon));
     return { region, generation, ...appSummary, age_ms: ageMs, ...waitOutcome, ...paging, ...found };
   });
@@ -108,8 +111,8 @@ export function limitOf(c: Context): number {
 }
 
 /**
- * Waits for the write that `wait=` names, if any. `waited` is true once the write has arrived, and false if it belongs
- * to another region.
+ * Waits for the write that `?wait=` names. Returns `{ waited: true }` once the write has arrived, `{ waited: false }`
+ * if the write belongs to another region, and `{}` if the request names no write.
  */
 async function awaitRequestedWrite(c: Context, waiting: WriteWaiter): Promise<{ waited?: boolean }> {
   const text = c.req.query("wait");

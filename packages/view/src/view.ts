@@ -1,10 +1,13 @@
 /**
  * The view is an agent's in-memory cache of the apps that clients look up. The first request for an app subscribes to
- * it, after which its changes are pushed to the agent. An app that nobody requests any more is dropped. Every interface
- * formats its responses from the view's `AppSnapshot`, and may cache them while that snapshot is current.
+ * the app, and its changes are then pushed to the agent. An app that nobody requests any more is dropped.
  *
- * Each read states its need: the endpoints of this region only (`own`), those of all regions (`endpoints`), or every
- * column (`rows`). A call that subscribes to an app can throw `too-many`, or `bad-request` for an impossible name.
+ * A read returns an `AppSnapshot`, from which HTTP, DNS and xDS format their responses. Each read states its `need`:
+ * - `own`: the endpoints in this region.
+ * - `endpoints`: the endpoints in all regions.
+ * - `rows`: every column, in all regions.
+ *
+ * Any call that subscribes to an app can throw `too-many`, or `bad-request` for an invalid name.
  */
 import { AppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
@@ -28,24 +31,25 @@ export class View {
     this.#entries = new Entries(options);
   }
 
-  // Three reads build on each other: `peek` reads, `poll` may reuse a recent `peek`, and `settled` polls and waits.
 
-  /** Returns the app as it is known now. The snapshot `isPending` if a region has yet to send the app. */
+  /**
+   * Returns the app's latest snapshot without waiting. The snapshot `isPending` if a region has yet to send the app.
+   */
   peek(app: string, need: Need = "rows"): AppSnapshot {
     const entry = this.#entries.getOrAdd(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#isClientRequest) entry.askedMs = nowMs; // Keeps the app subscribed.
     const cached = entry.snapshot;
     const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
-    // If a machine is moving between this region and another, only the other region can tell whether it still counts.
-    // This region alone is then not enough, so read again with the need that covers all regions.
+    // Suppose that a machine is moving from this region to fra. Whether to list the machine here depends on what fra
+    // reports, so the app is read again with all regions.
     if (need === "own" && hasMovingMachine(snapshot)) return this.peek(app, "endpoints");
     return snapshot;
   }
 
   /**
-   * Like `peek`, but cheaper for clients that poll a large app. Its snapshot is pinned for a short time, during which
-   * further polls get the same one even if the app changes.
+   * Returns a snapshot like `peek`, but is cheaper for clients that poll a large app. A large app's snapshot is
+   * "pinned" for a short time: further polls return the same snapshot, even if the app changes.
    */
   poll(app: string, need: Need): AppSnapshot {
     if (!this.#isClientRequest) return this.peek(app, need);
@@ -58,7 +62,7 @@ export class View {
     return snapshot;
   }
 
-  /** Calls `done` with the first snapshot that is not pending, immediately if there is one. */
+  /** Waits until the app's snapshot is no longer pending, and passes it to `done`. May call `done` synchronously. */
   settled(app: string, done: (snapshot: AppSnapshot) => void, need: Need = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending) return done(first);
@@ -90,8 +94,8 @@ export class View {
   }
 
   /**
-   * Runs reads that do not count as requests. Otherwise, refreshing a cache after each change would keep a busy app
-   * subscribed for ever, although no client asks for it.
+   * Runs `read` without counting its reads as client requests. For example, the agent rereads an app after each change
+   * to refresh a cache. If those reads counted, a busy app would stay subscribed for ever without any client.
    */
   inBackground<T>(read: () => T): T {
     this.#isClientRequest = false;
@@ -102,7 +106,9 @@ export class View {
     }
   }
 
-  /** Adds an app that was loaded from disk, without reading it. The data source must already be subscribed to it. */
+  /**
+   * Adds an entry, but no snapshot, for an app loaded from disk. `options.source` must already subscribe to the app.
+   */
   adopt(app: string, need: Need): void {
     this.#entries.getOrAdd(app, need);
   }
@@ -147,7 +153,7 @@ export class View {
   }
 }
 
-/** Takes a snapshot with the need `own`, which lists no region but this one. */
+/** Whether a machine is moving to or from this region. With the need `own`, `regions[0]` can only be this region. */
 function hasMovingMachine({ placement }: AppSnapshot): boolean {
   return Object.keys(placement.regions[0]?.moves ?? {}).length > 0;
 }

@@ -1,12 +1,14 @@
 /**
- * Runs a region's publisher, which tells the routers (the global tier) which apps the region has. The decisions are
- * made by `Border`, a state machine without I/O; "border" is the publisher's name in settings and routes. This driver
- * feeds it the agent's events, runs its timers, and sends its requests. Every regional agent runs a driver, but
- * normally only one agent per region publishes at a time.
+ * Runs a region's publisher, which tells the routers which apps the region has. `Border`, a state machine without I/O,
+ * makes the decisions. This driver passes the agent's events to the state machine, runs its timers, sends its requests,
+ * and exposes its state to the HTTP routes. Every regional agent runs a driver, but normally only one agent per region
+ * publishes at a time.
  *
- * For example, when the first machine of `shop` starts, the driver reports `shop` as `touched`. The state machine asks
- * for a timer (`wake`), after which the driver has it examine the app (`look`). It then asks to `send` an index row
- * with the app's class, `serving` or `standby`, and the driver reports whether the router has accepted the row.
+ * For example, when the first machine of `shop` starts:
+ * 1. The driver reports that `shop` has changed (`touched`), and the state machine asks for a timer (`wake`).
+ * 2. The timer fires, and the driver tells the state machine to examine the app (`look`).
+ * 3. The state machine asks to `send` an index row with the app's class, which is `serving` or `standby`.
+ * 4. The driver sends the row, and reports whether the router has accepted it.
  */
 import type { Sign } from "@patina/api";
 import { appNameProblem, unreachable } from "@patina/base";
@@ -35,7 +37,7 @@ import { BORDER } from "../tier.js";
 export interface BorderDriverOptions {
   readonly daemon: Daemon;
   readonly routers: Routers;
-  /** Runs before each request to the global tier. If it throws, the request is not sent and counts as failed. */
+  /** Runs before each request to a router. If this hook throws, the request is not sent and counts as failed. */
   readonly beforeRequest?: () => Promise<void>;
   /** How long an app stays in the index after it has left the region, in case it is only restarting. */
   readonly holdDownMs: number;
@@ -62,14 +64,14 @@ export class BorderDriver {
     beforeRequest = async () => Promise.resolve(),
   }: BorderDriverOptions) {
     this.#sender = new RequestSender({ daemon, routers, beforeRequest, isStopped: () => this.#isStopped });
-    // The generation increases with each restore from a backup, so that routers can reject agents from before it.
+    // The generation increases with each restore from a backup, so that routers can reject agents with older data.
     const { name: region, generation } = daemon.database.cluster;
     this.#daemon = daemon;
     // Each region tries the routers in its own order, which spreads the load. All agents of a region use the same
     // order.
     const routerUrls = (): string[] => routers.inOrder(region);
     const revokedHosts = new RevokedHosts(daemon);
-    // A router checks the time of each signed request, so its acceptance confirms this agent's clock.
+    // A router checks the timestamp of each signed request, so an accepted request confirms this agent's clock.
     const onAccepted = (): void => daemon.confirmTime();
     this.#routerClient = new GlobalClient({
       apis: routerUrls,
@@ -83,7 +85,7 @@ export class BorderDriver {
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#regionReader = new DatabaseView(daemon);
-    // `globals` is the number of routers, which the state machine is told again whenever they change.
+    // `globals` is the number of routers.
     this.#stateMachine = new Border({ view: this.#regionReader, generation, globals: routerUrls().length, config });
     this.#routers = routers;
     routers.onChanged(() => this.#dispatch({ kind: "globals", count: routerUrls().length }));
@@ -113,7 +115,8 @@ export class BorderDriver {
 
   #onAgentEvent(event: AgentEvent): void {
     if (mayChangePublisher(event)) this.#dispatch({ kind: "region-changed" });
-    // Only the publisher and the next few agents in line keep a summary, which is the class of every app.
+    // Changed rows matter only to an agent that tracks every app's class (`keepsSummary`). Only the publisher and its
+    // next few successors do so.
     if (event.kind !== "changed" || !this.#stateMachine.keepsSummary) return;
     // A row that has moved from one app to another affects both.
     const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
@@ -178,8 +181,9 @@ export class BorderDriver {
   // The rest serves the HTTP routes.
 
   /**
-   * The publisher's counters since the agent started, for `GET /v1/border`. `doubts` counts the index rows that routers
-   * have reported as wrong, and `examined` counts how often an app's class was read.
+   * The publisher's counters since the agent started, for `GET /v1/border`. The driver adds two counters:
+   * - `doubts`: how many index rows the routers have reported as wrong.
+   * - `examined`: how often an app's class was read.
    */
   get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
     const { isPublishing, keepsSummary, counts } = this.#stateMachine;
@@ -201,8 +205,9 @@ export class BorderDriver {
   }
 
   /**
-   * The fallback for when the SQL that computes an app's class fails. An agent that tracks every app's class
-   * (`keepsSummary`) uses the last one. Other agents assume `standby`, so that they still list the app's machines.
+   * Returns a fallback class, for when the SQL that computes the app's class fails. An agent that tracks every app's
+   * class returns the last class that it computed. Other agents remember no class, and assume `standby` so that they
+   * still list the app's machines.
    */
   lastClass(app: string): PlacementClass | undefined {
     const advertised = this.#stateMachine.advertised(app);
@@ -210,7 +215,7 @@ export class BorderDriver {
     return this.#hasApp(app) ? "standby" : undefined;
   }
 
-  /** Also true if the app's class cannot be computed, for which `classOf` returns `unreadable`. */
+  /** Whether the region has the app. An app whose class cannot be computed counts too: `classOf` gives `unreadable`. */
   #hasApp(app: string): boolean {
     return this.#regionReader.classOf(app) !== undefined;
   }
@@ -228,8 +233,8 @@ export class BorderDriver {
   }
 
   /**
-   * Confirms, for an operator, the withdrawals that were put on hold because too many apps vanished at once. Returns
-   * the number of apps.
+   * Confirms the held withdrawals for an operator, and returns their number. If too many apps vanish at once, the
+   * publisher holds back their withdrawal from the index.
    */
   confirmWithdrawals(): number {
     const { held } = this.#stateMachine.counts;
@@ -261,7 +266,7 @@ function mayChangePublisher(event: AgentEvent): boolean {
   return ["member", "synced", "doubled", "merge", "freshness"].includes(event.kind);
 }
 
-/** Signs requests with the member's current certificate, which proves the region. */
+/** Returns a function that signs requests with this agent's current certificate, which proves the agent's region. */
 function signer(daemon: Daemon): Sign {
   const clock = new SigningClock();
   return async (request) => {

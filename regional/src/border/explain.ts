@@ -26,6 +26,7 @@ import type { MachineAvailability } from "../machines/machine-availability.js";
 
 export interface ExplainParts {
   readonly daemon: Daemon;
+  /** The component that publishes the region's apps to the global index. */
   readonly border: BorderDriver;
   readonly appReader: AppReader;
   readonly availability: MachineAvailability;
@@ -45,23 +46,23 @@ export function explainApp(
 ): GivenAnswer<Api["explainInRegion"]> {
   const { database, nodeId, hasSynced } = daemon;
   const { name: region, generation } = database.cluster;
-  // The border is the component that publishes the region's apps to the global index.
   const { isPublishing, doubts: rowsReportedWrong } = border.counts;
   const whyUnpublishable = border.problemOf(app);
 
-  // Read the app's machine rows, and find those that get no traffic.
+  // Read the app's machine rows, and find the unhealthy machines, which get no traffic.
   const { machines: rows, leftOut, ...details } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
   const regionalState = { ...details, region, instances: rows };
-  // These machines are passed over because this agent may lack their workers' latest writes.
+  // A machine is "unconfirmed", and counts as unhealthy, if this agent may lack the latest writes of its worker.
   const unconfirmed = demotedRows(regionalState, endpointRules);
   const machinesByRow = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
   const unhealthy = rows.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
+    // `whyOut` covers all other reasons, and returns undefined for a healthy machine.
     const why = unconfirmed.has(row) ? REASON_TEXTS.unconfirmed : whyOut(regionalState, row, endpointRules);
     return why === undefined ? [] : [{ row, why }];
   });
 
-  // Describe the first of them. `why` is the reason in words, and `cause` is its code, such as `drained`.
+  // Describe the unhealthy machines. `why` is the reason in words, and `cause` is the reason's code, such as `drained`.
   const unhealthyDetails = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
     const cause = unconfirmed.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
     const worker = machinesByRow.get(row)?.worker;
@@ -85,14 +86,14 @@ export function explainApp(
     generation,
     node: nodeId,
     // The app in this agent's database.
-    class: appReader.classOf(app) ?? null, // `serving` if it has a started machine.
+    class: appReader.classOf(app) ?? null, // `serving` if the app has a started machine.
     machines: rows.length + leftOut,
     not_passing: unhealthy.length,
     not_passing_machines: unhealthyDetails,
     leases: leasesOf([...machinesByRow.values()], availability),
     app_column: otherColumns.length === 0 ? appColumn : undefined,
     started_state: startedStateOf(endpointRules) ?? null,
-    high_water: String(appReader.highWater(app)), // The timestamp of its latest change.
+    high_water: String(appReader.highWater(app)), // The timestamp of the app's latest change.
     // What is published to the global index.
     advertised: border.advertised(app) ?? null,
     ...(whyUnpublishable === undefined ? {} : { problem: whyUnpublishable }),
@@ -109,8 +110,8 @@ export function explainApp(
 }
 
 /**
- * Lists the leases held on these machines' workers. Pods have no worker, so their leases belong to their Kubernetes
- * cluster.
+ * Lists the leases that cover these machines' workers. Each lease has the `prefix` of the rows that it covers, and the
+ * kind of its `holder`. Pods have no worker, so their Kubernetes cluster holds their leases.
  */
 function leasesOf(
   machines: readonly ListedMachine[],

@@ -1,22 +1,21 @@
 /**
- * Finds the regions whose entries in a router's index may be outdated although the regions work. Each region publishes
- * its apps and heartbeats to only one router. If fra publishes to a router that this one cannot reach, fra still
- * responds on its link, but its heartbeats stop arriving here. Such a region is "unheard".
+ * Finds the "unheard" regions: those that are running, but whose heartbeats do not reach this router's index of apps.
  *
- * No region is unheard unless this router's replica of the index is stale. Staleness alone proves nothing, though: the
- * survivor of two routers is stale too, but receives every heartbeat.
+ * Each region publishes its apps and heartbeats to one router, which replicates them to the other routers. Suppose that
+ * fra publishes to router A, and this router loses contact with A. This router's direct connection (link) to fra still
+ * works, but fra's entries in the index are no longer updated.
  */
 import type { Now } from "@patina/base";
 import { gradeOf, type RouterConfig, type RouterView } from "@patina/placement";
 
 export interface Unheard {
-  /** The regions that are at least suspected of being unheard. The router distrusts their entries in the index. */
+  /** The suspected regions and the overdue regions. The router distrusts their entries in the index. */
   readonly all: readonly string[];
-  /** Those of them that have definitely missed a heartbeat. Only these are reported to clients. */
+  /** The regions that have definitely missed a heartbeat. Only these regions are reported to clients. */
   readonly overdue: readonly string[];
 }
 
-/** A heartbeat is overdue after this share of the time for which a region stays fresh. */
+/** A heartbeat is overdue after this share of `freshMs`, which is three heartbeat intervals. */
 const OVERDUE_SHARE = 0.5;
 
 export class UnheardRegions {
@@ -30,6 +29,11 @@ export class UnheardRegions {
     this.#respondsOnLink = respondsOnLink;
   }
 
+  /**
+   * Returns the unheard regions. There are none unless the index is stale, meaning that it may lack changes from other
+   * routers. Even then, each region is checked: if one of two routers dies, the survivor's index counts as stale, but
+   * the survivor receives every heartbeat.
+   */
   check(index: Pick<RouterView, "regions"> & { readonly isStale?: boolean }, now: Now): Unheard {
     if (index.isStale !== true) {
       this.#staleSinceMs = undefined;
@@ -42,7 +46,8 @@ export class UnheardRegions {
         .map(([region]) => region);
     const overdueMs = this.#config.freshMs * OVERDUE_SHARE;
     const staleMs = now.monotonicMs - this.#staleSinceMs;
-    // If the index became stale 2 s ago, a region without a heartbeat in those 2 s is suspected before it is overdue.
+    // Suspicion starts early. If the index became stale 2 s ago, every region without a heartbeat in those 2 s is
+    // suspected, even if its heartbeat is not overdue yet.
     return {
       all: regionsWithoutHeartbeatFor(Math.min(overdueMs, staleMs)),
       overdue: regionsWithoutHeartbeatFor(overdueMs),

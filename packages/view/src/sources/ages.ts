@@ -1,17 +1,20 @@
 /**
- * Computes how far out of date an app may be after it has arrived over a link (a connection to another agent). The
- * link's `Mirror` caches the app, and knows how long ago the sender last confirmed it. That age changes while the app
- * stays the same, so this file builds functions that are called for each request.
+ * Computes an app's age, which is the most by which our cached copy can be out of date. The app arrives over a link (a
+ * connection to another agent), and is cached in the link's `Mirror`. The age changes even while the app stays the
+ * same, so this file builds age functions that each request calls.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { MirrorEntry, Mirror } from "../link/mirror.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
-/** The age in milliseconds. A request may name `wanted` regions, and a link that carries none of them has the age 0. */
+/**
+ * Returns the app's age on one link, or 0 if the link carries none of the regions that the request wants. If `wanted`
+ * is undefined or empty, the request wants all regions.
+ */
 export type LinkAge = (nowMs: number, wanted?: readonly string[]) => number;
 
 /**
- * The age of an app on a link to one region. This is a separate function because a closure in the caller would retain
+ * Builds the age function for a link to one region. Do not inline this: a closure created in the caller would retain
  * all the caller's variables for as long as the app is subscribed.
  */
 export function regionAgeOf(
@@ -23,8 +26,9 @@ export function regionAgeOf(
 }
 
 /**
- * The age of an app on a worker's link to a router, which carries many regions. If that link is 1 s behind, and the
- * router's own link to syd adds 3 s, the app is 4 s old for a request that wants syd, and otherwise 1 s.
+ * Builds the age function for a worker's link to a router, which carries many regions. Suppose that the link is 1 s
+ * behind, and the router reports syd as 3 s slower than the other regions. The app is then 4 s old for a request that
+ * wants syd, and 1 s old for other requests.
  */
 export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): LinkAge {
   return (nowMs, wanted) => {
@@ -47,7 +51,7 @@ function isWanted(region: string, wanted: readonly string[] | undefined): boolea
   return namesNoRegions || wanted.includes(region);
 }
 
-/** The region as it is `byMs` later. An age of 0 marks a region that is current, which does not age with the clock. */
+/** Adds `byMs` to a region's age. An age of 0 stays 0, because it means that the region is sending its changes. */
 export function aged<T extends PlacedRegion>(region: T, byMs: number): T {
   return region.ageMs === 0 ? region : { ...region, ageMs: Math.ceil(region.ageMs + byMs) };
 }

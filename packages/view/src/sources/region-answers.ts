@@ -1,7 +1,9 @@
 /**
  * Builds one region's answer in the lookup of an app: `answerOf` if the region responds, and `unreachable` if it does
- * not. Both start from a _part_, which is the app's state in that region. Parts arrive over a connection (`link`) to
- * one of the region's agents, and are cached in `link.mirror`.
+ * not. The helpers at the end deal with rows that have arrived incomplete.
+ *
+ * The input is a "part", which is the app's state in the region. One of the region's agents sends parts over a
+ * connection (`link`), and `link.mirror` caches them.
  */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
@@ -20,7 +22,10 @@ const STALE_AGENT_REASON = "its agent may lack changes of its region";
 
 // A region that responds.
 
-/** A client can ask a lookup to wait for one of its writes. `hasAwaitedWrite` is undefined for all other lookups. */
+/**
+ * Returns the answer of a region that has sent `part`. If the client asked the lookup to wait for a write,
+ * `hasAwaitedWrite` says whether this region has the write.
+ */
 export function answerOf(region: string, part: RegionPart, delays: Delays, hasAwaitedWrite?: boolean): RegionAnswer {
   const { generation } = part; // It increases each time the region is restored from a backup.
   const waitResult = hasAwaitedWrite === undefined ? {} : { hasWaited: hasAwaitedWrite };
@@ -38,8 +43,10 @@ export function answerOf(region: string, part: RegionPart, delays: Delays, hasAw
 }
 
 /**
- * Collects the delays of a cached part: how far we are behind the agent (`linkMs`), how long the part has been in our
- * cache (`heldMs`), and how long the agent may have been missing its region's changes (`staleMs`).
+ * Returns the delays from which a cached part's age is computed:
+ * - `linkMs`: how far we are behind the agent.
+ * - `heldMs`: how long the part has been in our cache.
+ * - `staleMs`: how long the agent may have been missing its region's changes.
  */
 export function agesOf(link: RegionLink, entry: CacheEntry, nowMs: number, linkMs = 0): Delays {
   return { linkMs, heldMs: nowMs - entry.atMs, staleMs: link.staleness.msAt(nowMs) };
@@ -87,7 +94,10 @@ export interface RetentionOptions {
   readonly keepMs: number;
 }
 
-/** `ask` names the region and its current generation. The answer has the last known machines until they expire. */
+/**
+ * Returns the answer for a region that does not respond. The answer includes the region's last known machines, unless
+ * they have expired. `ask` names the region and its current generation.
+ */
 export function unreachable(ask: Ask, reason: string, link: RegionLink, retention: RetentionOptions): RegionAnswer {
   const { app, need, nowMs } = retention;
   const withoutMachines = { region: ask.region, outcome: "unreachable", reason } as const;
@@ -103,7 +113,7 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, retentio
   return { ...withoutMachines, last: { ...lastKnownMachines, ageMs } };
 }
 
-/** When an app's last known machines expire. */
+/** Returns the time at which an app's last known machines expire. */
 export function keptUntilMs(ask: Ask, link: RegionLink, { app, nowMs, keepMs }: RetentionOptions): number {
   const entry = link.mirror.get(app);
   if (entry?.part === undefined || isAppAbsent(entry.part)) return NOTHING_TO_KEEP;
@@ -112,7 +122,7 @@ export function keptUntilMs(ask: Ask, link: RegionLink, { app, nowMs, keepMs }: 
   return predatesRestore(entry.part, ask) ? Math.min(untilMs, link.handoverEndMs(ask.generation)) : untilMs;
 }
 
-/** A region that has not sent the app since it was restored also counts as not responding. Returns that reason. */
+/** Returns a reason to treat the region as unreachable if the cached part predates the region's latest restore. */
 export function whyReplaced(ask: Ask, part: RegionPart | undefined): string | undefined {
   const isReplaced = part !== undefined && predatesRestore(part, ask);
   return isReplaced ? `generation ${ask.generation} has not answered yet` : undefined;
@@ -125,8 +135,10 @@ function predatesRestore(part: RegionPart, { generation: currentGeneration }: As
 // Parts with incomplete rows.
 
 /**
- * Adjusts the warning `shortened`, which a region sets if it has left out long values of a very large app. A caller
- * that needs whole rows also gets that warning if columns are missing. Other callers never get it.
+ * Returns the part with the warning `shortened` set only if the caller needs whole rows, and the rows are incomplete.
+ * Rows can be incomplete in two ways:
+ * - The region has left out the long values of a very large app. The part then arrives with the warning.
+ * - We have subscribed to only some columns. The warning is then added here.
  */
 export function partFor(need: Need, part: RegionPart): RegionPart {
   if (need === "rows") return hasOnlySomeColumns(part) ? { ...part, shortened: true } : part;
@@ -134,7 +146,7 @@ export function partFor(need: Need, part: RegionPart): RegionPart {
   return shortened === undefined ? part : withoutWarning;
 }
 
-/** If only some columns have arrived so far, the time until which a caller waits for the whole rows. */
+/** Returns the deadline for whole rows that we have requested but not yet received. Otherwise `NOT_AWAITED`. */
 export function rowsAwaitedUntilMs(entry: Readonly<MirrorEntry<AnyPart>>, withinMs: number): number {
   const wholeRowsRequestedAtMs = entry.rowsSinceMs;
   if (wholeRowsRequestedAtMs === undefined) return NOT_AWAITED;

@@ -8,8 +8,10 @@ import type { Composed } from "../app-snapshot.js";
 import type { LinkAge } from "./ages.js";
 
 /**
- * The age changes while the snapshot stays the same, so this returns a function. Each request calls it with the time,
- * and optionally with the regions that it wants, and the regions in which it omits the machines of lagging workers.
+ * Returns a function, because the age changes while the snapshot stays the same. The function takes:
+ * - `nowMs`: the time of the request.
+ * - `wantedRegions`: the regions whose age counts, such as `["iad"]`. Undefined means all regions.
+ * - `regionsWithLaggardsOmitted`: the regions in which the caller leaves out the machines of lagging workers.
  */
 export function snapshotAgeFunction(
   regions: readonly PlacedRegion[],
@@ -25,15 +27,14 @@ export function snapshotAgeFunction(
   return (nowMs, wantedRegions, regionsWithLaggardsOmitted) => {
     let oldestMs = 0;
     for (const { region, ageMs } of outdatedRegions) {
-      // A request may want only some regions, such as `["iad"]`. Undefined means all of them.
       if (wantedRegions !== undefined && !wantedRegions.includes(region)) continue;
       // One lagging worker makes its whole region outdated, unless the caller omits that worker's machines.
       if (regionsWithLaggardsOmitted?.includes(region) === true) continue;
       // A region that was 5 s old when the snapshot was built is 7 s old two seconds later.
       oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - builtAtMs));
     }
-    // Each link returns its current delay, or 0 if it carries no wanted region. Unlike the loop above, a link treats an
-    // empty list as "all regions", so a caller can pass `[]` to get the delay of the links alone.
+    // Each link returns its current delay, or 0 if it carries no wanted region. A caller passes `[]` as `wantedRegions`
+    // to get the links' delay alone: the loop above then skips every region, but the links ignore an empty filter.
     for (const linkAge of linkAges) oldestMs = Math.max(oldestMs, linkAge(nowMs, wantedRegions));
     return oldestMs;
   };

@@ -1,10 +1,9 @@
 /**
- * Turns the changes of one watched app into events for clients that stream them. `update` takes each new state, and
- * records events for what has changed. Every event carries the app's whole endpoint list, so that a machine that moves
- * between regions is never missing.
+ * Turns the changes of one app into events for the clients that stream them (watchers). `update` takes the app's new
+ * state, and records events for what has changed. A watcher calls `since` to get the events that it has not seen.
  *
- * Watchers call `since` with the token of their last event. If that token is from another agent or too old, the watcher
- * gets a notice and a new snapshot.
+ * Every event carries the app's whole endpoint list. If a machine moves from iad to fra, the watcher therefore never
+ * lacks the machine between iad's event and fra's event.
  */
 import { assert } from "@patina/base";
 import {
@@ -45,12 +44,11 @@ export type WatchEvent =
   | ({ readonly gone: string; readonly token: string } & EndpointList)
   | GapNotice;
 
+/** Limits the history that is kept for slow and returning watchers. The latest update's events are always kept. */
 export interface WatchConfig {
-  /**
-   * The most events, and the most characters, kept for slow and returning watchers. The latest update's events are
-   * always kept.
-   */
+  /** The most events in the history. */
   readonly historyMax: number;
+  /** The most characters in the history. */
   readonly historyCharsMax: number;
 }
 
@@ -64,9 +62,9 @@ export class AppWatch {
   readonly #endpointQuery: Question;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
-  /** If it is unknown whether the app exists, the regions whose data is missing. Otherwise undefined. */
+  /** Set only while it is unknown whether the app exists. Lists the regions whose data is missing. */
   #missingWhileUnknown: readonly Missing[] | undefined;
-  /** The last result of `listInputsOf`, which is only compared with the next one. */
+  /** The last result of `listInputsOf`, which `update` uses to detect a change. */
   #listInputs: unknown;
   /** Whether the endpoint list lacks nothing. Undefined before the first update. */
   #isComplete: boolean | undefined;
@@ -74,23 +72,23 @@ export class AppWatch {
   #listJson = '"endpoints":[],"complete":true';
   #cachedSnapshot: WatchLine | undefined;
 
-  /** `epoch` is a unique id, by which this watch tells its own tokens from those of other watches. */
+  /** `epoch` is a unique id that goes into every token, so that tokens from other watches can be recognised. */
   constructor(app: string, epoch: string, config: WatchConfig, question: Question = {}) {
     assert(config.historyMax >= 1, "some history is kept");
     this.app = app;
     this.#history = new EventHistory(epoch, config.historyMax);
     this.#config = config;
-    // A list normally ends with the endpoints of lost (unreachable) regions. Clients of earlier releases send traffic
-    // to every endpoint, so those regions are left out while there is a live one.
+    // An endpoint list normally ends with the endpoints of lost (unreachable) regions. Clients of earlier releases
+    // would send traffic to those endpoints too, so lost regions are left out while the app has a live region.
     this.#endpointQuery = { ...question, omitsLost: true };
   }
 
-  /** The position after the latest change. */
+  /** The token that marks the latest event's position in the history. */
   get token(): string {
     return this.#history.token;
   }
 
-  /** `at` says where the watchers are, which decides the order of the regions. */
+  /** Stores the app's new state, and records its events. `at` is the watchers' location, which orders the regions. */
   update(state: KnownApp, at: Viewpoint): void {
     // 1. Stop early if nothing has changed that could affect the endpoint list.
     const before = this.#watchedState();
@@ -133,7 +131,10 @@ export class AppWatch {
     this.#cachedSnapshot = undefined;
   }
 
-  /** The events since `token`, or a snapshot. */
+  /**
+   * Returns the events after `token`. A new watcher has no token, and gets a snapshot. If the token is too old or comes
+   * from another agent, the watcher gets a notice of the gap, and then a snapshot.
+   */
   since(token: string | undefined): readonly WatchLine[] {
     if (token === undefined) return [this.snapshot()];
     const eventsOrNotice = this.#history.since(token);
@@ -141,7 +142,7 @@ export class AppWatch {
     return [lineOf(eventsOrNotice), this.snapshot()];
   }
 
-  /** Forgets the oldest changes beyond this size. */
+  /** Drops the oldest events to shrink the history to `charsMax` characters. */
   trim(charsMax: number): void {
     this.#history.trim(charsMax);
   }
@@ -160,7 +161,10 @@ export class AppWatch {
   }
 }
 
-/** Ignores ages, which always grow, and the reason why a region is unreachable, which differs between its agents. */
+/**
+ * Compares two states of a region, apart from two fields: `ageMs`, which always grows, and `note` (why the region is
+ * unreachable), which differs between the region's agents.
+ */
 function isSameRegion(a: PlacedRegion | undefined, b: PlacedRegion): boolean {
   return a !== undefined && isSameJson({ ...a, ageMs: 0, note: "" }, { ...b, ageMs: 0, note: "" });
 }
@@ -175,7 +179,7 @@ function listInputsOf({ placement, hasPartialMap, expectsNoOtherRegion }: KnownA
   return [namesOf(regions), namesOf(missing), result, complete, hasPartialMap, expectsNoOtherRegion, locations];
 }
 
-/** Regions that are not in `order`, because the watchers have not selected them, come last. */
+/** Sorts the regions by `order`, which names those that the watchers have selected. The other regions come last. */
 function inOrder(regions: readonly PlacedRegion[], order: readonly string[]): Map<string, PlacedRegion> {
   const rank = ({ region }: PlacedRegion): number => (order.includes(region) ? order.indexOf(region) : order.length);
   return new Map(regions.toSorted((a, b) => rank(a) - rank(b)).map((it) => [it.region, it]));

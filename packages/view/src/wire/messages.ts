@@ -19,38 +19,39 @@ import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spel
 
 export type LinkRequest =
   /**
-   * An optional first request, which names the columns of short records. It also lets the sender use patches, and split
-   * long replies into pieces. Without it, every state is sent whole.
+   * An optional first request, which names the columns of short records. This request also allows the sender to use
+   * patches, and to split long replies into pieces. Otherwise the sender sends each state in one message.
    */
   | { readonly columns: readonly string[] }
-  /** Send this app now, and after every change: as short records, or with `rows` as whole rows. */
+  /** Subscribes to this app. The sender sends whole rows if `rows` is true, and otherwise short records. */
   | { readonly follow: string; readonly rows?: boolean | undefined }
   /** Unsubscribes from this app. */
   | { readonly drop: string }
   /** Starts or stops a subscription to the whole rows of every app. */
   | { readonly all: boolean }
-  /** From a worker: leave out this region, which it knows itself. */
+  /** Asks a router to leave out this region, which the subscribing worker reads from its own replica. */
   | { readonly without: string }
   /**
-   * From a worker with a stale replica: send only this region, as a `RegionPart`, and only from an agent that is
-   * current.
+   * Asks a router to relay only this region, as a `RegionPart` from an up-to-date agent. A worker sends this request
+   * while its own replica is stale.
    */
   | { readonly only: string }
-  /** Flow control: the sender puts `{"mark":3}` among its replies, and `{"got":3}` confirms that it has arrived. */
+  /** Acknowledges a `mark`, for flow control: the subscriber responds to `{"mark":3}` with `{"got":3}`. */
   | { readonly got: number }
   | Question;
 
 /**
- * A numbered request for the agent's status. Before it answers, the agent sends every pending change of `apps`. If it
- * cannot do so for an app, the answer lists that app as `owed`.
+ * A numbered request for the sender's status. Before answering, the sender sends every pending change of `apps`. If an
+ * app's changes cannot be sent first, the answer lists that app as `owed`.
  */
 export interface Question {
   readonly ask: number;
   readonly apps?: readonly string[] | undefined;
-  /** A write to wait for, at most for `wait_ms`: its writer and sequence number, as `ORIGIN:VERSION`. */
+  /** A write that the sender should wait for, as `ORIGIN:VERSION` (its writer and sequence number). */
   readonly wait?: string | undefined;
+  /** The timeout for `wait`. */
   readonly wait_ms?: number | undefined;
-  /** The subscriber has switched from another agent, and wants to know which apps to request first. */
+  /** Requests the names of recently changed apps. A subscriber that has switched senders fetches those apps first. */
   readonly recent?: boolean | undefined;
 }
 
@@ -75,11 +76,11 @@ export type WireReply<Part> =
 /** What a subscriber has once it has joined the pieces and applied the patches. */
 export type LinkReply<Part> =
   | AppReply<Part>
-  /** After `all`: every app has been sent once. */
+  /** Says that every app has been sent once since the request `all`. */
   | { readonly whole: true }
   | Answer<Part>;
 
-/** Either the app's whole state, or the reason why the agent cannot send it. */
+/** Either the app's whole state, or the reason why the sender cannot supply it. */
 export interface AppReply<Part> {
   readonly app: string;
   readonly part?: Part;
@@ -92,24 +93,25 @@ export interface AppReply<Part> {
 export interface AgentStatus extends WorkerStatus, RouterStatus {
   /** Increases when the region is restored from a backup, so that older data can be rejected. Routers send 0. */
   readonly generation: number;
-  /** The agent has not caught up with its cluster. */
+  /** The sender has not caught up with its cluster. */
   readonly behind?: true;
   /**
-   * The number of regions from which the sender is cut off. A worker sends 1 if it reaches less than half of its own
-   * region. A router counts the regions in which it reaches no up-to-date agent, and those whose heartbeats are missing
-   * because its own index is stale.
+   * The number of regions from which the sender is cut off.
+   * - A worker sends 1 if it reaches less than half of its own region.
+   * - A router counts a region if it reaches no up-to-date agent in the region, or if the router's index is stale and
+   *   lacks the region's heartbeats.
    */
   readonly unreached?: number;
-  /** The age of the oldest change that the agent has not sent yet, apart from those of `late` apps. */
+  /** The age of the oldest unsent change, not counting the apps in `late`. */
   readonly lag_ms: number;
-  /**
-   * Apps whose changes take longer, each with its own lag, so that a large app does not increase the age of the others.
-   */
+  /** Apps whose lag exceeds `lag_ms`. They are listed apart, so that one large app does not make all apps look old. */
   readonly late?: readonly (readonly [app: string, lagMs: number])[];
   /**
-   * The workers that were most recently drained or removed. An empty name stands for the whole region. The list is
-   * sent whenever it changes, and routers pass it on to workers with stale replicas. Such a worker could not otherwise
-   * learn of its own removal, because a removed worker no longer appears in any app's state.
+   * The workers that were most recently drained or removed. An empty name stands for the whole region. The list is sent
+   * whenever it changes.
+   *
+   * Routers pass the list on to workers with stale replicas. Such a worker has no other way to learn of its own
+   * removal: its replica lacks the change, and no app's state mentions a removed worker.
    */
   readonly excluded?: readonly string[] | undefined;
 }
@@ -118,9 +120,9 @@ export interface AgentStatus extends WorkerStatus, RouterStatus {
 interface WorkerStatus {
   /** The worker reaches under half of its region, but still knows which hosts are up, because the routers tell it. */
   readonly witnessed?: true;
-  /** Set if the worker's whole replica may lack recent changes. It has all changes that are older than this. */
+  /** Set if the worker's whole replica may lack changes. 5000 means that only the last 5 s can be missing. */
   readonly stale_ms?: number;
-  /** Some member of the region lags. If it is the one that reports to the routers, their index may be outdated. */
+  /** Some agent of the region lags. If that agent publishes the region's apps, the routers' index may be outdated. */
   readonly uneven?: true;
 }
 
@@ -144,7 +146,7 @@ export interface Answer<Part> extends AgentStatus {
   readonly owed?: readonly string[];
   /** The apps that have changed in the last seconds, if the question asked for them. */
   readonly recent?: readonly string[];
-  /** For a question with `wait`: whether that write belongs to this region, so that the agent could wait for it. */
+  /** For a question with `wait`: true if the sender has waited, and false if the write belongs to another region. */
   readonly waited?: boolean;
   readonly failure?: string;
 }
@@ -169,17 +171,17 @@ export interface RegionPart {
   /** Other reasons to avoid machines, such as a drain or an expired lease. */
   readonly out?: Out;
   /**
-   * The address that each worker's agent advertises, if one of its machines has a different address. Sent only with
-   * whole rows.
+   * The address of each worker's agent, by worker. A worker is listed only if one of its machines has a different
+   * address than the agent. Sent only with whole rows.
    */
   readonly nodes?: Readonly<Record<string, string>>;
   /** The number of machines omitted because the app is too large. */
   readonly left_out?: number;
-  /** The app is beyond the region's limits, so its rows lack their long values. */
+  /** The sender has left out the rows' long values, because the app exceeds the region's size limits. */
   readonly shortened?: true;
-  /** The rows are short records. Unlike `shortened`, this is what the subscriber has requested. */
+  /** The rows are short records, as the subscriber has requested. This is unrelated to `shortened`. */
   readonly short?: true;
-  /** More than 0 while the agent has not caught up with its region, or with a worker that has a machine of the app. */
+  /** How far out of date the state may be, if the sender lags behind its region or behind one of the app's workers. */
   readonly age_ms?: number;
   /** Set if `age_ms` applies only to the machines of these workers. */
   readonly late_workers?: readonly string[];
@@ -189,19 +191,19 @@ export interface RegionPart {
 export interface FleetPart {
   readonly regions: readonly PlacedRegion[];
   readonly missing: readonly Missing[];
-  /** The router's map is incomplete, so the app may run in further regions. */
+  /** The router's index is incomplete, so the app may run in further regions. */
   readonly blind?: true;
   /** Other spellings of the app's name, for case-insensitive lookups. */
   readonly names?: Spellings;
-  /** As in a `RegionPart`. */
+  /** The rows are short records. */
   readonly short?: true;
 }
 
 export type AnyPart = RegionPart | FleetPart;
 
 /**
- * The fields of an object that were set, dropped, or changed internally. They are listed as pairs rather than as an
- * object, because users choose some of the keys.
+ * A change to an object: the fields to `set`, the fields to `drop`, and patches to nested objects (`within`). Fields
+ * are listed as pairs rather than as an object, because users choose some of the keys.
  */
 export interface FieldsPatch {
   readonly set?: readonly (readonly [string, unknown])[];
@@ -217,8 +219,9 @@ export interface RegionPatch extends FieldsPatch {
   readonly rows?: readonly (InstanceRow | readonly [from: number, count: number])[];
 }
 
-/** `regions` lists all regions of a `FleetPart`. A new region's patch applies to an empty object. */
+/** A change to either kind of part. */
 export interface PartPatch extends RegionPatch {
+  /** For a `FleetPart`, all regions of the new state. A new region's patch applies to an empty object. */
   readonly regions?: readonly (readonly [region: string, patch?: RegionPatch])[];
 }
 
@@ -231,7 +234,7 @@ export interface Channel {
   close(): void;
 }
 
-/** No event comes before `connect` has returned. */
+/** The callbacks of one connection. None is called before `connect` has returned. */
 export interface ChannelEvents<Part> {
   onReply(reply: WireReply<Part>): void;
   /** Some bytes of a reply have arrived. */

@@ -30,23 +30,23 @@ export function machineCount(part: AnyPart): number {
   return "regions" in part ? part.regions.reduce((sum, it) => sum + it.instances.length, 0) : part.machines.length;
 }
 
-/** Whether the part states an age, and so is only right at the moment at which it was read. */
+/** Whether the part states an age. Ages grow, so such a part is accurate only at the moment when it was read. */
 export function hasAge(part: AnyPart): boolean {
   return "regions" in part ? part.regions.some(({ ageMs }) => ageMs > 0) : part.age_ms !== undefined;
 }
 
-/** Reduces a row to `columns`, so that a change to any other column costs the subscriber nothing. */
+/** Reduces a row to `columns`, which makes it "short". Changes to the other columns then need not be sent. */
 export function shortRecord(row: MachineRow, columns: Columns, hosts: RegionMachines["hosts"] = {}): MachineRow {
   const record: Record<string, unknown> = {};
-  // `hosts` says which hosts are down: `{ worker: { "iad-2": "dead" } }` affects the rows whose column `worker` is
-  // "iad-2". The subscriber needs that column to find those rows, so it is kept too.
+  // `hosts` lists the workers that are down, under the column that names them: `{ worker: { "iad-2": "dead" } }`. The
+  // subscriber needs the column `worker` to find iad-2's machines, so that column is kept too.
   for (const name in row) if (columns.has(name.toLowerCase()) || Object.hasOwn(hosts, name)) record[name] = row[name];
   return record;
 }
 
 /**
- * For each machine that is moving between regions, `moves` has a note with the other region, the move's progress, and
- * sometimes a copy of the machine's row. This reduces those copies to `columns`.
+ * Reduces the rows inside `moves` to `columns`. `moves` has a note for each machine that is moving between regions, and
+ * a note may contain a copy of the machine's row.
  */
 export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">>(region: T, columns: Columns): T {
   if (region.moves === undefined) return region;
@@ -71,8 +71,9 @@ export function shortPart(part: AnyPart, columns: Columns): AnyPart {
 }
 
 /**
- * An app that is too large to send loses its long values, and is flagged as `shortened`. Subscribers of 0.2.0 do not
- * know that flag. Claiming that one machine was left out is the only way to tell them that the app is incomplete.
+ * Adapts a part for subscribers of version 0.2.0, which do not know the flag `shortened`. The flag says that the app
+ * was too large to send, and has lost its long values. The only way to tell these subscribers that the app is
+ * incomplete is to claim that one machine was left out.
  */
 export function legacyPart(part: AnyPart): AnyPart {
   if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;

@@ -20,8 +20,8 @@ type Region = Pick<RegionMachines, "hosts" | "moves">;
 type RowsField = "machines" | "instances";
 
 /**
- * Returns undefined if a subscriber would see no difference. With `columns`, only those columns of the rows are
- * compared and sent.
+ * Returns the patch that turns `before` into `after`, or undefined if a subscriber would see no difference. With
+ * `columns`, only those columns of the rows are compared and sent.
  */
 export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): PartPatch | undefined {
   if (before === after) return undefined;
@@ -36,7 +36,7 @@ export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): Par
     const patch = diffRegion(earlier.get(it.region) ?? {}, it, "instances", columns);
     return patch === undefined ? ([it.region] as const) : ([it.region, patch] as const);
   });
-  // The list can be left out only if no region was changed, removed or reordered.
+  // The patch can omit `regions` only if no region was added, changed, removed or reordered.
   const areRegionsUnchanged =
     regions.length === earlier.size &&
     regions.every(([name, patch], at) => patch === undefined && name === before.regions[at]?.region);
@@ -44,6 +44,7 @@ export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): Par
   return areRegionsUnchanged ? fields : { ...fields, regions };
 }
 
+/** Returns one region's patch, which combines the changes to its rows with the changes to its other fields. */
 function diffRegion(before: Region, after: Region, rowsField: RowsField, columns?: Columns): RegionPatch | undefined {
   // The notes about moving machines contain copies of rows, which are reduced to `columns` too.
   const asSent = (region: Region): object => (columns === undefined ? region : withShortNotes(region, columns));
@@ -56,27 +57,27 @@ function diffFieldsExcept(ignoredField: string, before: object, after: object) {
   return fieldsPatch(asFields(before), asFields(after), ignoredField);
 }
 
-/** Returns the changes to a region's rows, or all its rows if the subscriber has none that can be patched. */
+/** Returns the changes to a region's rows, or all rows if the subscriber has no rows that can be patched. */
 function diffOrResendRows(before: Region, after: Region, rowsField: RowsField, columns?: Columns) {
   const rowsBefore = asFields(before)[rowsField] as Rows | undefined;
   const rowsAfter = asFields(after)[rowsField] as Rows | undefined;
   const asSent = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
+  // The worker columns are sent in addition to `columns`. If the set of worker columns changes, every row that the
+  // subscriber has stored has the wrong columns.
   const haveSentColumnsChanged = columns !== undefined && workerColumns(before) !== workerColumns(after);
   if (rowsBefore === undefined || haveSentColumnsChanged) return rowsAfter?.map(asSent);
   return rowsPatch(rowsBefore, rowsAfter ?? [], asSent);
 }
 
-/**
- * The keys of `hosts` are the columns that name a row's worker. They are always sent in addition to `columns`, so if
- * they change, the subscriber's stored rows have the wrong columns.
- */
+/** Returns the columns that name a row's worker, as one comparable string. They are the keys of `hosts`. */
 function workerColumns({ hosts = {} }: Region): string {
   return Object.keys(hosts).join();
 }
 
-/** Throws if the patch does not fit this state. */
+/** Returns the state that results from the patch. Throws if the patch does not fit `before`. */
 export function applyPatch<Part>(before: Part, patch: PartPatch): Part {
-  // The top level comes first. For the state of a single region, that is the whole patch.
+  // This call patches a single region's state completely. In a router's state, it patches only the fields other than
+  // `regions`, because a router's patch has no top-level `rows`.
   const after = applyFieldsAndRows(before as Fields, patch, "machines");
   if (patch.regions === undefined) return after as Part;
   const earlier = new Map((after["regions"] as readonly Fields[]).map((it) => [it["region"], it]));

@@ -1,30 +1,31 @@
 /**
- * A worker that is cut off from the rest of its region has a stale replica, so it reads its region's apps through a
- * router instead. That relayed state is wrong about the worker itself, which the region can no longer hear. For
+ * Corrects what an app's relayed state says about this worker. A worker that is cut off from its region has a stale
+ * replica, so a router relays the region's apps to the worker. But the region no longer hears from the worker. For
  * example, `iad-2` would read that it is dead, and would miss the machine that it has just registered.
  *
- * This file corrects what the state says about this worker. Everything else is left as it was relayed, so drains,
- * removals and other workers' claims to a machine apply although the worker's replica lacks them.
+ * The rest of the relayed state stays unchanged. Drains, removals and other workers' claims to a machine therefore
+ * apply even if the worker's replica lacks them.
  */
 import type { RegionPart as AppState } from "../wire/messages.js";
 import { withOwnLeases } from "./own-leases.js";
 import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
 
-/** Returns `relayed` itself if the worker has nothing to add. */
+/** Returns the corrected state, or the same `relayed` object if nothing needs correcting. */
 export function amended(relayed: AppState, knowledge: LocalKnowledge): AppState {
   const { worker, own: inReplica } = knowledge;
   // 1. Add what the worker has written since it was cut off.
   let state = withOwnWrites(relayed, knowledge);
   if (worker === undefined) return state;
 
-  // 2. The worker knows that it is running, and which leases on its machines have expired.
+  // 2. If the region wrongly lists the worker as down, mark the worker as up. The worker's own replica then decides
+  // which leases on its machines have expired.
   const isWronglyDown = isListedAsDown(state, worker) && !isTakenOutOfService(state, inReplica, worker);
   if (isWronglyDown) {
     state = withWorkerUp(state, worker);
     state = withOwnLeases(state, worker, inReplica);
   }
 
-  // 3. After step 1, a warning that the worker's latest writes may be missing no longer applies.
+  // 3. The region may warn that it lacks the worker's latest writes. Step 1 has added them, so remove the warning.
   return withoutMissingWritesWarning(state, worker);
 }
 
@@ -39,7 +40,7 @@ function isTakenOutOfService(relayed: AppState, inReplica: AppState | undefined,
   return isWholeRegionDrained || excludesWorker(relayed, worker) || excludesWorker(inReplica, worker);
 }
 
-/** A worker is excluded if it was drained or removed, for example. */
+/** Whether the state tells clients to avoid the worker, for example because it was drained or removed. */
 function excludesWorker(state: AppState | undefined, worker: string): boolean {
   const excludedWorkers = state?.out?.workers ?? {};
   return Object.hasOwn(excludedWorkers, worker);

@@ -26,19 +26,19 @@ export interface Borrowed {
   /** The app's state, with its age as of now. */
   readonly part: RegionPart;
   /**
-   * For how long the state may have been missing changes. Normally 0, unless the router's updates have stopped, or the
-   * state includes rows from the stale replica.
+   * How long the state may have been missing changes. This is 0 unless the router's updates have stopped, or the state
+   * includes data from the stale replica.
    */
   readonly staleMs: number;
-  /** Computes the delay of the connection to the router, which exists even while `staleMs` is 0. */
+  /** Computes the link's delay. Even a healthy link has some delay, which does not count as staleness. */
   readonly ageMs: Composed["ageMs"];
 }
 
 /**
  * The status of a borrowed app:
- * - `awaited`: it has just been requested, and a router is about to send it.
- * - `live`: a router is sending its changes.
- * - `kept`: its changes have stopped arriving, but the last copy is still more recent than the worker's own replica.
+ * - `awaited`: the worker has just requested the app, and is waiting for a router to send it.
+ * - `live`: a router is sending the app's changes.
+ * - `kept`: the changes have stopped arriving, but the borrowed copy is still more recent than the replica.
  */
 type BorrowStatus = "awaited" | "live" | "kept";
 
@@ -54,12 +54,12 @@ export class BorrowedRegion {
   readonly #statuses = new Map<string, BorrowStatus>();
   readonly #listeners = new Set<(app: string) => void>();
   /**
-   * The connection to the routers, which exists only while the replica is stale. `follow` subscribes to an app, which
-   * gives it an entry in the link's cache (`mirror`). That entry's `part` is the app's state, once it has arrived.
+   * The connection to the routers, which exists only while the replica is stale. `link.follow(app)` subscribes to an
+   * app. The borrowed copy then arrives in the link's cache, as `link.mirror.get(app).part`.
    */
   #link: RegionLink | undefined;
   #cancelCheck: Cancel | undefined;
-  /** The region has drained or removed this worker, which then adds none of its own writes to the relayed state. */
+  /** Whether the region has drained or removed this worker. If so, the worker serves borrowed copies unamended. */
   #isWorkerOutOfService = false;
   #isClosed = false;
 
@@ -84,7 +84,7 @@ export class BorrowedRegion {
     this.#listeners.add(listener);
   }
 
-  /** Until `release`, the app is borrowed whenever the worker's replica is stale. */
+  /** Marks the app as needed. Until `release`, the app is borrowed whenever the replica is stale. */
   hold(app: string): void {
     this.#holdCounts.set(app, (this.#holdCounts.get(app) ?? 0) + 1);
     const isCheckScheduled = this.#cancelCheck !== undefined;
@@ -103,9 +103,7 @@ export class BorrowedRegion {
     if (this.#statuses.delete(app)) this.#notify(app);
   }
 
-  /**
-   * Whether callers should wait for the router, because the worker's replica may have only machines that are long gone.
-   */
+  /** Whether callers should wait for the borrowed copy. The replica might give them only long-deleted machines. */
   isAwaited(app: string): boolean {
     return this.#statuses.get(app) === "awaited";
   }
@@ -144,7 +142,7 @@ export class BorrowedRegion {
     return this.#options.own.staleMs?.() ?? 0;
   }
 
-  /** Opens or closes the link, and updates each app's status. It reschedules itself while the replica is stale. */
+  /** Opens or closes the link, and updates each app's status. The check repeats while the replica is stale. */
   #checkReplica(): void {
     this.#updateLinkAndTimer();
     this.#updateAllApps();
@@ -171,7 +169,7 @@ export class BorrowedRegion {
     if (this.#link?.isCurrent === true) for (const app of this.#holdCounts.keys()) this.#link.follow(app, WHOLE_ROWS);
     const wasOutOfService = this.#isWorkerOutOfService;
     this.#isWorkerOutOfService = this.#isListedAsOutOfService();
-    // Once the link has closed, the apps that were borrowed return to the replica.
+    // If the link has closed, visit the apps that still have a status, so that they return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
     for (const app of apps) {
       const hasNewStatus = this.#updateStatus(app);
@@ -179,7 +177,7 @@ export class BorrowedRegion {
     }
   }
 
-  /** The router lists the drained and removed workers. Until it has sent that list, the previous answer stands. */
+  /** Whether the router lists this worker as drained or removed. Repeats the last answer until the list arrives. */
   #isListedAsOutOfService(): boolean {
     if (this.#link === undefined) return false;
     const { excluded } = this.#link;
@@ -187,7 +185,7 @@ export class BorrowedRegion {
     return excluded.some((name) => name === this.#options.own.worker || name === WHOLE_REGION);
   }
 
-  /** Borrowing has a link of its own, so that starting and stopping it does not disturb the other regions' data. */
+  /** Opens a link just for borrowing, so that starting and stopping does not disturb the other regions' data. */
   #openLink(): RegionLink {
     const link = createRelayLink(this.#options.own.name, this.#options);
     link.mirror.onChanged((app) => {
@@ -214,7 +212,8 @@ export class BorrowedRegion {
     const entry = link?.mirror.get(app);
     if (link === undefined || entry === undefined) return undefined;
     if (entry.part === undefined) {
-      // The router has sent nothing yet. If `hold` made callers wait, they do so until the request fails or times out.
+      // The router has sent nothing yet. An app that `hold` marked as awaited stays so until the request fails or times
+      // out.
       const wasAwaited = this.isAwaited(app);
       const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
       return wasAwaited && mayStillArrive ? "awaited" : undefined;
@@ -222,21 +221,21 @@ export class BorrowedRegion {
     // Both the connection as a whole and this app's copy must be up to date.
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
 
-    // The borrowed copy is now stale too, so choose between it and the replica. An app that has fallen back to the
-    // replica stays there until it is live again, so that it does not flip back and forth.
+    // The borrowed copy and the replica are now both stale, so choose the better source. Once an app has fallen back to
+    // the replica, only a live copy replaces the replica again. Otherwise the app could flip between the two.
     const isStillBorrowed = this.#statuses.has(app);
     return this.#isStaleCopyBetterThanReplica(app, nowMs) && isStillBorrowed ? "kept" : undefined;
   }
 
   #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
     const { viewConfig, own } = this.#options;
-    // Behind a network partition, the replica still receives this side's changes, so it soon becomes the better source.
-    // A frozen replica, which cannot be written, never does.
+    // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
+    // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
     return this.#borrowedStaleMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
   }
 
-  /** A copy is stale if updates are not reaching this worker, or if the agent that sends them is itself behind. */
+  /** Returns how stale the borrowed copy is: the link's delay, or the sending agent's staleness if that is greater. */
   #borrowedStaleMs(app: string, nowMs: number): number {
     const link = this.#link;
     const entry = link?.mirror.get(app);

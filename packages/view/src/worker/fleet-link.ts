@@ -1,6 +1,7 @@
 /**
- * Sets up the connection (link) over which a router sends a worker the state of its subscribed apps in all other
- * regions. The link caches each app's state (`part`) in its `mirror`, so the last known machines outlast an outage.
+ * Sets up the connection (link) over which a worker subscribes at a router to apps in all other regions. The link
+ * caches each app's state (`part`) in its `mirror`. This file also tells whether a cached state is a last known state,
+ * which the worker keeps serving during an outage of the routers.
  */
 import type { Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
@@ -13,9 +14,7 @@ import type { OwnRegion } from "./own-region.js";
 export interface FleetLinkOptions {
   readonly clock: Clock;
   readonly linkConfig: LinkConfig;
-  /**
-   * Opens a connection to a router. Its first requests decide whether it carries the other regions or the worker's own.
-   */
+  /** Opens a connection to a router. */
   readonly connect: Connect<AnyPart>;
   readonly routers: () => readonly string[];
   /** The worker's own region, as its local replica has it. */
@@ -25,7 +24,10 @@ export interface FleetLinkOptions {
   readonly onUpdate?: () => void;
 }
 
-/** `columns` are those that endpoint lists use. `onRegions` receives the fleet's regions and their locations. */
+/**
+ * Creates the link. `columns` are the columns that endpoint lists use. `onRegions` receives the fleet's regions and
+ * their locations.
+ */
 export function createFleetLink(
   options: FleetLinkOptions,
   columns: Columns,
@@ -44,7 +46,8 @@ export function createFleetLink(
       return channel;
     },
     sizeOf: ({ regions }) => regions.reduce((sum, { instances }) => sum + instances.length, 0),
-    // Keep an unreachable region's last known machines, even if a newly started router has never seen them.
+    // The worker may switch to a newly started router that has never seen an unreachable region's machines. `carryOver`
+    // then copies those machines from the previous state.
     merge: (next, before) => carryOver(next, before, options.keepMs),
     onRegions,
   });
@@ -55,11 +58,11 @@ export function hasOnlyLastKnownState({ mirror }: Link<FleetPart>, app: string, 
   const { clock, linkConfig, keepMs } = options;
   const entry = mirror.get(app);
   if (entry?.part === undefined) return false;
-  // A name without regions can still lead to apps. In DNS, for example, `shop` also finds the app `Shop`.
+  // A state without regions is still useful if it names related apps: a DNS lookup of `shop` also finds `Shop`.
   const { regions, names: relatedAppNames } = entry.part;
   const isUnknownApp = regions.length === 0 && relatedAppNames === undefined;
   if (isUnknownApp) return false;
   const ageMs = mirror.ageMs(entry, clock.monotonicMs());
-  // A responding router keeps the age low. After `failAfterMs` without a response, the link counts as failed.
+  // The age is the time since a router last confirmed the state. More than `failAfterMs` counts as an outage.
   return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
 }

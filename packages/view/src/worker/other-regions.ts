@@ -21,7 +21,7 @@ export interface OtherRegions {
   readonly isPending?: boolean;
   /** A connected router confirms that the app runs in no region beyond those in `regions` and `missing`. */
   readonly isWhole?: boolean;
-  /** Weaker than `isWhole`: a router had confirmed it before its updates stopped, or the worker has no routers. */
+  /** No further region is expected: `isWhole` held until the router's updates stopped, or the worker has no routers. */
   readonly expectsNoOtherRegion?: boolean;
   /** When the snapshot has to be rebuilt even if nothing changes. */
   readonly expiresAtMs: number;
@@ -41,6 +41,7 @@ interface CachedApp {
   readonly need: Need;
 }
 
+/** Returns the app's other regions as live, last known or missing. `entry` is the app's entry in the link's cache. */
 export function otherRegions(
   link: Link<FleetPart>,
   entry: Readonly<MirrorEntry<FleetPart>>,
@@ -52,8 +53,9 @@ export function otherRegions(
   const whyUpdatesStopped = link.whyStale(entry, nowMs);
   const waitMs = 2 * viewConfig.firstReplyMs; // The router itself may wait `firstReplyMs` for the regions.
   if (appState === undefined) {
-    // Nothing has arrived yet. Callers wait only if a response is expected: `NOT_AWAITED` is a deadline in the past.
-    const { atMs: requestedAtMs } = entry; // Once a state arrives, `atMs` becomes the time of that arrival.
+    // No state has arrived yet, so `entry.atMs` is still the time of the request. Callers wait only if a response is
+    // expected: `NOT_AWAITED` is a deadline in the past.
+    const { atMs: requestedAtMs } = entry;
     const deadlineMs = link.isAwaited(entry) ? requestedAtMs + waitMs : NOT_AWAITED;
     return pendingUntil(deadlineMs, whyUpdatesStopped ?? NO_ANSWER_YET, nowMs);
   }
@@ -61,14 +63,14 @@ export function otherRegions(
   const cached = { mirror: link.mirror, entry, appState, need };
   if (whyUpdatesStopped !== undefined) return lastKnownRegions(cached, whyUpdatesStopped, keepMs, nowMs);
   if (need === "rows") {
-    // The caller needs every column. If only those for endpoint lists have arrived so far, it waits for the rest.
+    // The caller needs every column. If only the endpoint columns have arrived so far, wait for the whole rows.
     const deadlineMs = rowsAwaitedUntilMs(entry, waitMs);
     if (nowMs < deadlineMs) return pendingUntil(deadlineMs, NO_ANSWER_YET, nowMs);
   }
   return liveRegions(cached, nowMs);
 }
 
-/** While a router is sending changes, the regions are served as it reports them. */
+/** Returns the regions as the router reports them, for use while the router is sending updates. */
 function liveRegions({ mirror, entry, appState, need }: CachedApp, nowMs: number): OtherRegions {
   // This drops the regions whose data has grown too old since the state arrived, at `entry.atMs`.
   const { regions, expiresAtMs } = servableRegions(appState, entry.atMs, need, nowMs);
@@ -76,7 +78,7 @@ function liveRegions({ mirror, entry, appState, need }: CachedApp, nowMs: number
   return { regions, missing: appState.missing, isWhole: routerKnewAllRegions(appState), expiresAtMs, liveAge };
 }
 
-/** After the router's updates have stopped, the cached regions are served for `keepMs`, and are marked as stale. */
+/** Returns the cached regions, marked as stale, for up to `keepMs` after the router's updates have stopped. */
 function lastKnownRegions(cached: CachedApp, reason: string, keepMs: number, nowMs: number): OtherRegions {
   const { mirror, entry, appState, need } = cached;
   const sinceConfirmedMs = mirror.ageMs(entry, nowMs);
@@ -91,7 +93,7 @@ function lastKnownRegions(cached: CachedApp, reason: string, keepMs: number, now
     return { ...region, grade: "stale", source: "kept", ageMs, note: reason };
   });
   const expiresAtMs = Math.min(servable.expiresAtMs, whenTooOld(sinceConfirmedMs, keepMs, nowMs));
-  // The app may have spread to further regions since the last update, so those are reported as missing.
+  // The app may have spread to further regions since the last update, so "(all others)" is reported as missing.
   const { missing } = allMissing(reason);
   return { regions, missing, expiresAtMs, expectsNoOtherRegion: routerKnewAllRegions(appState) };
 }

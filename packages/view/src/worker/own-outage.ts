@@ -9,7 +9,11 @@ import type { LinkConfig } from "../config.js";
 import type { BorrowedRegion } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";
 
-/** `contact: "lost"` makes clients prefer other regions. `minority` says that under half of the agents are left. */
+/**
+ * The labels that a lookup can put on the region:
+ * - `contact: "lost"` makes clients prefer other regions.
+ * - `minority` says that less than half of the region's agents are left.
+ */
 export type OutageLabels = Pick<PlacedRegion, "contact" | "minority">;
 
 interface Timing {
@@ -29,23 +33,24 @@ export class OwnOutage {
   }
 
   /**
-   * Returns `{}` if clients should use the region as usual. That is always so while the worker is not cut off, because
-   * `hasRollCall` is then false, and `lostAtMs` is never reached.
+   * Returns the region's labels, or `{}` if clients should use the region as usual. A worker that is not cut off always
+   * gets `{}` without a separate check, because `hasRollCall` is then false and `lostAtMs` is Infinity.
    */
   labels(hearsRouter: boolean): OutageLabels {
     const routerSeesIntactRegion = this.#seenByRouter.isCurrent;
     if (routerSeesIntactRegion) {
-      // The fault is at this host. If only its gossip is blocked, its proxies can still use the region's machines.
+      // The fault is at this worker. If only gossip is blocked, the worker's proxies still reach the region's machines.
       const areAllPortsBlocked = this.#seenLocally.reachesNoPeer?.() === true;
       if (!areAllPortsBlocked) return {};
     } else {
-      // Most hosts may really be down. If the routers say which ones still run, clients can keep using those.
+      // Most hosts may really be down. If the routers list the surviving hosts, clients can keep using the survivors.
       const routersListSurvivors = this.#seenLocally.hasRollCall?.() === true;
       if (routersListSurvivors) return AS_MINORITY;
     }
-    // A worker that reaches no router either is probably isolated itself, so it does not blame its region.
+    // Two cases remain: all ports are blocked, or nobody knows which hosts survive. If the worker cannot reach a router
+    // either, the worker itself is probably isolated, so the region gets no label.
     if (!hearsRouter) return {};
-    // Either all ports are blocked, or nobody knows which hosts still run. After a delay, the region counts as lost.
+    // The worker reaches a router but not its own region, so the region counts as lost after a delay.
     return this.#timing.clock.monotonicMs() >= this.lostAtMs ? { contact: "lost" } : {};
   }
 

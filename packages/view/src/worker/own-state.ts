@@ -9,23 +9,22 @@ import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";
 
-/**
- * What the worker's own region contributes. If `failure` is set, the region may have more machines than `here` lists.
- */
+/** What the worker's own region contributes to the lookup of an app. */
 export interface OwnRegionState {
   /** The region's entry in the lookup result, with its machines. Undefined if the app was not found here. */
   readonly here?: PlacedRegion | undefined;
+  /** Why the result is incomplete. If this is set, the region may have more machines than `here` lists. */
   readonly failure?: string;
   /** The app has just been requested from a router, and callers should wait for it. */
   readonly isPending?: boolean;
-  /** If the state came through a router, how far that connection is behind. It is only passed on to the caller. */
+  /** Computes the delay of the connection to the router. Set only if the state came through a router. */
   readonly liveAge?: Composed["ageMs"] | undefined;
 }
 
 const STALE_REPLICA_NOTE = "this agent may lack changes of its region";
 const CATCHING_UP_NOTE = "this agent has not caught up with its region";
 
-/** `need` says whether the caller needs whole rows, and must therefore be told if they were shortened. */
+/** Reads the app in the worker's region. If `need` is `rows`, the result also says whether the rows are incomplete. */
 export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, app: string, need: Need): OwnRegionState {
   if (viaRouter.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
 
@@ -34,7 +33,7 @@ export function ownRegionState(replica: OwnRegion, viaRouter: BorrowedRegion, ap
   const { part: stateInReplica, failure: readFailure } = replica.replyOf(app);
   const fromRouter = viaRouter.replacementFor(app, stateInReplica);
   const { part: appState, staleMs } = fromRouter ?? { part: stateInReplica, staleMs: replica.staleMs?.() ?? 0 };
-  // Even an absent app has a state, so the lack of one means that the read has failed.
+  // An undefined state means that the read has failed. An app that is merely absent has a state with `class: null`.
   if (appState === undefined) return { failure: readFailure ?? "" };
 
   const here = placedHere(replica.name, partFor(need, appState), staleMs);

@@ -1,7 +1,8 @@
 /**
- * Lets a worker (a host) see its own writes while it is cut off from the rest of its region. It then reads each app's
- * state (`RegionPart`) through a router. If the worker has just stopped a machine, that `relayed` state still shows
- * the machine as started, so this file replaces the row with the one from the worker's `own` replica.
+ * Lets a worker (a host) see its own writes while it is cut off from the rest of its region. Such a worker reads each
+ * app's state (`RegionPart`) through a router. Suppose that the worker stops a machine. The write cannot reach the
+ * region, so the `relayed` state still shows the machine as started. This file replaces the relayed row with the row
+ * from the worker's `own` replica.
  */
 import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
 import type { RegionPart } from "../wire/messages.js";
@@ -15,14 +16,15 @@ export interface LocalKnowledge {
   readonly hasWritten: (id: string) => boolean;
 }
 
+/** Returns the relayed state with the worker's writes applied, or the same `relayed` object if they change nothing. */
 export function withOwnWrites(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
   const { worker, own, rules } = knowledge;
   if (own === undefined) return relayed;
-  // Compare the two sides only for the machines that this worker has written.
+  // Compare the two states only for the machines that this worker has written.
   const relayedRows = writtenMachinesById(relayed, knowledge);
   const ownRows = writtenMachinesById(own, knowledge);
-  // A machine's worker is usually in the column `worker`, but a schema can use others. `hosts` reveals their names,
-  // because it groups the down workers by column, even if there are none: `{ worker: { "iad-3": "dead" } }`.
+  // Find the columns that name a machine's worker, which depend on the schema. `hosts` has a key for each such column,
+  // even if no worker is down. For example, `{ worker: { "iad-3": "dead" } }` gives the column `worker`.
   const workerColumns = relayed.hosts ? Object.keys(relayed.hosts) : [WORKER_COLUMN];
   const idsToCorrect = new Set<string>();
   for (const id of [...relayedRows.keys(), ...ownRows.keys()])
@@ -36,7 +38,7 @@ export function withOwnWrites(relayed: RegionPart, knowledge: LocalKnowledge): R
   // An app's `class` is `serving`, `standby`, or null if the app is absent.
   const regionLacksApp = relayed.class === null;
   if (regionLacksApp) return { ...own, machines };
-  // The app is serving if either side says so.
+  // The app is serving if either state says so.
   return { ...relayed, class: own.class === "serving" ? own.class : relayed.class, machines };
 }
 
@@ -44,7 +46,7 @@ function writtenMachinesById({ machines }: RegionPart, { rules, hasWritten }: Lo
   return new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
 }
 
-/** Whether this worker's version of a machine replaces the region's. `ownRow` is undefined after a deletion. */
+/** Whether `ownRow` replaces `relayedRow`. `ownRow` is undefined if this worker has deleted the machine. */
 function needsCorrection(
   relayedRow: MachineRow | undefined,
   ownRow: MachineRow | undefined,
@@ -52,9 +54,10 @@ function needsCorrection(
   thisWorker: string | undefined,
 ): boolean {
   if (relayedRow === undefined) return true; // The region has not heard of this machine.
-  // Another worker may have taken the machine over. If we have it on iad-1 and the region on iad-2, the region wins.
+  // Another worker may have taken the machine over. If `ownRow` says iad-1 and `relayedRow` says iad-2, the relayed row
+  // stays.
   for (const column of workerColumns) {
-    // If we have deleted the row, the machine is assumed to have been on this worker.
+    // A deleted row names no worker, so the machine is assumed to have been on this worker.
     const expectedOwner = ownRow?.[column] ?? thisWorker;
     const isClaimedByAnotherWorker = Boolean(relayedRow[column]) && relayedRow[column] !== expectedOwner;
     if (isClaimedByAnotherWorker) return false;

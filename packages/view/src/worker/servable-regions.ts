@@ -1,6 +1,6 @@
 /**
- * Prepares an app's regions, as a router sent them some time ago, to be served by a worker now. Their ages are brought
- * up to date, and those that have become too old are left out.
+ * Prepares an app's regions, which a router sent some time ago, for a worker to serve now. This file flags incomplete
+ * rows, brings each region's age up to date, and leaves out the regions that have become too old.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { Need } from "../app-snapshot.js";
@@ -8,22 +8,22 @@ import { aged } from "../sources/ages.js";
 import type { FleetPart } from "../wire/messages.js";
 import type { KeptRegion } from "./carry-over.js";
 
-/** Returns the regions that may still be served, and when the first one expires. */
+/** Returns the regions that may still be served, and the earliest time at which any of them expires. */
 export function servableRegions(appState: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
   const received: readonly KeptRegion[] = appState.regions;
-  // To save space, the router may have sent only the columns that this worker has subscribed to.
-  const isWholeAppShortened = appState.short;
+  // `short` says that the router has sent only the columns for endpoints, in every region.
+  const hasOnlyEndpointColumns = appState.short;
   const regions: PlacedRegion[] = [];
   let expiresAtMs = Infinity;
   for (const { ageMaxMs = Infinity, shortened: isRegionShortened, ...reported } of received) {
-    // Rows can be incomplete in this region alone, for example if the app is too large there, or in all regions.
-    const hasPartialRows = hasRows(reported) && (isRegionShortened ?? isWholeAppShortened) === true;
+    // A single region can also have incomplete rows, for example if the app exceeds that region's size limit.
+    const hasPartialRows = hasRows(reported) && (isRegionShortened ?? hasOnlyEndpointColumns) === true;
     // Incomplete rows are enough for endpoints, so only a caller that needs whole rows is warned with `shortened`.
     const flagged: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
 
     const region = aged(flagged, nowMs - arrivedMs);
-    // Most regions have no age limit. One applies if the worker has switched to a router that lacks the region's
-    // machines, and is still serving those from the previous router.
+    // Most regions have no `ageMaxMs`. A region gets this limit when the worker switches to a router that lacks the
+    // region's machines, and keeps serving the machines that the previous router sent.
     if (region.ageMs > ageMaxMs) continue;
     regions.push(region);
     expiresAtMs = Math.min(expiresAtMs, whenTooOld(region.ageMs, ageMaxMs, nowMs));
@@ -31,7 +31,7 @@ export function servableRegions(appState: FleetPart, arrivedMs: number, need: Ne
   return { regions, expiresAtMs };
 }
 
-/** False for a region that is only known from the index to have the app. */
+/** Whether the region comes with its machines. The routers' index says only that a region has the app. */
 export function hasRows({ source }: PlacedRegion): boolean {
   return source !== "index";
 }

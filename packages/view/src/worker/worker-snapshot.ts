@@ -15,7 +15,7 @@ import type { OwnRegionState } from "./own-state.js";
 
 interface FoundApp {
   readonly app: string;
-  /** The app in the worker's own region. `local.here` has its machines, and is undefined if it does not run there. */
+  /** The app in the worker's own region. `local.here` has the machines, or is undefined if the region lacks the app. */
   readonly local: OwnRegionState;
   /** What a router last reported about the app in all other regions. */
   readonly others: OtherRegions;
@@ -25,7 +25,7 @@ interface FoundApp {
 
 interface ThisWorker {
   readonly replica: OwnRegion;
-  /** A while after the worker stops reaching most of its region, the region is "lost", and clients prefer others. */
+  /** Decides when the worker's region is "lost": mostly unreachable for so long that clients should prefer others. */
   readonly outage: OwnOutage;
   readonly locations: ReadonlyMap<string, Location | undefined>;
 }
@@ -35,15 +35,16 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
   const { replica, outage } = worker;
   // `liveAge` measures the delay of the connection to a router, and is set only while that router is sending changes.
   const isRouterConnected = others.liveAge !== undefined;
-  // A worker that reaches no router either is probably isolated itself, so it never declares its region lost.
+  // A worker that reaches neither its region nor a router is probably isolated itself. The region can therefore become
+  // lost only while a router is connected.
   const lostAtMs = isRouterConnected ? outage.lostAtMs : Infinity;
   const regions = listRegions(found, worker, isRouterConnected);
   return {
     placement: combineRegions(app, regions, { name: replica.name, failure: local.failure }, others),
     isPending: local.isPending === true || others.isPending === true, // A router's response is still on its way.
-    // These two answer "could the app run in further regions?". Only a connected router can rule that out (`isWhole`).
+    // True if the app may run in further regions. Only a connected router can rule that out (`isWhole`).
     hasPartialMap: others.isWhole !== true,
-    // But lookups need not wait for such regions if a router ruled them out earlier, or if there are no routers.
+    // True if lookups need not wait for further regions: a router ruled them out earlier, or there are no routers.
     expectsNoOtherRegion: others.expectsNoOtherRegion,
     names: joinSpellings(replica.spellingsOf(app), remoteSpellings),
     expiresAtMs: snapshotExpiryMs(local, others, lostAtMs, nowMs),
@@ -61,24 +62,26 @@ function listRegions(
   const unsorted = local.here === undefined ? [...others.regions] : [{ ...local.here, ...labels }, ...others.regions];
   const sorted = nearestFirst(unsorted, replica.name, (region) => locations.get(region));
   if (isRouterConnected) return sorted;
-  // When a machine moves from iad to fra, iad keeps a copy of its row. If fra is later missing from this list, the
-  // machine normally counts as gone. Without a router, the list may just be incomplete, so the copy stays listed.
+  // When a machine moves from iad to fra, iad keeps a copy of the machine's row. If fra later drops out of the app's
+  // regions, the machine normally counts as gone. Without a router, however, the worker cannot tell whether the app has
+  // really left fra. `withTrustedCopies` therefore keeps the machine listed from iad's copy.
   return sorted.map(withTrustedCopies);
 }
 
 /** When the snapshot must be built again, even if no change is reported. */
 function snapshotExpiryMs(local: OwnRegionState, others: OtherRegions, lostAtMs: number, nowMs: number): number {
   const nextCheckMs = local.isPending === true ? nowMs + CHECK_EVERY_MS : Infinity;
-  // If the worker's region is about to count as lost, the snapshot needs that label from then on.
+  // If the worker's region is about to count as lost, rebuild the snapshot at that time to add the label `lost`.
   const ownRegionLossMs = nowMs < lostAtMs ? lostAtMs : Infinity;
   return Math.min(others.expiresAtMs, nextCheckMs, ownRegionLossMs);
 }
 
 /** Returns a function for the snapshot's age, which includes the delay of each connection that supplied its data. */
 function snapshotAge(local: OwnRegionState, others: OtherRegions, regions: readonly PlacedRegion[], nowMs: number) {
-  // An app that runs only in this region does not age with the link to the router.
+  // If the app runs only in this region, the connection for the other regions supplies no machines, so its delay is
+  // ignored.
   const runsOnlyHere = regions.length > 0 && others.regions.length === 0;
-  // `local.liveAge` is set only while the worker's replica is stale, and even its own region comes through a router.
+  // `local.liveAge` is set only while the replica is stale, when the worker reads its own region through a router too.
   const connectionDelays = [runsOnlyHere ? undefined : others.liveAge, local.liveAge].filter((it) => it !== undefined);
   return snapshotAgeFunction(regions, nowMs, connectionDelays);
 }

@@ -27,11 +27,11 @@ export interface WorkerSourceOptions extends FleetLinkOptions {
   readonly rules: EndpointRules;
 }
 
-/** Nothing is missing if the question is only about the own region, or if the fleet has no other region. */
+/** The empty but complete result, for a lookup of the local region only, or for a fleet with no other region. */
 const NO_OTHER_REGIONS: OtherRegions = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
 export class WorkerSource implements ViewSource {
-  /** The connection to the routers. A `part` is one app's state in the other regions. */
+  /** The connection to the routers. `link.mirror.get(app).part` is the app's cached state in the other regions. */
   readonly link: Link<FleetPart>;
   readonly borrowed: BorrowedRegion;
   readonly #options: WorkerSourceOptions;
@@ -69,7 +69,7 @@ export class WorkerSource implements ViewSource {
    *   undefined     nothing any more
    */
   want(app: string, need: Need | undefined): void {
-    // Every subscription includes the local region, so `borrowed` must know of it in case the replica becomes stale.
+    // Every need includes the local region. `hold` makes `borrowed` fetch the app if the replica becomes stale.
     if (need === undefined) {
       if (this.#subscribedApps.delete(app)) this.borrowed.release(app);
     } else if (!this.#subscribedApps.has(app)) {
@@ -83,7 +83,7 @@ export class WorkerSource implements ViewSource {
     for (const listener of this.#dropListeners) listener(app);
   }
 
-  /** Builds a snapshot of the app by combining its state in the local region with that in the other regions. */
+  /** Builds the data for the app's snapshot from the local region and, if needed, the other regions. */
   compose(app: string, need: Need): Composed {
     const { clock, own: replica } = this.#options;
     const needsOtherRegions = need !== "own";
@@ -105,21 +105,21 @@ export class WorkerSource implements ViewSource {
     return otherRegions(this.link, fromRouter, need, nowMs, this.#options);
   }
 
-  /** Explains why a worker that knows no router cannot answer for other regions. */
+  /** The reason that lookups give for the missing regions if the worker knows no router. */
   get whyNoRouter(): string {
     return this.#options.own.isStandalone?.() === true
       ? "this worker is not in step with its peers, so it cannot answer for the whole fleet"
       : "no global agent is configured";
   }
 
-  /** The app's state in this region. If the replica is stale, a subscribed app is read through a router instead. */
+  /** Returns the app's state in the local region, from the replica or from `borrowed`. */
   own(app: string, need: Need): OwnRegionState {
     return ownRegionState(this.#options.own, this.borrowed, app, need);
   }
 
   /**
-   * Returns the warning fields that lookups add to the local region while the worker reaches less than half of it, such
-   * as `contact: "lost"`, which makes clients prefer other regions. Normally there are none.
+   * Returns the labels that lookups put on the local region, which are normally `{}`. A worker that reaches less than
+   * half of its region may return `contact: "lost"`, for example, which makes clients prefer other regions.
    */
   ownContact(hearsRouter: boolean): OutageLabels {
     return this.#outage.labels(hearsRouter);
@@ -149,7 +149,7 @@ export class WorkerSource implements ViewSource {
     return (this.link.mirror.get(app)?.part?.regions.length ?? 0) > 0;
   }
 
-  /** Whether the app's cached state could not be fetched again, because no router is responding. */
+  /** Whether the cache has only the app's last known state, which cannot be fetched again while no router responds. */
   isLastKnown(app: string): boolean {
     return hasOnlyLastKnownState(this.link, app, this.#options);
   }

@@ -29,11 +29,15 @@ import * as features from "./features.js";
 
 export class GlobalTier {
   readonly #closing = new CleanupStack();
+  /** The loader of the in-memory index, which is kept here so that a failed start can cancel a running load. */
   #reloads: Reloads | undefined;
 
   private constructor() {}
 
-  /** Starts serving. This object now stops the daemon, even if this throws `config-invalid` or `port-in-use`. */
+  /**
+   * Starts the router, and takes over responsibility for stopping the daemon. If the start fails, for example with
+   * `config-invalid` or `port-in-use`, the daemon is stopped before the error is thrown.
+   */
   static async start(daemon: Daemon, config: GlobalConfig): Promise<GlobalTier> {
     const tier = new GlobalTier();
     try {
@@ -58,15 +62,16 @@ export class GlobalTier {
     watchSkippedItems(components);
     const lookups = this.#startLookups(components, config);
 
-    // The index is loaded in the background, in steps, so that the watchdog does not find the main thread blocked.
-    // `Reloads` itself makes the process exit after an error, so the rejection is ignored here.
+    // Load the index now, and again whenever an operator changes a switch. A load runs in the background, in steps, so
+    // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `Reloads` makes
+    // the process exit if a load fails.
     const { memoryIndex, files, reloads } = index;
     reloads.reload().catch(() => undefined);
     files.onSwitched(() => reloads.reload());
 
     const { context, serveOptions } = buildApi(components, lookups);
     await daemon.serve(context, Object.values(features), serveOptions);
-    // The stack closes in reverse order, so the daemon stops serving before the components above are closed.
+    // The stack closes in reverse order: first a running load, then the daemon, and then the components that it uses.
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
     const stopRecordingName = recordOwnName(daemon);
@@ -76,11 +81,12 @@ export class GlobalTier {
   }
 
   #openIndex(daemon: Daemon, config: GlobalConfig): IndexComponents {
-    // These files hold the quarantine, and the switches with which an operator turns off features or index rows.
+    // The files store the quarantined rows, and the switches with which an operator turns off features or index rows.
     const files = new RibFiles(config.node_dir, daemon.log);
     this.#closing.add(async () => files.close());
-    // These two need each other: the index finds invalid rows, and also has the URLs to which they are reported.
-    // Neither callback runs during construction.
+    // `memoryIndex` passes each invalid row to `repairRequests`, which asks the row's region to correct the row. In
+    // turn, `repairRequests` reads the region's URLs from `memoryIndex`. This cycle is safe, because neither callback
+    // runs during construction.
     const memoryIndex: Rib = openMemoryIndex(daemon, files, (wrongRow) => repairRequests.tell(wrongRow));
     const repairRequests = new RepairRequests((region) => memoryIndex.regions.get(region)?.apis ?? [], daemon.log);
     this.#closing.add(() => repairRequests.close());
@@ -93,11 +99,12 @@ export class GlobalTier {
     return { memoryIndex, files, reloads, repairRequests, metrics };
   }
 
+  /** Starts `routerDriver`, which fetches and caches apps' instances, and `watches`, which streams them to clients. */
   #startLookups(components: Components, config: GlobalConfig): Lookups {
     const { daemon, memoryIndex, publisherAuth, files, repairRequests, metrics } = components;
     const { keep: keepSeconds, address_column: addressColumn, only, spill: spills } = config.endpoints;
     const endpointRules = { addressColumn, only, spills };
-    // These gauges are read when metrics are scraped, by which time the two objects below exist.
+    // The callbacks run only when metrics are scraped, by which time `routerDriver` and `watches` exist.
     const countAppUpdate = watchView(daemon.metrics.registry, {
       followed: () => routerDriver.router.view.size,
       watchers: () => watches.watchers,
@@ -118,7 +125,7 @@ export class GlobalTier {
     const isOff = (): boolean => isSwitchedOff(files, "watch");
     const watches: Watches = new Watches({ view: cachedApps, rules: endpointRules, isOff });
     this.#closing.add(() => watches.close());
-    // Tell the lookup side whenever an app's index rows change.
+    // Tell the cache whenever an app's index rows change, because the app may now run in other regions.
     memoryIndex.follow((changedApp) => router.source.onRoutes(changedApp));
     return { routerDriver, watches };
   }
@@ -145,6 +152,7 @@ function openMemoryIndex(daemon: Daemon, files: RibFiles, reportToRegion: Repair
   return memoryIndex;
 }
 
+/** Sets up the check that published rows really come from their region. The settings call publishers `borders`. */
 async function openPublisherAuth(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<PublisherAuth> {
   return PublisherAuth.open({
     authorities: borders.authorities,
@@ -156,8 +164,8 @@ async function openPublisherAuth(daemon: Daemon, { borders, gossip }: GlobalConf
 }
 
 /**
- * Reports the invalid CA files, switches and index rows that this router is skipping so that the valid ones keep
- * working.
+ * Raises a health warning while this router skips an invalid CA file, switch or index row. The router skips such items
+ * so that the valid items keep working.
  */
 function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Components): void {
   daemon.watchFinding("unusable-authorities", () => publisherAuth.fault);
@@ -169,10 +177,10 @@ function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Compon
   });
 }
 
-/** The in-memory index, and how far a lookup can rely on it right now. */
+/** Returns the in-memory index, together with flags that say whether it is complete and up to date. */
 function indexForLookup({ daemon, memoryIndex, reloads, publisherAuth }: Components): RouterMap {
-  const { fib, regions } = memoryIndex; // Each app's regions, and each region's last heartbeat.
-  // The index may lack changes if another router's writes are overdue, or if this router cannot save them.
+  const { fib, regions } = memoryIndex; // `fib` maps each app to its regions. `regions` has the last heartbeats.
+  // The index may lack changes if another router's writes are overdue, or if this router's database rejects writes.
   const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
   return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: publisherAuth.regions, isStale };
 }

@@ -18,6 +18,7 @@ import { IndexRows } from "./index/index-rows.js";
 import type { RouterDriver } from "./placement/router-driver.js";
 import { type Components, isSwitchedOff, type Lookups } from "./router-components.js";
 
+/** Returns the arguments for `daemon.serve`: a context that contains the HTTP routes, and the server's options. */
 export function buildApi(components: Components, { routerDriver, watches }: Lookups) {
   // `files` holds the switches with which an operator turns features off. `reloads` loads the index from the database.
   const { daemon, memoryIndex, publisherAuth, files, reloads, metrics } = components;
@@ -28,18 +29,18 @@ export function buildApi(components: Components, { routerDriver, watches }: Look
   addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib: memoryIndex, reloads });
   addRevokedHostsRoute(routes, daemon);
   addRetireRoute(routes, shared);
-  // These are the lookup routes. `routerDriver` fetches an app's instances from its regions, and caches them.
+  // Add the lookup routes. `routerDriver` fetches an app's instances from its regions, and caches the instances.
   const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, reloads });
   addMapRoutes(routes, { rib: memoryIndex, reloads, files }, daemon.events);
   addQueryRoutes(routes, { rib: memoryIndex, router: routerDriver.router, isOff: () => isSwitchedOff(files, "query") });
   serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
   return {
-    // Optional features, such as DNS, receive this context.
+    // Optional features, such as DNS, reach the router's routes and components through this context.
     context: featureContext({ ...shared, routes, files, reloads, routerDriver }),
     serveOptions: {
       sockets: webSocketRoutes(watches, routerDriver),
       direct: lookupFastPath, // Answers repeated lookups before they reach Hono.
-      // Regions sign the requests in which they publish. This verifies those signatures.
+      // The server calls this check to verify the signature of a region that publishes its apps.
       checkSigned: publicationCheck({ borders: publisherAuth, metrics }),
     },
   };

@@ -1,6 +1,7 @@
 /**
- * The two routes with which regions write to the global index, the routers' list of which apps run where. One agent of
- * each region, its publisher, calls them. Each route authenticates the sender, checks the request, and writes its rows.
+ * Serves the routes with which regions write to the global index, the routers' list of which apps run where. One agent
+ * of each region, its publisher, sends app rows to one route and heartbeats to another. Both routes authenticate the
+ * publisher, check the request, and write to the database. A third route reports how many app rows were written.
  */
 import { bodyOf, serve } from "@patina/api";
 import { AppError, asAppError, type RowWrite, usableApi } from "@patina/base";
@@ -27,14 +28,14 @@ export interface IndexParts {
   readonly daemon: Daemon;
   /** The router's in-memory copy of the index: each region's state (`regions`), and each app's regions (`fib`). */
   readonly rib: Rib;
-  /** Identifies a publisher ("border") by its request's signature. In plaintext mode, the sender is undefined. */
+  /** Identifies a publisher by its request's signature. In plaintext mode, it returns undefined instead. */
   readonly borders: PublisherAuth;
   readonly metrics: RouterMetrics;
 }
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   const { daemon, metrics, borders: publisherAuth } = parts;
-  const admission = new Admission(); // Has the rules that `assertAdmitted` applies.
+  const admission = new Admission(); // Decides whether a request is accepted.
   /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
   serve(app, API.getIndex, () => ({ rows_written: rowsWritten }));
@@ -44,7 +45,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
     countingRejections(metrics, async () => {
       const sender = await publisherAuth.authenticate(c);
       const { region, generation, rows: sent } = await bodyOf(c, API.publish);
-      // A malformed row is only skipped and returned as `refused`, so that it does not block other apps.
+      // A malformed row must not block the other apps, so the route skips the row and lists it under `refused`.
       const { rows, refused } = validateRows(sent);
       // `high_water` is the timestamp of the app's latest change.
       const stamps = rows.map(({ high_water }) => BigInt(high_water));
@@ -70,7 +71,8 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const stamps = [BigInt(beat.high_water)];
       const sentMs = sender?.sentMs; // The time in the request's signature.
       assertAdmitted(parts, admission, sender?.region, { region, generation: beat.generation, stamps, sentMs });
-      // The signature's time was acceptable, so another host has confirmed this router's clock.
+      // `assertAdmitted` has compared the signature's time with this router's clock, and has accepted the request. The
+      // publisher has thereby confirmed that this router's clock is right.
       if (sender !== undefined) daemon.confirmTime();
       const { high_water: highWater, location, ...rest } = beat;
       // `apis` lists the URLs of the region's agents. An unusable entry is dropped, and the heartbeat still counts.
@@ -85,9 +87,9 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
 }
 
 /**
- * Returns a check that rejects an unauthenticated publication before its body is read, in every access mode of the API.
- * The check resolves to the name under which the request counts against the API's limits, so that each region has its
- * own share.
+ * Returns a check that rejects an unauthenticated publisher before the request's body is read, in every access mode of
+ * the API. The check resolves to a caller name such as `region:iad`. The API applies its limits per caller name, so
+ * each region has its own share.
  */
 export function publicationCheck({
   borders,
@@ -112,9 +114,7 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
     "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit --region REGION`.",
 };
 
-/**
- * Rejects the whole request if its region, or the number or timestamps of its rows, are not acceptable.
- */
+/** Throws if the request's region, generation, number of rows or timestamps are not acceptable. */
 function assertAdmitted(
   { daemon, rib: memoryIndex }: IndexParts,
   admission: Admission,
@@ -122,12 +122,13 @@ function assertAdmitted(
   publication: Publication,
 ): void {
   const { region, sentMs } = publication;
-  // Only a heartbeat has `sentMs`, and has to be newer than the previous one. App rows are ordered by their own
-  // timestamps.
-  const isHeartbeat = sentMs !== undefined;
-  const previousHeartbeatRow = isHeartbeat ? new IndexRows(daemon.database).regions(region)[0] : undefined;
+  // A signed heartbeat must have been sent later than the region's previous heartbeat. App rows need no such check,
+  // because they are ordered by their own timestamps. Only a signed heartbeat therefore has `sentMs`.
+  const isSignedHeartbeat = sentMs !== undefined;
+  const previousHeartbeatRow = isSignedHeartbeat ? new IndexRows(daemon.database).regions(region)[0] : undefined;
   const heartbeat = previousHeartbeatRow && lastHeartbeat(previousHeartbeatRow);
-  // The generation rises when a region is restored from a backup, so a lower one reveals a sender with obsolete data.
+  // A region's generation rises when the region is restored from a backup. A publisher that sends a lower generation
+  // than the index has is still using the data from before the restore.
   const generation = memoryIndex.regions.get(region)?.generation ?? 0;
   const appCount = memoryIndex.fib.appsIn(region);
   const refusal = admission.judge(signingRegion, publication, { generation, rows: appCount, heartbeat }, systemNow());

@@ -1,7 +1,9 @@
 /**
  * Reads the global index from a router's database. The index has one "placement" row for each app in each region, and
- * one heartbeat row per region. There can be millions of rows, so they are read in pages. Values are returned
- * unvalidated, so that the router can quarantine a damaged row.
+ * one heartbeat row per region. The router loads all rows into memory, and each region reads its own rows back to check
+ * them. There can be millions of rows, so they are read in pages.
+ *
+ * Values are returned unvalidated, so that the router can quarantine a damaged row.
  */
 import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
@@ -11,8 +13,8 @@ import { readPlacementsFast } from "./fast-placements.js";
 import { RegionNames } from "./region-names.js";
 
 /**
- * Selects a page of one region's tombstones. A key is the encoded pair `[app, region]`, so `substr` compares its end
- * with the encoded region. This avoids decoding the many rows of other regions.
+ * Selects a page of one region's tombstones. A key is the encoded pair `[app, region]`, so the keys of one region all
+ * end in the same bytes. `substr` compares those bytes, which avoids decoding the many keys of other regions.
  */
 const TOMBSTONES = `SELECT key, epoch, hlc FROM _patina_tombstones
   WHERE tbl = 'placements' AND key > ? AND substr(key, ?) = ? ORDER BY key LIMIT ?`;
@@ -26,7 +28,7 @@ export interface WithdrawnRow {
 
 /**
  * The columns that decide which of two writes is newer. In a placement, `epoch` rises when the region is restored from
- * a backup, and `hlc` is the latest timestamp of the app's rows there. `origin` identifies the writer's database.
+ * a backup, and `hlc` is the time of the app's latest change in the region. `origin` identifies the writer's database.
  */
 const VERSION = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin)`;
 const PLACEMENTS = `SELECT app, region, class, ${VERSION} FROM _patina_rows_placements`;
@@ -34,7 +36,7 @@ const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, 
 
 const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
 
-/** How many rows of all regions one step scans in search of one region's rows. */
+/** How many rows `placementsOf` scans in one step. Rows of other regions count too. */
 const SCANNED_PER_STEP = 5000;
 
 /** One end of a range of app names, as an SQL condition such as `app > ?`. */
@@ -52,15 +54,15 @@ export class IndexRows implements RibRows {
     this.#database = database;
   }
 
-  // The router builds its in-memory map from the rows of all regions.
+  // The next two methods supply the router's in-memory index.
 
   placements(app: string): readonly StoredPlacement[] {
     return this.#database.read(`${PLACEMENTS} WHERE app = ? ORDER BY region`, [app]).map(this.#toPlacement);
   }
 
   /**
-   * Reads the next `rowsWanted` rows that follow `after`, and the remaining rows of the last app, so that no app is
-   * split. `next` is that app's name, to be passed as the next `after`. It is undefined once no rows remain.
+   * Reads the next `rowsWanted` rows in order of app name. The page grows to include all rows of its last app, so that
+   * no app is split. To continue, pass the result's `next` as `after`. `next` is undefined once no rows remain.
    */
   placementsPage(after: PageEnd | undefined, rowsWanted: number): PlacementsPage {
     const from = after === undefined ? { sql: "TRUE", params: [] } : whereApp(">", after);
@@ -70,17 +72,17 @@ export class IndexRows implements RibRows {
     const range = `${from.sql} AND ${to.sql}`;
     const params = [...from.params, ...to.params];
     const pageSql = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
-    // Try a faster equivalent of `pageSql` first. It cannot read a damaged row whose name is a blob, but blobs sort
-    // after all text, so a page that ends in text has none.
+    // `readPlacementsFast` returns the same rows as `pageSql`, but cannot read a damaged app name that is a blob.
+    // SQLite sorts blobs after all text, so if the page's last name is text, the page contains no blob.
     const fastRows = next.isText ? readPlacementsFast(this.#database, range, params, this.#regionNames) : undefined;
     return { rows: fastRows ?? this.#database.read(pageSql, params).map(this.#toPlacement), next };
   }
 
-  // Each region reads its own rows back, to check that the index is correct.
+  // The next four methods let a region read its own rows back.
 
   /**
-   * Reads a region's rows in order of app name, starting after the app `after`, or at the beginning. No SQL index has
-   * this order, so it scans the rows of all regions, and lets other work run between the steps.
+   * Reads a region's rows in order of app name, starting after the app `after`, if given. No SQL index sorts one
+   * region's rows by name, so this method scans the rows of all regions. It lets other work run between the steps.
    */
   async placementsOf(region: string, after: string | undefined, rowsMax: number): Promise<StoredPlacement[]> {
     const timeSlices = new Slices();
@@ -100,7 +102,7 @@ export class IndexRows implements RibRows {
     return rows;
   }
 
-  /** Lists only rowids and app names, in rowid order. The caller reads the rows that it wants with `placementAt`. */
+  /** Lists the rowids and app names of a region's rows, in rowid order, starting after the rowid `after`. */
   namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
     return this.#database
       .read(NAMES, [region, after, BigInt(rowsMax)])
@@ -117,7 +119,7 @@ export class IndexRows implements RibRows {
     const keySuffix = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
     for (;;) {
-      // The parameters are the last key so far, where the suffix starts (from the end), its bytes, and a limit.
+      // With a negative start position, the query's `substr` counts from the end of the key.
       const rows = this.#database.read(TOMBSTONES, [after, BigInt(-keySuffix.length), keySuffix, BigInt(rowsMax)]);
       yield rows.flatMap(([key, epoch = null, hlc = null]) => {
         if (!(key instanceof Uint8Array)) return [];
@@ -145,8 +147,8 @@ export class IndexRows implements RibRows {
     const endOfFullPage = `SELECT app ${fromRemainingRows} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}`;
     const endOfTable = `SELECT max(app) ${fromRemainingRows}`;
     const lastApp = `coalesce((${endOfFullPage}), (${endOfTable}))`;
-    // A damaged name may be a blob or invalid UTF-8. Decoding would alter it, and paging would then never get past it.
-    // The name is therefore kept as raw bytes, together with its type.
+    // A damaged name may be a blob or invalid UTF-8. Decoding would alter such a name, so the next page would start at
+    // the wrong place, and paging might never get past the row. The name is therefore kept as raw bytes, with its type.
     const typeAndBytesSql = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${lastApp} AS app)`;
     const paramsOfBothSubqueries = [...from.params, ...from.params];
     const [row] = this.#database.read(typeAndBytesSql, paramsOfBothSubqueries);
@@ -160,7 +162,7 @@ export class IndexRows implements RibRows {
   };
 }
 
-/** Compares `app` with a page's last name, whose raw bytes are cast back to their original type. */
+/** Builds a condition that compares `app` with a page's last name. The name's bytes get their original type back. */
 function whereApp(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
   return { sql: `app ${comparison} ${isText ? "CAST(? AS TEXT)" : "?"}`, params: [name] };
 }

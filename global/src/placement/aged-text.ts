@@ -7,6 +7,7 @@ import { assert } from "@patina/base";
 import type { Placement } from "@patina/placement";
 
 export class AgedText {
+  /** The JSON text before, between and after the ages. With two regions, there are three pieces. */
   readonly #pieces: readonly string[];
   /** The text's size in UTF-8, without the ages. */
   readonly bytes: number;
@@ -36,7 +37,7 @@ export class AgedText {
     this.bytes = Buffer.byteLength(this.#pieces.join(""));
   }
 
-  /** The complete text, equal to `JSON.stringify`, with its length in UTF-8. `ages` has one per region, in order. */
+  /** Returns the JSON text with `ages` filled in, and its size in UTF-8. Pass one age per region, in their order. */
   at(ages: readonly number[]): { json: string; bytes: number } {
     assert(ages.length === this.#pieces.length - 1, "one age a region");
     let json = this.#pieces[0] ?? "";
@@ -50,7 +51,7 @@ export class AgedText {
   }
 }
 
-/** The object's text without its closing brace. */
+/** Returns the object's JSON text without its closing brace. */
 function unclosedJson(object: object): string {
   return JSON.stringify(object).slice(0, -1);
 }

@@ -1,7 +1,10 @@
 /**
- * Sends the URLs of the running routers to regions whose heartbeats are overdue. Normally regions contact the routers,
- * but a region cannot do so if it was down while all routers were replaced, or has lost their addresses along with its
- * disks. The same applies to a standalone region when its fleet gets its first routers.
+ * Sends the URLs of the running routers to regions that may not know them. Normally a region contacts the routers, but
+ * there are two cases in which it cannot:
+ *
+ * - The region was down while all routers were replaced, or has lost their URLs along with its disks. The routers
+ *   notice that its heartbeat is overdue (`introduceRouters`).
+ * - The region ran standalone, and its fleet has just got its first routers (`introduceToExistingRegions`).
  */
 import { PatinaClient } from "@patina/api";
 import { isUpFor, messageOf, Rng } from "@patina/base";
@@ -12,20 +15,20 @@ import { everySeconds, newSeed, systemNow } from "@patina/system";
 
 const EVERY_MS = 5000;
 const TIMEOUT_MS = 2000;
-/** How many workers of a standalone region one round calls. The others learn from their peers. */
+/** How many workers of a standalone region one round calls. The other workers learn the URLs from their peers. */
 const WORKERS_CALLED_MAX = 16;
 
 /**
- * In each round, sends the routers' URLs to one agent of each overdue region. That agent's peers learn them from it.
- * Call the returned function whenever `regions` has changed, to reschedule the next round.
+ * Sends the routers' URLs, in rounds, to one agent of each region whose heartbeat is overdue. The agent passes the URLs
+ * on to its peers. Returns a function that schedules the next round. Call that function whenever `regions` changes.
  */
 export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionState>): () => void {
   const rng = new Rng(newSeed());
   let timer: NodeJS.Timeout | undefined;
-  // The earliest time of the next round.
+  // The earliest time of the next round, or Infinity once the daemon has stopped.
   let notBeforeMs = systemNow().monotonicMs + EVERY_MS;
-  // Sets the timer for when the first heartbeat would become overdue, which is at the age of `freshMs`. Each new
-  // heartbeat postpones that moment, so the timer never fires in a healthy fleet.
+  // Sets the timer for the moment when the oldest heartbeat reaches the age `freshMs`, and so becomes overdue. In a
+  // healthy fleet, a new heartbeat always arrives first and resets the timer, so no round ever runs.
   const schedule = (): void => {
     clearTimeout(timer);
     const now = systemNow();
@@ -34,6 +37,7 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
       ...[...regions()].map((state) => freshMs - gradeOf(state, now, defaultRouterConfig).ageMs),
     );
     const afterMs = Math.max(untilFirstOverdueMs, notBeforeMs - now.monotonicMs);
+    // The delay is infinite if there are no regions, or if the daemon has stopped.
     if (afterMs < Infinity) timer = setTimeout(round, afterMs + 1);
   };
   const round = (): void => {
@@ -46,7 +50,7 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
     schedule();
   };
   daemon.onStop(() => {
-    // Postponing the next round for ever cancels the timer, and keeps later calls from setting it again.
+    // `schedule` now clears the timer, and never sets a new timer.
     notBeforeMs = Infinity;
     schedule();
   });
@@ -54,8 +58,9 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
 }
 
 /**
- * Introduces the routers to regions that ran standalone, until each appears in the index. Such a region has never sent
- * a heartbeat, so the operator lists its workers' URLs in the setting `borders.existing_regions`.
+ * Sends the routers' URLs to each region that ran standalone, until the region appears in the index. Such a region has
+ * never sent a heartbeat, so the index lacks its workers' URLs. The operator lists those URLs in the setting
+ * `borders.existing_regions`, which is passed as `workersByRegion`.
  */
 export function introduceToExistingRegions(
   daemon: Daemon,

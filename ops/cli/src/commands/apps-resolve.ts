@@ -33,8 +33,10 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
   if (options.watch === true) return watchApp(app, options);
   if (options.at !== undefined) return resolvePast(app, options.at, options);
   const fleet = await fleetToRead(options);
-  // The agent is normally a router (`kind` is "routers"). It can also be a worker of a fleet that has no routers
-  // ("standalone"), or a worker that stands in for the routers, and may know only part of the fleet ("workers").
+  // `kind` says who answers the lookup:
+  // - "routers": a router, which is the normal case.
+  // - "standalone": a worker of a fleet that has one region and no routers.
+  // - "workers": a worker that stands in for unreachable routers.
   const { agent, kind } = await resolvingAgent(fleet, app, options.near);
   const placement = await agent.call(API.getPlacement, { path: { app }, query: placementQuery(options, kind) });
   print(options.output, placement, () => placementText(app, placement));
@@ -43,7 +45,7 @@ export async function resolveApp(app: string, options: ResolveFlags): Promise<vo
   const hasEndpoints = (placement.endpoints ?? []).length > 0;
   if (options.output === "table" && !hasEndpoints)
     note(`No endpoints were found. To see why, run \`${onSameFleet(explainCommand(app), options)}\`.`);
-  // The region in `--near` can be checked only if the whole fleet is known.
+  // If a worker stands in for the routers, some regions may be unknown here, so a valid `--near` could look wrong.
   if (options.near !== undefined && kind !== "workers") noteUnknownRegion(fleet, options.near);
   if (placement.result === "absent") process.exitCode = EXIT.absent;
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
@@ -76,13 +78,13 @@ function noteUnknownRegion(fleet: Fleet, near: string): void {
 }
 
 /**
- * Prints the app's endpoints after every change, and switches to another agent if the current one fails. Prints nothing
- * until a region has reported its machines.
+ * Prints the app's endpoints after every change, starting once a region has reported its machines. If the connected
+ * agent fails, the client switches to another agent.
  */
 export async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await fleetToRead(options);
-  // Through a tunnel or a local socket, only one agent is reachable. Otherwise, `entryAgent` is undefined.
+  // `entryAgent` is set if the command uses a tunnel or a local socket, and is then the only reachable agent.
   const entryAgent = entryAgentOf(fleet);
   const { agents } = await resolvingAgent(fleet, app, near);
   const client = connect(

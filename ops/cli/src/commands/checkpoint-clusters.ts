@@ -1,6 +1,6 @@
 /**
- * Holds what the `patina checkpoint` subcommands share. It selects the clusters to work on, and fetches their
- * checkpoint notes. A note is a record of a checkpoint that the cluster's members keep outside the object store, so
+ * Helps the `patina checkpoint` subcommands to select clusters, and to fetch the clusters' checkpoint notes. A note
+ * records that a checkpoint was taken or tested. A cluster's members keep the notes outside the object store, so
  * comparing the notes with the store reveals lost checkpoints.
  */
 import type { PatinaClient } from "@patina/api/client";
@@ -15,9 +15,9 @@ export interface ClusterFlags extends CommonOptions {
   readonly global?: boolean;
 }
 
-/** A member's record of a checkpoint, kept outside the object store. */
+/** A record of the newest checkpoint of one level. A cluster has at most one note per level. */
 export interface CheckpointNote {
-  /** `base` for a full checkpoint, `d2`, `d1` or `d0` for a delta, or `verified` for one that passed a test restore. */
+  /** `base` for a full checkpoint; `d2`, `d1` or `d0` for a delta; `verified` for a successful test restore. */
   readonly level: string;
   /** The checkpoint's id. */
   readonly manifest: string;
@@ -43,13 +43,15 @@ export async function findClusterAgent(fleet: Fleet, cluster: string): Promise<P
 }
 
 /**
- * Returns the ids of the noted checkpoints that the store must still have: the newest one, the newest base and the
- * newest verified one. Older checkpoints may have been pruned. Fetch the notes before you list the store, or a
- * checkpoint that is taken in between would look lost.
+ * Returns the ids of the checkpoints that the store must still have: the newest checkpoint of all, the newest base, and
+ * the newest verified checkpoint. Other checkpoints may have been pruned.
+ *
+ * Fetch the notes before you list the store. In the opposite order, a checkpoint that is taken between the two steps
+ * would have a note but be missing from the listing, and so would look lost.
  */
 export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
   const taken = notes.filter(({ level }) => level !== "verified").toSorted((a, b) => a.atMs - b.atMs);
-  // Members keep only one note per level, so a `base` or `verified` note is always the newest of its kind.
+  // There is only one note per level, so the `base` and `verified` notes are already the newest of their levels.
   const kept = notes.filter((it) => it === taken.at(-1) || it.level === "verified" || it.level === "base");
   return [...new Set(kept.map(({ manifest }) => manifest))];
 }

@@ -1,14 +1,15 @@
 /**
  * Implements `patina checkpoint keygen` and `rotate-key`, which manage the key file of a signed or encrypted checkpoint
- * store. The file holds a key ring: the current key first, followed by older keys. The checkpoints themselves are
- * protected by a separate store key, which is kept in the store, wrapped (encrypted) with the ring's keys. A rotation
- * therefore rewraps only the store key. It takes three steps:
+ * store. The file holds a key ring: the current key, followed by old keys.
+ *
+ * A separate "store key" protects the checkpoints. The store holds that key, wrapped (encrypted) with the ring's keys.
+ * A key of the ring "opens" the store if it can unwrap the store key. A rotation rewraps the store key, in three steps:
  *
  * 1. `rotate-key` adds a new key. The store now opens with both the old and the new key.
  * 2. The operator copies the key file to all agents.
  * 3. `rotate-key --retire` deletes the old keys from the file and from the store.
  *
- * Both runs write the key file so that it can always open the store, even if the command is killed halfway.
+ * The key file still opens the store if step 1 or step 3 is killed halfway.
  */
 import { existsSync } from "node:fs";
 import { AppError, must } from "@patina/base";
@@ -75,7 +76,7 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
   note(`${file} is the only key to these checkpoints: keep a copy outside the store.`);
 }
 
-/** Checks that the key file belongs to the store, and then runs step 1 or step 3. */
+/** Checks that the key file belongs to the store, and then adds a new key or retires the old keys. */
 async function rotate(givenUrl: string | undefined, options: RotateFlags): Promise<void> {
   const { url, keyFile } = await rotationTarget(givenUrl, options);
   const objects = openKeyRecords(url);
@@ -83,9 +84,10 @@ async function rotate(givenUrl: string | undefined, options: RotateFlags): Promi
   // An earlier rotation is unfinished if the file's current key does not open the store yet.
   const isLastRotationFinished = await isRotated(objects, ring);
   if (options.retire === true && !isLastRotationFinished) throw rotationUnfinishedError(url, keyFile);
-  // This throws if none of the file's keys opens the store. Only an empty store has no key.
+  // `findStoreKey` returns undefined for an empty store. It throws if the store opens with none of the file's keys.
   const hasStoreKey = (await findStoreKey(objects, ring)) !== undefined;
-  // Rotating the wrong store would later retire the keys that the fleet's real store needs.
+  // If a fleet uses this key file, reject a store that the fleet does not use. Rotating such a store would end with
+  // deleting the old keys from the file, while the fleet's real store still opens only with those keys.
   const fleetUsingKeyFile = await findKeyOwner(keyFile, options);
   if (fleetUsingKeyFile !== undefined) await refuseUnusedStore(objects, ring, fleetUsingKeyFile);
   if (!(await hasCheckpoints(objects)))
@@ -94,7 +96,7 @@ async function rotate(givenUrl: string | undefined, options: RotateFlags): Promi
     );
 
   if (options.retire === true) {
-    // An empty store passes `isRotated` above, because it has nothing to rotate. It still needs step 1 first.
+    // `isRotated` is true for an empty store, so the check above has let it through. Such a store needs step 1 too.
     if (!hasStoreKey) throw rotationUnfinishedError(url, keyFile);
     return retireKeys({ url, objects, keyFile, ring }, options);
   }
@@ -103,7 +105,7 @@ async function rotate(givenUrl: string | undefined, options: RotateFlags): Promi
   await installRing({ url, objects, keyFile, ring: nextRing });
 }
 
-/** Writes the file before the store, so that the store never depends on a key that was not saved. */
+/** Step 1: saves the ring, and then rewraps the store key. This way, the store never depends on an unsaved key. */
 async function installRing({ url, objects, keyFile, ring }: Rotation): Promise<void> {
   writeKeyFile(keyFile, ring);
   await rewrapStoreKey(objects, ring, newBytes);
@@ -112,6 +114,7 @@ async function installRing({ url, objects, keyFile, ring }: Rotation): Promise<v
   );
 }
 
+/** Step 3: deletes the old keys from the file and from the store. */
 async function retireKeys({ url, objects, keyFile, ring }: Rotation, options: RotateFlags): Promise<void> {
   const fleet = await fleetToCheck(options);
   if (options.force !== true) await assertOldKeysUnused(objects.url, ring, fleet);
@@ -123,7 +126,8 @@ async function retireKeys({ url, objects, keyFile, ring }: Rotation, options: Ro
   const audit = new ReportedEvent(fleet ?? noAgents, GLOBAL_CLUSTER, "rotate-key", objects.url);
   await audit.begin("The current key still opens the store. Run the command again to delete the remaining old keys.");
   await audit.around(async () => {
-    // The wrapped store key is kept in several copies, but an earlier release wrote only one. Add any missing copies.
+    // The store should hold several copies of the wrapped store key, but an earlier release wrote only one copy.
+    // Rewrapping adds any missing copies.
     await rewrapStoreKey(objects, ring, newBytes);
     writeKeyFile(keyFile, { ...ring, keys: [must(currentKey, "a current key")] });
     await retireOldKeys(objects, ring);

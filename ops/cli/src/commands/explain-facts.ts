@@ -33,7 +33,8 @@ export const HISTORY_DAYS = 7;
 
 export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
   const resolving = await preferRouter(fleet, await resolvingAgent(fleet, app, near));
-  // `agent` is the client to ask, and `kind` says whether it is one of the `routers`, the `workers`, or `standalone`.
+  // `agent` is a router if `kind` is "routers". Otherwise it is a worker, because the routers are out of reach
+  // ("workers") or because the fleet has no routers ("standalone").
   const { agent, kind, partialViewError: whyOnlyOneRegion } = resolving;
   const request = { path: { app }, timeoutMs: TIMEOUT_MS };
   // An invalid app name has no endpoint list. The regions' reports explain what is wrong with the name.
@@ -51,19 +52,22 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
 }
 
 /**
- * Switches from a worker to a router if possible, because a router knows more. A user who needs a tunnel to reach a
- * worker may still reach a router directly.
+ * Returns a router in place of the chosen worker if possible, because a router knows more. For example, a worker is
+ * chosen if the user has a tunnel to that worker, but the user may also be able to reach a router directly.
  */
 async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<ResolvingAgent> {
   const { kind, workers: fallbackByRegion } = resolving;
-  // A fallback worker is chosen for each region only after all routers have failed, so do not try the routers again.
+  // `fallbackByRegion` has one worker per region, and is set only if all routers have already been tried in vain.
   const haveRoutersFailed = fallbackByRegion !== undefined;
   if (kind !== "workers" || haveRoutersFailed) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
 }
 
-/** Never throws, because the rest of the explanation is useful without the history. */
+/**
+ * Fetches the app's recent history. A failed request becomes an entry in the history's `missing` list, because the rest
+ * of the explanation is useful without the history.
+ */
 async function historyOf(fleet: Fleet, resolving: ResolvingAgent, app: string): Promise<History> {
   const { agent, kind, workers: fallbackByRegion } = resolving;
   const query = { since: `${HISTORY_DAYS}d`, limit: String(HISTORY_PAGE.max) };
@@ -72,12 +76,12 @@ async function historyOf(fleet: Fleet, resolving: ResolvingAgent, app: string): 
     return { changes: [], regions: [], missing: [{ region, reason: messageOf(thrown) }], more: false };
   };
   if (fallbackByRegion === undefined) {
-    // Normally, one agent returns the whole history. A standalone worker's history has gaps for the times when it was
-    // down, in which case `askJournals` tries other workers.
+    // One agent returns the whole history. In a standalone fleet, that agent is a worker, which has recorded nothing
+    // while it was down. If the history has such gaps, `askJournals` repeats the request at other workers.
     const pendingHistory = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
     return pendingHistory.catch((thrown: unknown) => missing("the fleet", thrown));
   }
-  // The routers are down, so each region is asked separately. An unreachable region has an error in place of a worker.
+  // No router is reachable, so ask one worker of each region. For an unreachable region, the map holds an error.
   const parts = [...fallbackByRegion].map(async ([region, worker]) =>
     worker instanceof AppError
       ? missing(region, worker)

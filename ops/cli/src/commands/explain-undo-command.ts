@@ -26,6 +26,7 @@ interface AppInRegion {
 }
 
 interface ChangesToUndo {
+  /** The harmful changes, newest first. */
   readonly run: readonly HistoryChange[];
   readonly newest: HistoryChange;
   readonly oldest: HistoryChange;
@@ -37,7 +38,7 @@ interface ChangesToUndo {
   readonly isTruncated: boolean;
 }
 
-/** A change is normally in a checkpoint after this time, since by default one is taken every ten seconds. */
+/** How long a change normally takes at most to reach a checkpoint. By default, checkpoints are ten seconds apart. */
 const CHECKPOINTED_WITHIN_MS = 15_000;
 
 export function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
@@ -52,7 +53,7 @@ export function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
     );
   if (toUndo.isTruncated)
     lines.push("The history is too long to show when the change began, so you may need an earlier --to.");
-  // The checkpoint must be older than the first change.
+  // The checkpoint must be older than the run's oldest change.
   const to = new Date(beganMs - 1).toISOString();
   const command = `patina region undo --region ${region} --to ${to} ${flags} --dry-run`;
   return { advice: lines.join("\n"), command };
@@ -69,30 +70,36 @@ function openingLines({ newest, text }: ChangesToUndo): string[] {
   ];
 }
 
-/** Selects the rows with both `--until` and `--where`, apart from three exceptions. `scope` explains the choice. */
+/**
+ * Returns the `flags` that select the rows to undo, and a sentence (`scope`) that tells the operator how to widen or
+ * narrow the selection. The flags are both `--until` and `--where`, unless one of the three exceptions below applies.
+ */
 function selectRows(
   { app, appColumn, changes }: AppInRegion,
   { run, isRecent }: ChangesToUndo,
 ): { flags: string; scope: string } {
   const affectedIds = new Set(run.map(({ id }) => id));
+  // This write can be newer than the run, if one of the run's rows has changed again since.
   const lastWriteToRows = changes.find(({ id }) => affectedIds.has(id));
   const until = `--until ${lastWriteToRows?.at}`;
 
-  // Without a common app column, there is no --where to write.
+  // Omit --where if the tables have no common app column for the condition to test.
   if (appColumn === undefined) {
     const scope = "It covers every app that changed at the same time, so add --where if the preview shows too much.";
     return { flags: until, scope };
   }
   const where = whereFlag(app, appColumn);
 
-  // Omit --where if the suspected cause is one recent DELETE. Such a statement usually hits many apps, and nobody may
-  // have noticed the damage to the apps that still have some machines. An older DELETE gets the narrower undo below.
+  // Omit --where if the run is a single DELETE that is recent enough to be the suspected cause. A wrong DELETE usually
+  // hits many apps, and the damage may be unnoticed in apps that still have some machines. The undo should repair those
+  // apps too.
   const isOneDelete = run.every(({ at, to: rowAfter }) => rowAfter === null && at === lastWriteToRows?.at);
   if (isRecent && isOneDelete)
     return { flags: until, scope: `It covers every app that this write changed. To limit it, add ${where}.` };
 
-  // Omit --until if the app has no later change to protect. The flag could then only do harm: the undo would skip any
-  // row with a later write that the history does not record, such as a scheduler's timestamp.
+  // Omit --until if the app has not changed since `lastWriteToRows`. The flag would protect nothing, and could do harm.
+  // For example, a scheduler may have updated a row's timestamp since, which the history does not record. With --until,
+  // the undo would skip that row.
   const hasLaterChange = lastWriteToRows !== changes[0];
   if (!hasLaterChange) {
     const scope = `To include other apps that changed at the same time, replace --where with ${until}.`;
@@ -111,8 +118,9 @@ function whereFlag(app: string, column: string): string {
 }
 
 /**
- * If a registrar or scheduler manages the changed row, returns advice on reverting the change at its source. The ids of
- * such rows begin with `WORKER/SOURCE/`, as in `iad-1/docker/web`, or with `k8s/CLUSTER/` for pods.
+ * Returns advice on reverting the change in the program that manages the row, or undefined if no program does. The
+ * program is a scheduler, or a registrar, which copies services from a source such as Docker. The id of a managed row
+ * begins with `WORKER/SOURCE/`, as in `iad-1/docker/web`, or with `k8s/CLUSTER/` for a pod.
  */
 function adviceForManagedRow({ id, from: rowBefore }: HistoryChange): string | undefined {
   const worker = rowBefore?.worker ?? "";

@@ -20,7 +20,7 @@ import { ago, changedText, duration } from "@patina/health";
 import type { Explained } from "./explain-facts.js";
 import { type NextStep, undoStep } from "./explain-undo-command.js";
 
-/** Changes that took endpoints away, or gave them new addresses. */
+/** What `patina apps explain` shows about a disruption. */
 export interface Disruption {
   readonly text: string;
   /** Whether the disruption is recent and unusual enough to mention even if the app still has endpoints. */
@@ -29,12 +29,12 @@ export interface Disruption {
 }
 
 /**
- * A change older than this is unlikely to have caused the current problem, and the region may soon forget when its rows
- * were deleted.
+ * How long a change counts as recent. An older change is unlikely to have caused the current problem. The region may
+ * also soon forget when the rows of such a change were deleted.
  */
 const RECENT_MS = 3_600_000;
 
-/** `report` is the region's own account of the app's current state, if there is one. */
+/** Returns the region's last disruption, if any. `report` is what the region says about the app's current state. */
 export function disruptionIn(
   { app, history }: Pick<Explained, "app" | "history">,
   { region, says: report }: Explained["regions"][number],
@@ -51,16 +51,17 @@ export function disruptionIn(
   const unhealthy = report?.not_passing_machines ?? [];
   if (unhealthy.some(({ id, cause }) => id === newest.id && cause === "failed-check")) return undefined;
 
-  // 2. Describe how many endpoints it affected, and when.
+  // 2. Describe how many endpoints the disruption affected, and when.
   const counts = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, startedState)), NONE_CHANGED);
   const agoMs = nowMs - Date.parse(newest.at);
-  // If the run reaches the end of a history that was cut off, it may have begun earlier.
+  // `history.more` means that older changes were not fetched. If the run includes the oldest fetched change, the
+  // disruption may have begun even earlier.
   const isTruncated = history.more && oldest === regionChanges.at(-1);
   const spanMs = Date.parse(newest.at) - Date.parse(oldest.at);
   const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
   const text = `${isTruncated ? "at least " : ""}${changedText(counts)} in ${region} ${when}`;
 
-  // 3. Decide whether it looks like a mistake, and suggest how to undo it.
+  // 3. Decide whether the disruption looks like a mistake, and suggest an undo.
   const isRecent = agoMs <= RECENT_MS;
   // Changing an address back to its old value is routine. So is removing machines that have been replaced.
   const isRoutine =
@@ -74,14 +75,14 @@ export function disruptionIn(
   return { text, isSuspect: isRecent && !isRoutine, undo };
 }
 
-/** Returns the state that the region counts as started, or undefined if machines in any state get traffic. */
+/** Returns the state that a machine needs to get traffic, such as `started`, or undefined if any state will do. */
 function stateThatGetsTraffic(report: Explained["regions"][number]["says"]): string | undefined {
   // Agents of 0.4.0 do not report the state, so the default is assumed.
   if (report?.started_state === undefined) return startedStateOf(defaultEndpointRules);
   return report.started_state ?? undefined; // The region reports null for "any state".
 }
 
-/** Whether the change gave the machine back the address that it had before its recent changes, as an undo does. */
+/** Whether `change` gave the machine back its address from before all recent changes, as an undo does. */
 function restoresAddress(change: HistoryChange, changes: readonly HistoryChange[]): boolean {
   const sinceMs = Date.parse(change.at) - RECENT_MS;
   const earliest = changes.findLast(

@@ -35,7 +35,8 @@ async function explain(app: string, options: CommonOptions & Layout): Promise<vo
   const { next, ...conclusions } = adviseOn(facts, nowMs, options.tag);
   const advice = {
     ...conclusions,
-    // Add the user's `--fleet` or `--addr` to every suggested command, including those quoted in the text.
+    // Each next step has a command, and its text may quote more commands. Add the user's `--fleet` or `--addr` to all
+    // of these commands, so that they reach the same fleet as this command did.
     next: next.map(({ advice: text, command }) => ({
       advice: allOnSameFleet(text, options),
       ...(command !== undefined && { command: onSameFleet(command, options) }),
@@ -46,6 +47,7 @@ async function explain(app: string, options: CommonOptions & Layout): Promise<vo
   const latest = { changes: changes.slice(0, CHANGES_SHOWN), more: more || changes.length > CHANGES_SHOWN };
   const json = { ...facts, history: { ...facts.history, ...latest }, ...advice };
   print(options.output, json, () => explainText(facts, advice, options, nowMs));
+  // An `absent` app exists nowhere. An `unknown` app may exist in a region that is unreachable.
   if (facts.verdict.result === "absent") process.exitCode = EXIT.absent;
   if (facts.verdict.result === "unknown") process.exitCode = EXIT.unreachable;
 }

@@ -24,15 +24,17 @@ export interface InitFlags extends KeyFlags {
   readonly location: readonly string[];
   /** A standalone fleet has one region, and no routers (the global servers that index where apps run). */
   readonly standalone?: boolean;
-  /** Here and in the next two fields, false comes from the flag's `--no-` form, and removes the setting. */
+  /** False for `--no-dns`, which removes the setting. */
   readonly dns?: string | false;
+  /** False for `--no-register`, which removes the setting. */
   readonly register?: string | false;
+  /** False for `--no-env`, which removes the saved variables. */
   readonly env?: readonly string[] | false;
 }
 
 /**
- * Adds regions to an existing fleet. Throws `fleet-unknown` if the directory has none, so that a wrong `--dir` does not
- * create a second fleet.
+ * Adds regions to an existing fleet. `read` throws `fleet-unknown` if the directory holds no fleet, so that a wrong
+ * `--dir` does not create a second fleet.
  */
 export async function addRegions(flags: InitFlags): Promise<void> {
   new FleetDir(flags.dir).read();
@@ -48,9 +50,9 @@ export async function init(flags: InitFlags): Promise<void> {
   if (checkpoints !== undefined) openObjectStore(checkpoints); // This only validates the URL.
   checkRegionNames(regions);
 
-  // Validate them against the existing fleet, if there is one.
+  // Validate the flags against what the directory already holds.
   const fleet = new FleetDir(dir);
-  if (fleet.isNew && regions.length === 0) throw regionMissing(false);
+  if (fleet.isNew && regions.length === 0) throw regionMissing(false); // With false, the hint omits --global.
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
   const settings = { checkpoints, retention, locations, standalone, dns, register };
@@ -59,22 +61,24 @@ export async function init(flags: InitFlags): Promise<void> {
   const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);
   const key = await keyForInit(fleet, before, flags);
 
-  // Write the directory. The key is saved first, so that an interruption cannot leave a fleet that appears to use no
-  // key. It becomes the current key only once the settings name its store.
+  // Write the directory. `prepare` saves the key before `fleet.init` writes the settings. In the opposite order, an
+  // interruption would leave settings without a key, and the fleet would appear to use no key.
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
   const after = await fleet.init(regions, settings);
   if (before !== undefined) noteRelistedHosts(before, after);
+  // The settings now name the key's checkpoint store, so the fleet can start to use the saved key.
   if (key !== undefined) makeKeyCurrent(fleet, key, flags);
 
+  // Warn if existing hosts get another checkpoint store, and tell the operator what to do next.
   if (after.machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
   noteNextSteps(fleet, after, flags);
 }
 
 /**
- * Checks that a formerly standalone fleet is ready for a second region. Its workers report other regions' apps as
- * absent until a router has contacted them. A router that is listed in the directory may not be running yet, so the
- * operator is warned even then.
+ * Throws if a formerly standalone fleet gets a second region before it has a router. Until a router contacts the first
+ * region's workers, they report the second region's apps as absent. If the directory does list a router, this function
+ * prints a warning instead, because the router may not be running yet.
  */
 function checkSecondRegion(
   { regions, existing_regions: regionsOlderThanRouters, machines: hosts }: FleetPlan,
@@ -95,7 +99,7 @@ function checkSecondRegion(
   );
 }
 
-/** `--no-env` clears the saved variables, and `--env` adds to them. */
+/** Returns the environment variables to save. `--env` adds to the saved variables, and `--no-env` clears them. */
 function updatedVariables(fleet: FleetDir, env: readonly string[] | false): Record<string, string> {
   if (env === false) return {};
   return { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };

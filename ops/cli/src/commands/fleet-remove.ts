@@ -1,7 +1,7 @@
 /**
- * Removes a host from the operator's fleet directory, and revokes its certificate. That is all that `patina fleet
- * remove` does. `patina workers remove --revoke` uses the same code, and also evicts the host from its cluster and
- * deletes its rows.
+ * Implements `patina fleet remove`, which removes a host from the operator's fleet directory and revokes its
+ * certificate. The command neither evicts the host from its cluster nor deletes its rows, so it ends by suggesting
+ * `patina workers remove`.
  */
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
@@ -44,10 +44,11 @@ export async function removeFromDirectory(
   how: "revoke" | "revoked" | "keep-valid",
 ): Promise<void> {
   const { cluster, name } = host;
-  // The certificate also stays valid if the directory has no copy of it, because a revocation needs the node id in it.
+  // A revocation needs the host's node id, which `nodeOf` reads from the directory's copy of the certificate. If that
+  // copy is missing, the certificate cannot be revoked here, and stays valid as with "keep-valid".
   const nodeId = how === "keep-valid" ? undefined : dir.nodeOf(host);
   const staysValid = nodeId === undefined;
-  // Revoke before removing the entry, so that an interrupted command can be run again.
+  // Revoke first. If the command is interrupted, the host is then still listed, and the command can be run again.
   if (staysValid) note(`The certificate of ${name} stays valid until it expires.`);
   else if (how === "revoke") await revoke(dir, host, nodeId);
 
@@ -67,15 +68,15 @@ export async function removeFromDirectory(
 }
 
 /**
- * Revokes the host's certificate. A failure is only reported, because the hosts of a lost region must be removable even
- * though no agent is left to record the revocation.
+ * Revokes the host's certificate, and prints a warning instead of throwing if the revocation fails. A lost region has
+ * no agent left to record a revocation, but the operator must still be able to remove its hosts.
  */
 async function revoke(dir: FleetDir, host: FleetHost, node: string): Promise<void> {
   const { cluster, name } = host;
   const listed = dir.agents();
   useCaller(listed, process.env); // From here on, API requests carry the operator's credentials.
-  // Signers are workers that issue certificates to hosts with a join token. Such enrolled hosts are not listed in the
-  // directory, but must learn of the revocation too.
+  // A signer is a worker that enrols new hosts by issuing their certificates. The directory does not list enrolled
+  // hosts, but they must learn of the revocation too, so `withEnrolled` adds them to the listed agents.
   const hasSigners = cluster !== GLOBAL_CLUSTER && (await signersAuthorityIn(dir.authorityDir(cluster))) !== undefined;
   try {
     const fleet = hasSigners ? await withEnrolled(listed, cluster, apiOf(host)) : listed;

@@ -1,9 +1,9 @@
 /**
- * Chooses the key that signs or encrypts a fleet's checkpoints, for `patina fleet init` and `patina fleet move-store`.
- * A `KeyRing` is the content of a key file.
+ * Chooses and saves the key that signs or encrypts a fleet's checkpoints, for `patina fleet init` and `patina fleet
+ * move-store`. A `KeyRing` is the content of a key file. A chosen key goes through two stages:
  *
- * A chosen key is first saved as _prepared_ for its store, so that an interrupted command finds it when it is run
- * again. It becomes the fleet's current key only once the fleet's settings name that store.
+ * 1. Prepared: the key is saved for a checkpoint store. If the command is interrupted, the next run finds the key.
+ * 2. Current: the fleet uses the key. A key becomes current only once the fleet's settings name the key's store.
  */
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore } from "@patina/checkpoint";
@@ -43,7 +43,10 @@ function requestOf({ encrypt, sign, checkpointKey }: KeyFlags): KeyRequest {
   return { kind: "none" };
 }
 
-/** Chooses the key for `fleet init`, if any. Throws `sealing-mismatch` if it would lock hosts out of their store. */
+/**
+ * Returns the key that the flags of `fleet init` request, if any, without saving the key. Throws `sealing-mismatch` if
+ * existing hosts would lose access to their store.
+ */
 export async function keyForInit(
   { keys }: FleetDir,
   existingFleet: FleetPlan | undefined,
@@ -52,7 +55,7 @@ export async function keyForInit(
   const request = requestOf(flags);
   const url = flags.checkpoints ?? existingFleet?.checkpoints;
   const currentKey = keys.present();
-  // Reuse a key that an earlier run created, because the operator may already have backed it up.
+  // Prefer an earlier run's key to generating a new key, because the operator may have backed up the earlier key.
   const newKey = await obtainKey(request, currentKey ?? keyOfInterruptedRun(keys, url));
   if (newKey === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
@@ -64,7 +67,7 @@ function keyOfInterruptedRun(keys: FleetDir["keys"], url: string | undefined): K
   return url === undefined ? undefined : keys.prepared(openObjectStore(url).url);
 }
 
-/** Completes `fleet init`. Call it once the key from `keyForInit` is prepared, and the settings are written. */
+/** Makes the prepared key of `fleet init` current. The fleet's settings must already name `store`. */
 export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, flags: KeyFlags): void {
   const isReused = flags.checkpointKey === undefined && isSameKey(fleet.keys.present(), ring);
   if (isReused) note(`The fleet already has a key for ${ring.mode} checkpoints, so no new key was generated.`);
@@ -72,7 +75,10 @@ export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, fl
   noteKeyBackup(fleet);
 }
 
-/** Chooses the key for `fleet move-store`, and prepares it unless an earlier run has already filled the new store. */
+/**
+ * Returns the key for the new store of `fleet move-store`, if any. Also saves the key as prepared, unless an earlier
+ * run has already copied the checkpoints to the new store.
+ */
 export async function prepareKeyForMove(
   { keys }: FleetDir,
   newStore: string,

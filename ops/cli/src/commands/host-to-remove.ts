@@ -1,10 +1,10 @@
 /**
- * Resolves the argument of `patina workers remove` to a host, and collects what the removal needs to know about it.
- * Three lookups are tried in order:
+ * Resolves the argument of `patina workers remove` to a host, and collects the facts that the removal needs. Three
+ * lookups are tried in order:
  *
- * 1. A worker with that name, such as `iad-3`. If a new host has reused the name, the worker has several nodes.
- * 2. A cluster member, such as a router, with that name, address or node id.
- * 3. An entry in the fleet directory, which is the operator's local list of hosts. Its cluster may be lost.
+ * 1. By worker name, such as `iad-3`.
+ * 2. Among a cluster's members, by name, address or node id. This lookup also finds routers.
+ * 3. In the fleet directory, the operator's local list of hosts. This lookup works even if the host's cluster is lost.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor } from "@patina/base";
@@ -21,6 +21,7 @@ interface Flags {
   readonly former?: boolean;
   /** Evict the host without deleting its rows. */
   readonly keepRows?: boolean;
+  /** Continue even if the host's cluster is unreachable from here and may still be running. */
   readonly force?: boolean;
 }
 
@@ -39,6 +40,7 @@ const NOT_A_WORKER = { machines: undefined, wasRemoved: false };
 export interface Host {
   readonly name: string;
   readonly cluster: string;
+  /** The host's node id and API URL. A worker has several entries if a new host has reused its name. */
   readonly nodes: readonly { readonly node: string; readonly api: string | undefined }[];
   /** A client for an agent in the host's cluster. Undefined for a host that was found only in the fleet directory. */
   readonly client: PatinaClient | undefined;
@@ -50,12 +52,12 @@ export interface Host {
   readonly listed: FleetHost | undefined;
 }
 
-/** `worker` is the member's worker name, if it has one. */
+/** A host that was found among a cluster's members. `worker` is undefined if the host has no worker name. */
 type Member = Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined };
 
 /**
- * Throws `member-unknown` if there is no such host, and `region-unreachable` if its cluster is unreachable from here
- * but the host may be running.
+ * Returns the host that `name` refers to. Throws `member-unknown` if there is no such host. Throws `region-unreachable`
+ * if the host may be running in a cluster that is unreachable from here.
  */
 export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
   const search = { fleet, dir, directoryHosts: dir?.read().machines ?? [], name, flags };
@@ -69,7 +71,7 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
     return { ...worker, listed: dirEntriesWithName(search, worker.cluster)[0] };
   } catch (workerLookupError) {
     if (!NOT_FOUND_CODES.includes(asAppError(workerLookupError).code)) throw workerLookupError;
-    // No worker was found, so try lookups 2 and 3. If they find nothing either, report the first lookup's error.
+    // No worker has this name, so try the cluster's members and the directory.
     const host = await findInClusterOrDirectory(search);
     if (host === undefined) throw workerLookupError;
     return host;
@@ -84,7 +86,7 @@ async function lookUpWorker(fleet: Fleet, name: string, flags: Flags): Promise<O
     .filter(({ worker }) => worker === name)
     .map(({ node, api }) => ({ node, api: api ?? undefined }));
   const machines = details.find(({ worker }) => worker === name)?.machines ?? 0;
-  // `isAlive` also requires gossip to list one of the worker's nodes as alive, and not merely as suspect.
+  // The worker counts as running only if gossip agrees, by listing one of its nodes as alive rather than suspect.
   const isRunning = agentState === "running" && (await isAlive(client, nodes));
   return { name, cluster, nodes, client, isRunning, machines, wasRemoved: adminState === "removed" };
 }
@@ -97,7 +99,7 @@ function dirEntriesWithName({ directoryHosts, name }: Search, onlyCluster: strin
 /** Lookups 2 and 3: asks the cluster for a member, and falls back on the host's entry in the fleet directory. */
 async function findInClusterOrDirectory(search: Search): Promise<Host | undefined> {
   const { fleet, dir, name, flags } = search;
-  // `--former` applies only to worker names, so it has no fallback.
+  // `--former` applies only to worker names, so a member or a directory entry cannot match.
   if (flags.former === true) return undefined;
   const [entry, ...otherEntries] = dirEntriesWithName(search, flags.region);
   // Without --region, the cluster is known only if exactly one host in the directory has this name.
@@ -110,11 +112,11 @@ async function findInClusterOrDirectory(search: Search): Promise<Host | undefine
     member = await lookUpMember(fleet, cluster, nodeIdInDirectory ?? name);
   } catch (memberError) {
     if (entry === undefined) {
-      // All lookups have failed. Routers skip lookup 1, so this is the only error to report for them.
+      // Neither the cluster nor the directory has the host. For a router, `memberError` is the only error to report.
       if (cluster === GLOBAL_CLUSTER) throw memberError;
-      return undefined; // `hostOf` then reports the more helpful error of lookup 1.
+      return undefined; // For a worker, `hostOf` throws its `workerLookupError`, which is more helpful.
     }
-    // Only the directory knows the host. Stop if its cluster may be running, and is merely unreachable from here.
+    // Only the directory has the host. Throw if the cluster may be running, and is merely unreachable from here.
     if (flags.force !== true && isUnreachable(memberError)) await refuseIfOutOfReach(fleet, cluster, name);
     return hostKnownOnlyToDirectory(entry, nodeIdInDirectory);
   }
@@ -127,18 +129,18 @@ function hostKnownOnlyToDirectory(entry: FleetHost, node: string | undefined): H
   return { name, cluster, ...NOT_A_WORKER, listed: entry, nodes, client: undefined, isRunning: false };
 }
 
-/** Looks up a cluster member. This is used for routers, and for hosts given by address or node id. */
+/** Lookup 2: finds a cluster member by its name, address or node id, or throws. */
 async function lookUpMember(fleet: Fleet, cluster: string, given: string): Promise<Member> {
   const { node, api, worker } = await findHost(fleet, cluster, given);
   // Any agent of the cluster will do, but the host that is being removed is tried last.
   const agents = agentsOfCluster(fleet, cluster);
   const candidates = [...agents.filter((it) => it.api !== api), ...agents.filter((it) => it.api === api)];
-  // `findRouter` picks a reachable agent from `global`, so it also works for a region's agents.
+  // Despite its name, `findRouter` just picks a reachable agent from the list `global`, which may hold any agents.
   const client = await findRouter({ ...fleet, global: candidates });
   return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]), worker };
 }
 
-/** Converts the result of lookup 2 to a `Host`. */
+/** Converts a cluster member to a `Host`. */
 async function hostFromMember(search: Search, cluster: string, member: Member): Promise<Host> {
   const { fleet, dir, directoryHosts, name, flags } = search;
   const { nodes, client, isRunning } = member;
@@ -146,7 +148,8 @@ async function hostFromMember(search: Search, cluster: string, member: Member): 
   // If `10.0.0.3` turns out to be the worker `iad-3`, return that worker, so that the removal deletes its rows too.
   if (member.worker !== undefined && flags.keepRows !== true) {
     const worker = await lookUpWorker(fleet, member.worker, { region: cluster });
-    // If several nodes share the worker name, the rows may belong to another host, so only this node is removed.
+    // If several hosts have used the name `iad-3`, the rows may belong to another host. In that case, return only the
+    // member, so that the rows are kept.
     if (worker.nodes.length === 1) return { ...worker, listed };
   }
   return { name, cluster, ...NOT_A_WORKER, listed, nodes, client, isRunning };

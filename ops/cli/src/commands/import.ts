@@ -115,9 +115,10 @@ async function importCorrosion(corrosion: string, options: ImportFlags & Destruc
   const { prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
   const fleet = await fleetOf(options);
   const connect = agentFinder(fleet, options);
+  // This only prepares the audit event. Nothing is recorded unless `event.begin` is called.
   const event = new ReportedEvent(fleet, options.region ?? GLOBAL_CLUSTER, "import", `${corrosion}, with --prune`);
-  // `copyCorrosion` calls this only with `--prune`, before it writes anything. The audit event begins here, so none is
-  // recorded for a plain copy or a dry run.
+  // `copyCorrosion` calls `confirm` only with `--prune`, before the first write. A copy without `--prune` therefore
+  // records no audit event. Nor does a dry run, for which `announcePlan` returns false.
   const confirm = async (deletions: ReadonlyMap<string, number>): Promise<boolean> => {
     const plan = [...deletions].map(
       ([name, rows]) => `copy ${name}, and delete its ${counted(rows, "row")} that Corrosion lacks`,
@@ -128,7 +129,7 @@ async function importCorrosion(corrosion: string, options: ImportFlags & Destruc
     return shouldProceed;
   };
   const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
-  // If the event has begun, `around` records whether the copy has succeeded.
+  // `around` always runs the copy. If `confirm` has begun the audit event, `around` also records the outcome.
   const copied = await event.around(async () => copyCorrosion(corrosion, connect, wanted));
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }

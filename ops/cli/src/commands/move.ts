@@ -68,23 +68,25 @@ async function move(id: string | undefined, options: MoveFlags): Promise<void> {
 function movedText({ id, worker, region, cancelled }: Awaited<ReturnType<typeof moveMachine>>): string {
   const runs = `${id} runs on ${worker} in ${region}`;
   if (cancelled === undefined) return `${runs}. Stop it on its old worker.\n`;
-  // An earlier move, say from iad-1 (`cancelled.worker`) to fra (`cancelled.to`), was still open. Moving the machine
-  // within iad has cancelled it, and the machine may still be running at both of its ends.
+  // This move has cancelled an earlier, open move. Suppose that a move from iad-1 (`cancelled.worker`) to fra
+  // (`cancelled.to`) was interrupted, and the operator has now moved the machine to iad-2 instead. The machine may
+  // still be running on iad-1, and may already have been started in fra.
   const stopHint = cancelled.worker === null || cancelled.worker === worker ? "" : ` Stop it on ${cancelled.worker}.`;
   return `the move to ${cancelled.to} is cancelled: ${runs}.${stopHint} If you have started it in ${cancelled.to}, stop it there.\n`;
 }
 
+/** Completes or cancels the open move of the machine `id`, or all open moves if `id` is undefined. */
 async function settle(id: string | undefined, options: MoveFlags): Promise<void> {
   const { table, abandon: abandons, output } = options;
   const only = id === undefined ? undefined : [{ table: table ?? TABLE, id }];
   const wanted = { fleet: await fleetOf(options), only, table };
   const event = new ReportedEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
   const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
-  // Settling without `--abandon` is harmless, and always writes. With the flag, the plan is announced first, and a dry
-  // run writes nothing.
+  // Only `--abandon` is destructive, so only `--abandon` announces a plan and records an audit event. `announcePlan`
+  // returns false for a dry run.
   const mayWrite = abandons !== true || (await announcePlan(options, [plan]));
   if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
-  // `around` always runs the work. It records the outcome in the audit log only if the event was begun above.
+  // `around` always runs `settleMoves`. If the audit event was begun above, `around` also records the outcome.
   const moves = await event.around(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
   // `unread` lists the regions that could not be checked.

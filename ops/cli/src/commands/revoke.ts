@@ -48,7 +48,7 @@ export function addRevoke(program: Command): void {
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
 
-/** `given` is a whole API token, a whole join token, or the id of either. */
+/** Revokes an API token, or a join token, with which new hosts join a region. `given` is the token or its id. */
 async function token(given: string, options: TokenFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const cluster = clusterOf(options);
@@ -66,14 +66,14 @@ async function token(given: string, options: TokenFlags): Promise<void> {
   return revokeWithIssuedTokens(fleet, cluster, id, options);
 }
 
-/** `revokeToken` shows the plan, calls the route that is specific to API tokens, and prints the result. */
+/** Revokes an API token, but keeps the tokens that were created with it. `revokeToken` also prints the plan. */
 async function revokeKeepingIssuedTokens(fleet: Fleet, cluster: string, given: string, options: TokenFlags) {
-  // That route rejects an unknown id, but a dry run never reaches it.
+  // In a real run, the agents reject an unknown id. A dry run sends no revocation, so the id is checked here.
   if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
   return revokeToken(given, options);
 }
 
-/** Uses the general route, which revokes any kind of credential together with the tokens that it has issued. */
+/** Revokes a token of either kind, together with the tokens that were created with it. */
 async function revokeWithIssuedTokens(fleet: Fleet, cluster: string, id: string, options: Flags): Promise<void> {
   if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
@@ -82,8 +82,8 @@ async function revokeWithIssuedTokens(fleet: Fleet, cluster: string, id: string,
 }
 
 /**
- * A join token, with which new hosts join a region, is created offline, so the cluster may not know it. Only its region
- * can be checked, and `tokenRegion` is undefined if the user gave just the token's id.
+ * Throws unless the join token can be for `cluster`. A join token is created offline, so the cluster may not know the
+ * token, and only the token's region can be checked. `tokenRegion` is undefined if the user gave just an id.
  */
 function assertJoinsCluster(tokenRegion: string | undefined, cluster: string): void {
   const isForOtherRegion = tokenRegion !== undefined && tokenRegion !== cluster;
@@ -94,8 +94,8 @@ function assertJoinsCluster(tokenRegion: string | undefined, cluster: string): v
 }
 
 /**
- * Throws unless the cluster knows the token. Agents accept a revocation for any id, so a typo would otherwise look like
- * a success. A token that no longer exists still counts as known if it issued other tokens.
+ * Throws unless the cluster knows the token. `revokeCredential` succeeds for any id, so a typo would otherwise go
+ * unnoticed. A token that no longer exists still counts as known if other tokens were created with it.
  */
 async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<void> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
@@ -113,7 +113,7 @@ async function host(given: string, options: Flags): Promise<void> {
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   if (!(await confirmPlan(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
   const otherAgents = fleet.regions[cluster]?.filter((it) => it.api !== api) ?? [];
-  const hostIndex = await WorkerHostIndex.at(otherAgents); // Is used only to choose that command.
+  const hostIndex = await WorkerHostIndex.at(otherAgents); // Lists the region's hosts, for the advice below.
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =

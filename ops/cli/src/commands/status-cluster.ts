@@ -29,7 +29,7 @@ export interface ClusterFigures {
   /** Set if the cluster denies this user access to its state. */
   readonly refused?: true;
 
-  // The callers of `gatherClusterStatus` add the remaining fields.
+  // The remaining fields describe tunnels and standalone fleets, and are never set in this file.
   /** The number of agents that cannot be reached from outside the fleet's network. They may still be running. */
   readonly unreached?: number;
   /** Set if no reachable agent knows whether the unreached agents are ready. */
@@ -49,8 +49,8 @@ export interface ClusterStatus {
 /**
  * Builds a cluster's status from the probes of its agents. A probe has no `readiness` if its agent did not respond.
  *
- * If the command runs through a tunnel, it can probe only some agents, and relies on an agent's report about the rest.
- * `reportedDown` says how many are down in that report. Here it only decides what is read from the backup store.
+ * Through a tunnel, `probed` contains only the reachable agents. The agent at the end of the tunnel reports on the
+ * others, and `reportedDown` says how many agents that report lists as down.
  */
 export async function gatherClusterStatus(
   fleet: Fleet,
@@ -67,7 +67,7 @@ export async function gatherClusterStatus(
   const isAllDown = reportedDown === "all" || noneResponded;
   const isAnyDown = reportedDown !== "none" || up.length < agents.length;
 
-  // The responding agents supply the details. The object store with the backups is read only if an agent is down.
+  // Ask the responding agents for details. If an agent is down, also read the backup store, which may hold the reason.
   const [apps, backupAtAgents, memberFacts, storeResult, pendingRestore] = await Promise.all([
     countApps(cluster, up),
     fetchBackupState(up),
@@ -75,7 +75,7 @@ export async function gatherClusterStatus(
     isAnyDown ? readStoreFacts(fleet, cluster, isAllDown) : undefined,
     up[0] === undefined ? undefined : pendingRestoreAt(up[0].api),
   ]);
-  // Two of the store's fields go into the table, and the rest are for the warnings.
+  // The two checkpoint fields go into the table. `storeFacts` is used for the warnings.
   const { ageMs: checkpointAgeInStoreMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
 
   const figures: ClusterFigures = {
@@ -102,13 +102,17 @@ export async function gatherClusterStatus(
   return { figures, facts, up };
 }
 
-/** Leaves out hosts that an operator has removed. They are not expected to respond, and so do not count as down. */
+/**
+ * Describes the probed agents. Omits an unresponsive agent whose host an operator has removed, so that the agent does
+ * not count as down.
+ */
 async function describeExpectedAgents(
   cluster: string,
   probed: readonly AgentState[],
   up: readonly FleetAgent[],
 ): Promise<ClusterFacts["agents"]> {
-  // The index lists a region's hosts, including removed ones. It can be long, so it is fetched only if a probe failed.
+  // `hostIndex` lists a region's hosts, including removed hosts. The list can be long, so it is fetched only if a probe
+  // has found a problem.
   const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
   const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
   return probed
@@ -124,8 +128,8 @@ interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" |
 }
 
 /**
- * Reads from the store why agents may be down. An agent that is waiting for a usable checkpoint opens no port, so it
- * writes its reason to the store instead.
+ * Reads the newest checkpoint's age from the backup store, along with any reasons why agents are down. An agent that is
+ * waiting for a usable checkpoint opens no port, so the agent writes its reason to the store instead.
  */
 async function readStoreFacts(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreFacts> {
   // This package is loaded on demand, because a healthy fleet does not need it.
@@ -134,7 +138,8 @@ async function readStoreFacts(fleet: Fleet, cluster: string, isAllDown: boolean)
   // An unreadable store matters only if no agent is left to report on the backup.
   if (storeStatus === undefined || storeStatus instanceof AppError)
     return isAllDown ? { isCheckpointUnknown: true, storeFailure: storeStatus?.message } : {};
-  // `waiting` is why agents say that they cannot start. `unstarted` is a restore that no checkpoint has followed yet.
+  // `waiting` has the agents' reasons for not starting. `unstarted` is set if the cluster was restored, and has taken
+  // no checkpoint since.
   const { ageMs, waiting, unstarted } = storeStatus;
   return {
     ageMs,

@@ -23,7 +23,7 @@ import { fetchIndirectReports } from "./status-reports.js";
 type Regions = Answer<typeof API.listRegions>;
 
 const TIMEOUT_MS = 3000;
-/** An overdue heartbeat is polled this many times, so that a region that has just started has time to send one. */
+/** How often at most the routers are asked for heartbeats. A region that has just started needs time to send one. */
 const HEARTBEAT_POLLS_MAX = 12;
 const POLL_EVERY_MS = 500;
 
@@ -31,7 +31,8 @@ const POLL_EVERY_MS = 500;
 export async function gatherFleetStatus(
   fleet: Fleet,
 ): Promise<{ statuses: ClusterStatus[]; hurt: UnhealthyApps | undefined }> {
-  // Through a tunnel or a local socket, only the entry agents are reachable, and they report on the others.
+  // An entry agent is the agent at the end of a tunnel or local socket. If the command uses such a connection, the
+  // other agents may be out of reach, so the entry agents report on them.
   const entryAgents = entryAgentsOf(fleet);
   const indirectReports = entryAgents.length === 0 ? undefined : fetchIndirectReports(entryAgents);
   const inspect = async (cluster: string, agents: readonly FleetAgent[]): Promise<ClusterStatus> => {
@@ -51,18 +52,18 @@ export async function gatherFleetStatus(
   const [regions, appHealth] = await Promise.all([Promise.all(pendingRegions), pendingAppHealth]);
   const { figures, facts, up: routers } = await pendingRouterStatus;
 
-  // 2. Add to each region how old its heartbeat is, if the routers find it overdue.
+  // 2. Complete each region's facts. `unheardMs` is the age of the region's last heartbeat, if that is overdue.
   const overdueMsByRegion = await overdueHeartbeats(routers, regions);
   const completeRegion = async (region: ClusterStatus): Promise<ClusterStatus> => {
-    // If an entry agent has already reported that age (`unheardMs`), its value is kept.
+    // Keep an age that an entry agent has already reported. Otherwise, use the age from the routers.
     const { cluster, unheardMs = overdueMsByRegion.get(cluster) } = region.facts;
-    // If nobody could list the whole fleet's unhealthy apps, each region is asked for its own.
+    // If no agent could list the whole fleet's unhealthy apps, ask the region for its own unhealthy apps.
     const appFacts = appHealth === undefined ? await regionAppHealth(region) : {};
     return { ...region, facts: { ...region.facts, unheardMs, ...appFacts } };
   };
   const completedRegions = await Promise.all(regions.map(completeRegion));
 
-  // 3. Complete the table's `global` row, which a standalone fleet has too.
+  // 3. Complete the table's `global` row. A standalone fleet has this row too, with the app count from its workers.
   const { kind, partialViewError } = await pendingAgentsToAsk;
   const global: ClusterStatus = {
     figures: kind === "standalone" ? { ...figures, apps: appHealth?.total ?? null, standalone: true } : figures,
@@ -74,8 +75,8 @@ export async function gatherFleetStatus(
 }
 
 /**
- * Returns the age of the last heartbeat for each running region whose heartbeat is overdue. The index lacks the new
- * apps of such a region.
+ * Returns the age of the last heartbeat for each running region whose heartbeat is overdue at the routers. Such a
+ * region is not getting through to the routers, so they do not learn of its new apps.
  */
 async function overdueHeartbeats(
   routers: readonly FleetAgent[],

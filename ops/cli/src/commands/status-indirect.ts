@@ -10,7 +10,7 @@ import { mergeFacts } from "./status-merged-facts.js";
 import { mergeFigures } from "./status-merged-figures.js";
 import type { IndirectReport } from "./status-reports.js";
 
-/** Builds a cluster's status from the agents that this host can reach, and completes it from the report. */
+/** Builds a cluster's status from the reachable agents, and fills in the rest from the entry agent's report. */
 export async function gatherStatusIndirectly(
   fleet: Fleet,
   cluster: string,
@@ -23,7 +23,7 @@ export async function gatherStatusIndirectly(
 
   const report = (await reportsByCluster).get(cluster);
   const direct = await gatherClusterStatus(fleet, cluster, reachable, agentsReportedDown(report));
-  // A command that uses a local socket does not even try the other agents.
+  // `isUnasked` means that the other agents were not even tried, as is the case with a local socket.
   const tunnelOrSocket = entryAgentOf(fleet)?.through;
   const unreached = { agents: unreachedCount, seenBy: report?.by, isUnasked: isLocalSocket(tunnelOrSocket) };
   return {
@@ -34,14 +34,17 @@ export async function gatherStatusIndirectly(
   };
 }
 
-/** An entry agent always counts, so that it is shown as down if it does not respond. */
+/**
+ * Whether this host can reach the agent. An entry agent always counts as reachable, so an entry agent that does not
+ * respond is shown as down.
+ */
 function hasNetworkPath({ fleetAgent, readiness }: AgentState): boolean {
   const hasResponded = readiness !== undefined;
   const isEntryAgent = fleetAgent.through !== undefined;
   return hasResponded || isEntryAgent;
 }
 
-/** If agents are down, `gatherClusterStatus` looks for the reason in the checkpoint store. */
+/** Returns how many of the cluster's agents are down according to the entry agent's report. */
 function agentsReportedDown(report: IndirectReport | undefined): "none" | "some" | "all" {
   if (report === undefined) return "none";
   const isWholeRegionUnresponsive = report.facts.failure !== undefined;

@@ -1,12 +1,12 @@
 /**
- * Protects an agent against a wrong system clock, which would give its writes timestamps from the future. The agent
- * uses the host's wall clock as long as that runs steadily and agrees with the other members' clocks. If the wall clock
- * jumps, the agent continues from the previous time with its monotonic clock, and asks the other members for the time.
+ * Protects an agent against a wrong clock, which would give its writes timestamps from the future.
+ *
+ * The "host's clock" is the uncorrected wall clock. The "agent's time" is the time that the agent uses. Normally the
+ * two are equal. If the host's clock jumps, the agent's time runs on steadily, and the members vote on the right time.
  * See ops/guide/inside/replication.md#clocks.
  *
- * Every clock in this file is stored as its offset from this process's monotonic clock, because an offset stays
- * constant as time passes. For example, if the host's clock jumps an hour ahead, its offset grows by an hour, while the
- * agent's own offset stays the same.
+ * Clocks and times are stored as offsets from this process's monotonic clock, because an offset stays constant as time
+ * passes. If the host's clock jumps an hour ahead, its offset grows by an hour.
  */
 import type { Now } from "./now.js";
 
@@ -14,7 +14,7 @@ import type { Now } from "./now.js";
 export interface ClockReport {
   /** The wall clock of the member's host. */
   readonly clockOffsetMs: number;
-  /** The corrected time that the member uses. Undefined unless that time has been confirmed. */
+  /** The time that the member's agent uses. Undefined until other agents have confirmed that time. */
   readonly trustedOffsetMs: number | undefined;
 }
 
@@ -30,25 +30,25 @@ export interface ClockFault {
   readonly aheadMs: number;
 }
 
-/** Clocks that are at most this far apart agree. Peers delay a change from such a clock by at most this long. */
+/**
+ * Two clocks agree if they are at most this far apart. If a clock is this far ahead, peers delay its writes by at most
+ * this long.
+ */
 const TOLERANCE_MS = 5000;
 const NO_CAP = Infinity;
 
 export class TrustedClock {
   readonly #toleranceMs: number;
-  /** The time that the agent currently uses. */
+  /** The agent's time. */
   #agentOffsetMs: number;
-  /** Whether other agents have agreed with that time. */
+  /** Whether other agents have agreed with the agent's time. */
   #isConfirmed = false;
 
-  // The next three fields are optional caps. While the agent's time is unconfirmed, and so may be in the future,
-  // timestamps are limited to the earliest cap.
-
-  /** The time before the host's clock jumped, if the agent has followed the jump because it had nobody to ask. */
+  /** The agent's time from before a jump of the host's clock. Set if the agent has followed the jump unconfirmed. */
   #beforeJumpOffsetMs: number | undefined;
   /** During startup, the latest time that is known to have passed, for example from the agent's files. */
   #knownOffsetMs: number | undefined;
-  /** Another member's time, if the last round of reports had no majority. */
+  /** A peer's conflicting time. Set if the last vote had no majority. */
   #disputedOffsetMs: number | undefined;
 
   constructor(host: Now, toleranceMs = TOLERANCE_MS) {
@@ -60,7 +60,7 @@ export class TrustedClock {
     return this.#isConfirmed;
   }
 
-  /** Returns the corrected time, given the host's uncorrected clocks. */
+  /** Returns the agent's time, given the host's clock. */
   read(host: Now): Now {
     const { monotonicMs } = host;
     const isHostClockRight = this.#agree(offsetOf(host), this.#agentOffsetMs);
@@ -68,7 +68,10 @@ export class TrustedClock {
     return this.#isConfirmed ? now : this.#withTimestampCap(now);
   }
 
-  /** If the agent's time is 11:00 but other evidence says 10:00, only 10:00 is safe for timestamps (`safeWallMs`). */
+  /**
+   * Adds a cap for timestamps (`safeWallMs`) to an unconfirmed time, which may be in the future. The cap is the
+   * earliest of the other plausible times. If the agent's time is 11:00 but a peer says 10:00, the cap is 10:00.
+   */
   #withTimestampCap(now: Now): Now {
     const capOffsetMs = Math.min(
       this.#beforeJumpOffsetMs ?? NO_CAP,
@@ -88,7 +91,9 @@ export class TrustedClock {
     };
   }
 
-  /** Compares the host's clock with each time that could contradict it, and returns the first disagreement. */
+  /**
+   * Returns the problem with the host's clock, if any, by comparing the clock with each time that may contradict it.
+   */
   fault(host: Now): ClockFault | undefined {
     const referenceTimes = [
       ["wrong", this.#agentOffsetMs],
@@ -109,25 +114,25 @@ export class TrustedClock {
     this.#knownOffsetMs = knownMs === undefined || this.#isConfirmed ? undefined : knownMs - monotonicMs;
   }
 
-  /** Marks the current time as confirmed, because a router agrees with this regional agent, or vice versa. */
+  /** Marks the agent's time as confirmed. Call it when a router and a regional agent find that their times agree. */
   confirm(): void {
     if (!this.#isConfirmed) this.#adoptAsConfirmed(this.#agentOffsetMs);
   }
 
-  /** Decides which time to use after a round of requests. Each report must come from a different member. */
+  /** Chooses the agent's time by vote. Each report must come from a different member. */
   onReports(reports: readonly ClockReport[], host: Now): void {
     if (reports.length === 0) return;
     const hostClock = offsetOf(host);
     const peerClocks = reports.map(({ clockOffsetMs }) => clockOffsetMs);
 
-    // First, the uncorrected system clocks vote. If this host says 11:00 and two peers say 10:00, then 10:00 wins.
+    // First vote: the hosts' clocks. If this host says 11:00 and two other hosts say 10:00, then 10:00 wins.
     const candidatesByPreference = [hostClock, this.#agentOffsetMs, ...peerClocks];
     const winner = candidatesByPreference.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
     if (winner !== undefined) return this.#adoptAsConfirmed(winner);
 
-    // The system clocks have no majority: say they have jumped to 9:00, 11:00 and 12:00. The agents may all still say
-    // 10:00, so check whether most of them agree with this agent's time from before any jump (`steadyTime`).
-    // One agreeing peer is not enough, since two clocks can be wrong in the same way.
+    // Second vote: the agents' times. The hosts' clocks may have jumped to 9:00, 11:00 and 12:00, while all agents
+    // still say 10:00. This agent proposes its time from before any unconfirmed jump. The proposal needs a majority,
+    // not just one agreeing peer, because two clocks can be wrong in the same way.
     const steadyTime = this.#beforeJumpOffsetMs ?? this.#agentOffsetMs;
     const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#adoptAsConfirmed(steadyTime);
@@ -135,11 +140,11 @@ export class TrustedClock {
     this.#decideWithoutMajority(reports, steadyTime);
   }
 
-  /** `steadyTime` is this agent's time, without any unconfirmed jump of the host's clock. */
+  /** Falls back on a time that was confirmed earlier, after both votes have failed. */
   #decideWithoutMajority(reports: readonly ClockReport[], steadyTime: number): void {
     const confirmedPeerTimes = reports.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
     if (this.#isConfirmed) {
-      // Keep the time that was confirmed earlier, and only note a disagreement for `fault` to report.
+      // This agent has a confirmed time, and keeps it. Record any peer's disagreement for `fault` to report.
       this.#disputedOffsetMs = confirmedPeerTimes.find((it) => !this.#agree(it, steadyTime));
     } else if (confirmedPeerTimes.length > 0) {
       // Only peers have confirmed times. Take the earliest, which is the least likely to be in the future.

@@ -1,6 +1,5 @@
 /**
- * Finds "ghosts": rows of the global index that place an app in this region, although the region no longer has it.
- * It compares the rows that were read back from the index with `ownRows`, this agent's list of what it has published.
+ * Finds "ghosts": rows of the global index that place an app in this region, although the region no longer has the app.
  */
 import type { SummaryConfig } from "./config.js";
 import { isNewerThanLocalData } from "./index-repair.js";
@@ -9,10 +8,11 @@ import type { Row, Rows } from "./rows.js";
 import type { IndexRow } from "./summary-messages.js";
 
 /**
- * An agent can withdraw only rows that are in `ownRows`. This function therefore adopts the index's extra rows, as if
- * this agent had published them. It returns the ghosts among them, for the caller to withdraw.
+ * Returns the ghosts among `indexRows`, for the caller to withdraw. It also adds them to `ownRows`, this agent's list
+ * of published rows, because an agent can withdraw only rows on that list.
  *
- * An agent publishes at most `appsMax` apps, and remembers up to `overflowMax` further ones in `appsOverLimit`.
+ * `appsOverLimit` holds up to `overflowMax` apps that exist in the region, but that this agent has not published
+ * because it already has `appsMax` rows.
  */
 export function adoptGhosts(
   indexRows: Iterable<IndexRow>,
@@ -22,15 +22,15 @@ export function adoptGhosts(
 ): Row[] {
   const ghosts: Row[] = [];
   for (const indexRow of indexRows) {
-    // `latestLocalWrite` is not from the index. This agent has added it: the time of the app's last change here.
+    // The caller has annotated each index row with the time of the app's last change in this agent's database.
     const { app, class: appClass, detailHighWater: latestLocalWrite = 0n } = indexRow;
     if (appClass === undefined) continue; // Neither `serving` nor `standby`, so the row is already withdrawn.
     if (ownRows.has(app)) continue;
     if (isNewerThanLocalData(indexRow)) continue; // The app may not have replicated to this agent yet.
-    // Adopted rows may exceed `appsMax`, but not both limits together.
+    // Adopting rows may take `ownRows` beyond `appsMax`, but by at most `overflowMax` rows.
     if (ownRows.size >= appsMax + overflowMax) break;
-    // An app that this agent left out only because of `appsMax` is no ghost. Another agent had room to publish it, so
-    // it keeps its row, and moves from `appsOverLimit` to `ownRows`.
+    // If the app is in `appsOverLimit`, it exists, and another agent had room to publish it. Its row is no ghost, so
+    // the app just moves to `ownRows`.
     const existsInRegion = appsOverLimit.remove(app);
     const row = ownRows.add(app, appClass, latestLocalWrite, existsInRegion);
     if (!existsInRegion) ghosts.push(row);

@@ -13,7 +13,9 @@ export interface RegionAtRouter {
   /** The URL of the publisher, followed by those of the agents that it could reach. */
   readonly apis: readonly string[];
   readonly ageMs: number;
-  /** For how long the router has heard only that publisher. Earlier releases omit it, which counts as forever. */
+  /**
+   * How long the router has had heartbeats from this publisher alone. Earlier releases omit it, which means forever.
+   */
   readonly solePublisherMs?: number | undefined;
   /** An agent whose heartbeats alternate with that publisher's. */
   readonly rival?: string | undefined;
@@ -22,13 +24,16 @@ export interface RegionAtRouter {
 export interface KnownHere {
   /** The URLs of this agent, and of the live members that its database lists. */
   readonly apis: ReadonlySet<string>;
-  /** The database also lists absent or evicted members, so this agent cannot be founding a new region. */
+  /** Whether the database also lists absent or evicted members. If so, this agent is not founding a new region. */
   readonly hasPast: boolean;
 }
 
 /** After this long without a heartbeat, empty agents treat the region as lost, and start it afresh. */
 const LOST_AFTER_MS = 300_000;
-/** Longer than the other side of a partition needs to restart or replace its publisher. */
+/**
+ * How long a publisher must be the only one before the region counts as undivided. The other side of a partition is
+ * silent while it restarts or replaces its publisher, and this time outlasts that silence.
+ */
 const SOLE_PUBLISHER_MS_MIN = 60_000;
 /** How long `isUndivided` stays true after an `update`. A caller that relies on it must keep asking a router. */
 const CONFIRMATION_VALID_MS = 10_000;
@@ -36,9 +41,9 @@ const CONFIRMATION_VALID_MS = 10_000;
 export class OtherAgents {
   /** The agents in the last heartbeat that are not live members here. */
   unknownAgents: readonly string[] = [];
-  /** This agent started empty, and every response from a router has shown the region running without it. */
+  /** Whether this agent started empty, and every `update` has shown the region running without it. False at first. */
   mustJoin = false;
-  /** Like `mustJoin`, but for an agent that started empty, it is already true before the first response. */
+  /** Whether this agent started empty, and no `update` has yet ruled out that it must join an existing region. */
   #isUnproven: boolean;
   readonly #rivalPublisher = new RivalPublisher();
   #undividedAtMs = -Infinity;
@@ -51,12 +56,17 @@ export class OtherAgents {
     return this.#isUnproven;
   }
 
-  /** Records that this agent was in contact with a member just now. Call it when one joins, or a live one leaves. */
+  /**
+   * Records that this agent was in contact with a member just now. Call it when a member joins or a live member leaves.
+   */
   noteMet(api: string, nowMs: number): void {
     this.#rivalPublisher.noteMet(api, nowMs);
   }
 
-  /** `region` is undefined if the router knows no heartbeat from after the region's creation or last restore. */
+  /**
+   * Takes a router's report of the region's last heartbeat. `region` is undefined if the router has had no heartbeat
+   * since the region was created or last restored.
+   */
   update(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
     this.unknownAgents = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;
@@ -64,7 +74,7 @@ export class OtherAgents {
     // Does the region already exist without this agent?
     const regionSeemsToExist = this.unknownAgents.length > 0 && ageMs < LOST_AFTER_MS;
     this.mustJoin = this.#isUnproven && regionSeemsToExist && !hasPast;
-    // The first "no" is final, even if unknown agents appear later.
+    // Once an update has set `mustJoin` to false, it stays false, even if unknown agents appear later.
     if (!this.mustJoin) this.#isUnproven = false;
 
     // Is this side the only one that publishes?

@@ -1,7 +1,7 @@
 /**
- * Remembers the apps that a region cannot publish because it has reached its limit of rows in the global index. The
- * region's heartbeat still counts them. Routers therefore know that their map lacks some of the region's apps, and
- * never report such an app as absent.
+ * A queue of the apps that are waiting for a row in the global index, because their region has reached its limit of
+ * rows. The region's heartbeat includes these apps in its app count. The index's servers can thus tell that they lack
+ * some apps, and never report a waiting app as absent.
  */
 import type { Hlc } from "@patina/base";
 import type { PlacementClass } from "./rows.js";
@@ -13,10 +13,10 @@ export interface WaitingApp {
 }
 
 export class Overflow {
-  /** The most waiting apps that are remembered. This is separate from the region's limit of rows. */
+  /** The capacity of this queue, which is separate from the region's limit of rows. */
   readonly #appsMax: number;
   readonly #apps = new Map<string, WaitingApp>();
-  /** Whether an app has ever been left out because `#apps` was full. */
+  /** Whether an app has ever been forgotten because the queue was full. */
   #hasForgotten = false;
 
   constructor(appsMax: number) {
@@ -24,14 +24,14 @@ export class Overflow {
   }
 
   /**
-   * The number of waiting apps. There is no way to tell when a forgotten app stops waiting, so once an app has been
-   * forgotten, this always reports more than `#appsMax`.
+   * The number of waiting apps. Once an app has been forgotten, the result stays above the capacity forever, because
+   * the queue cannot tell when the forgotten app stops waiting.
    */
   get size(): number {
     return this.#hasForgotten ? this.#appsMax + 1 : this.#apps.size;
   }
 
-  /** False if the app was here already. */
+  /** Queues or updates the app, but forgets a new app if the queue is full. Returns false if it was already queued. */
   add(waiting: WaitingApp): boolean {
     const isNew = !this.#apps.has(waiting.app);
     if (isNew && this.#apps.size >= this.#appsMax) this.#hasForgotten = true;
@@ -39,7 +39,7 @@ export class Overflow {
     return isNew;
   }
 
-  /** False if the app was not here. */
+  /** Returns false if the app was not queued. */
   remove(app: string): boolean {
     return this.#apps.delete(app);
   }

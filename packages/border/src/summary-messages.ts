@@ -9,25 +9,27 @@
 import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass } from "./rows.js";
 
-/** `atMs`: when it is due on the monotonic clock. Only the latest timer counts. */
+/**
+ * A timer for delayed withdrawals, due at `atMs` on the monotonic clock. Each new timer replaces the previous timer.
+ */
 export interface SummaryTimer {
   readonly kind: "due";
   readonly atMs: number;
 }
 
-/** A row that an audit has read back from the index. */
+/** A row that an audit has read from the index, with annotations that this agent has added. */
 export interface IndexRow {
   readonly app: string;
-  /** Undefined for a removed row whose timestamp is still known. */
+  /** Undefined if the row has been withdrawn. The index still keeps such a row's timestamp. */
   readonly class: PlacementClass | undefined;
   /** The row's timestamp in the index, or 0 if the region has been restored from a backup since. */
   readonly highWater?: Hlc;
   /**
-   * Not from the index, but added for comparison: when the app last changed in this agent's own database. If the index
-   * has a later timestamp, this agent is behind.
+   * Annotation: when the app last changed in this agent's database. If `highWater` is later, this agent may have missed
+   * a change, so `Summary` leaves the row alone.
    */
   readonly detailHighWater?: Hlc;
-  /** The row must be published again, even if its class is right. */
+  /** Annotation: the row is from before a restore, and must be published again even if its class is right. */
   readonly isOutdated?: boolean;
 }
 
@@ -44,18 +46,17 @@ export type SummaryInput =
       readonly deliberate?: boolean;
     }
   /**
-   * The region's rows have been read from the index for an audit, as happens regularly and after every `role` input.
-   * Removed rows are included, because the index would ignore a repair with a timestamp before their removal.
-   * If only some apps were read, `parts` names their hash buckets.
+   * An audit has read the region's rows from the index. `rows` includes withdrawn rows, because the index accepts a
+   * repair only if it is dated after the withdrawal. If only some apps were read, `parts` names their hash buckets.
    */
   | { readonly kind: "index"; readonly rows: readonly IndexRow[]; readonly parts?: IndexParts | undefined }
   /**
-   * Whether this agent is the one that publishes for its region. Set `publishing` only with complete data, because
-   * every row would otherwise look superfluous.
+   * This agent starts or stops publishing for its region. Start only after all apps have been `observed`, because an
+   * audit would otherwise withdraw the rows of the remaining apps.
    */
   | { readonly kind: "role"; readonly publishing: boolean }
   | { readonly kind: "wake"; readonly timer: SummaryTimer }
-  /** If too many apps disappear at once, their rows stay until an operator confirms the removal with this input. */
+  /** An operator allows a mass withdrawal. If too many apps disappear at once, their rows stay until this input. */
   | { readonly kind: "confirm-withdrawals" };
 
 export type SummaryEffect =
@@ -63,8 +64,8 @@ export type SummaryEffect =
   | { readonly kind: "withdraw"; readonly app: string; readonly highWater: Hlc }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: SummaryTimer }
   /**
-   * A mass removal is waiting for an operator, which needs an alert. `{ apps: 80, of: 100 }` means 80 of the 100 rows.
-   * `apps` is 0 once none is waiting.
+   * An alert that a mass withdrawal is waiting for an operator. `{ apps: 80, of: 100 }` means 80 of the 100 rows.
+   * `apps: 0` ends the alert.
    */
   | { readonly kind: "held"; readonly apps: number; readonly of: number }
   /** An audit found missing, wrong or outdated rows (`missing`), and rows of absent apps (`ghosts`). */
@@ -77,8 +78,8 @@ export interface SummaryCounts {
   readonly transitions: number;
   /** Rows republished after an audit found them missing, wrong, or from before a restore. */
   readonly repaired: number;
-  /** Cancelled removals of apps that returned. */
+  /** Withdrawals that were cancelled because the app returned. */
   readonly suppressed: number;
-  /** Removals that had to wait for an operator. */
+  /** Withdrawals that are waiting for an operator. */
   readonly held: number;
 }

@@ -1,7 +1,8 @@
 /**
- * Decides what a region publishes to the global index: one row per app, with the app's class (`serving` if it has a
- * started machine, or else `standby`). A row is sent only when the app appears, disappears or changes its class.
- * In the index, the row with the later timestamp (`highWater`) wins.
+ * Decides what a region publishes to the global index: one row per app, with the app's class (`serving` if the app has
+ * a started machine, or else `standby`). A row is sent when its app appears, disappears or changes class, and when the
+ * index turns out to be wrong. Of two versions of a row, the index keeps the version with the later timestamp
+ * (`highWater`).
  */
 import { type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
 import { checkSummaryConfig, type SummaryConfig } from "./config.js";
@@ -20,10 +21,11 @@ export class Summary {
   readonly #rows: Rows;
   /** The apps that are waiting for a row, because the region has reached its limit (`appsMax`). */
   readonly #overflow: Overflow;
-  /** Gives a new app a row, or else puts it into the overflow. */
+  /** Adds a new app to `#rows` if there is room, or else to `#overflow`. */
   readonly #slots: RowSlots;
-  /** The rows that await removal. `#remover` removes them after the delay, but holds back a mass removal. */
+  /** The rows that await removal because their apps are gone. */
   readonly #removals: PendingRemovals;
+  /** Removes each such row after a delay. If too many rows are due at once, it waits for an operator's confirmation. */
   readonly #remover: RowRemover;
   #effects: SummaryEffect[] = [];
   /** Only one agent of the region publishes. A few others keep their rows up to date too, ready to take over. */
@@ -45,7 +47,7 @@ export class Summary {
     this.#remover = new RowRemover(this.#removals, this.#slots);
   }
 
-  /** Returns the actions for the caller to perform. An observation without a change costs one lookup. */
+  /** Applies one input, and returns the effects for the caller to perform. An unchanged app costs only one lookup. */
   handle(input: SummaryInput, now: Now): SummaryEffect[] {
     switch (input.kind) {
       case "observed": // An app was read from the region's database. It has no class if it is gone.
@@ -96,7 +98,8 @@ export class Summary {
     }
     if (row.class === appClass) return; // The usual case, in which nothing is published.
     this.#rows.setClass(row, appClass);
-    // The timestamp must increase even without newer data, as when the schema's definition of an app has changed.
+    // The index accepts the new class only with a later timestamp. `changedAt` may not be later, because an edit of the
+    // schema can change an app's class without any write to the app's data.
     row.highWater = later(row.highWater, previousTimestamp + 1n);
     this.#emit([publishEffect(row)]);
   }
@@ -106,13 +109,15 @@ export class Summary {
     const indexed = new Map(indexRows.map((row) => [row.app, row]));
     const wrongInIndex = rowsToRepublish(this.#rows.values(), indexed, bucketsRead);
     for (const row of wrongInIndex) {
-      // The caller has annotated each index row with the time of the app's last change in this agent's database.
+      // The repair must be dated late enough to replace the index's row. The caller supplies a time for that purpose,
+      // `detailHighWater`, which is normally the app's last change in this agent's database.
       const latestLocalWrite = indexed.get(row.app)?.detailHighWater ?? 0n;
       row.highWater = later(row.highWater, latestLocalWrite);
       this.#effects.push(publishEffect(row)); // Bypasses `#emit`, so that it does not count as a transition.
     }
 
-    // A "ghost" is a row that only the index has. Copy it into `#rows`, so that it can be removed in the usual way.
+    // A "ghost" is an index row whose app is not in the region. `#remover` works only on `#rows`, so `adoptGhosts`
+    // copies the ghosts into `#rows`. Their removal is due at once.
     const ghosts = adoptGhosts(indexed.values(), this.#rows, this.#overflow, this.#config);
     for (const ghost of ghosts) this.#removals.makeDue(ghost);
 
@@ -122,7 +127,7 @@ export class Summary {
     this.#emit(this.#remover.removeIfAllowed(now));
   }
 
-  /** Queues effects for `handle` to return. Only the publisher may change the index. */
+  /** Queues effects for `handle` to return. Changes to the index are dropped unless this agent is publishing. */
   #emit(effects: readonly SummaryEffect[]): void {
     for (const effect of effects) {
       const changesIndex = effect.kind === "publish" || effect.kind === "withdraw";
@@ -143,7 +148,7 @@ export class Summary {
     return this.#rows.get(app)?.class;
   }
 
-  /** Every row that the index should have, including those that await removal. */
+  /** The apps that should have a row in the index, including apps whose rows await removal. */
   apps(): Iterable<string> {
     return this.#rows.keys();
   }
@@ -167,7 +172,7 @@ export class Summary {
       transitions: this.#transitions,
       repaired: this.#repaired,
       suppressed: this.#suppressed,
-      // A row remains after its removal is due only if it is being held back.
+      // A due row is removed at once, unless it is part of a mass removal that is waiting for an operator.
       held: this.#removals.due.size,
     };
   }

@@ -1,16 +1,17 @@
 /**
- * Detects that deltas are still building on an old base (full checkpoint) although a newer base exists. Members learn
- * of a base only after its upload, so a delta that is taken during the upload has a later date, but builds on the old
- * base. Each delta builds on the newest checkpoint, so all later deltas would skip the new base too, even if it was
- * taken to replace a damaged one.
+ * Detects that deltas still build on an old base (full checkpoint) although a newer base exists.
+ *
+ * Suppose that a delta is taken while base B is uploading. Members learn of B only after the upload, so the delta
+ * builds on the older base A. The delta is now the newest checkpoint, so the next delta builds on it, and so on. All
+ * these deltas skip B, even if B was taken because A is damaged.
  */
 import { isDamage, type Level, type Manifest, type ObjectStore, partsOfId, readChain } from "@patina/checkpoint";
 
 export class SkippedBase {
   readonly #objects: ObjectStore;
   /**
-   * Deltas are taken at several intervals, called levels. For each level, this is the last base that needs no further
-   * check, which saves reading a whole chain of manifests each time.
+   * The id of the last base that needs no further check, for each level of delta (such as hourly deltas). The id is
+   * remembered because a check may read a whole chain of manifests.
    */
   readonly #settled = new Map<Level, string>();
 
@@ -18,10 +19,7 @@ export class SkippedBase {
     this.#objects = objects;
   }
 
-  /**
-   * The next delta is about to build on the checkpoint `tip`. Returns true if that would skip `base`, because the chain
-   * that leads to `tip` starts with an older base.
-   */
+  /** Returns true if a new delta on top of the checkpoint `tip` would skip `base`. */
   async isSkipped(base: string, tip: Manifest, level: Level): Promise<boolean> {
     if (tip.level === "base" || this.#settled.get(level) === base) return false;
     // The chain need not be read if `tip` directly follows `base`.

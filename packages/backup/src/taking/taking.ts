@@ -1,7 +1,9 @@
 /**
  * Takes checkpoints (backups) of this agent's replica. A base has the whole database, and is written by a child
- * process. A delta has only the changes since an earlier checkpoint, its parent. Deltas have three levels: `d0` is
- * taken every ten seconds, `d1` every five minutes, and `d2` hourly.
+ * process. A delta has only the changes since an earlier checkpoint, its parent.
+ *
+ * Deltas have three levels: `d0` is taken every ten seconds, `d1` every five minutes, and `d2` hourly. The parent is
+ * the newest checkpoint of the same or a higher level, and a base counts as the highest level.
  */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,9 +29,9 @@ const DELTA_FILE = "checkpoint-delta";
 /**
  * Why no delta was taken:
  *
- * - `unchanged`: the newest checkpoint already has all changes.
- * - `behind`: the newest checkpoint has changes that this replica lacks.
- * - `base`: there is no checkpoint that a delta can build on, so a base is needed.
+ * - `unchanged`: the parent already has all changes.
+ * - `behind`: the parent has changes that this replica lacks.
+ * - `base`: there is no usable parent, so the caller must take a base.
  */
 export type NoDeltaReason = "unchanged" | "behind" | "base";
 
@@ -52,8 +54,8 @@ export class CheckpointWriter {
   }
 
   /**
-   * Takes a base. If one is already in progress, the call waits for it and takes another. Throws `disk-full`,
-   * `not-ready` while this replica is incomplete, and `divergence` while replicas differ.
+   * Takes a base, after waiting for any base in progress. Throws `disk-full`, `not-ready` if this replica is
+   * incomplete, or `divergence` if replicas have the same transactions but different rows.
    */
   async base(): Promise<Manifest> {
     this.#options.divergence.refuse(); // Throws only while replicas differ.
@@ -71,9 +73,8 @@ export class CheckpointWriter {
   }
 
   /**
-   * Takes a delta on top of the newest checkpoint of this level or a longer one. Calls must not overlap, because deltas
-   * share a temporary file, but a base may be taken concurrently. Throws `disk-full`, and `divergence` while replicas
-   * differ.
+   * Takes a delta, or returns the reason why none was taken. Throws `disk-full` or `divergence`. Calls must not
+   * overlap, because deltas share a temporary file. A base may be taken concurrently.
    */
   async delta(level: Level): Promise<Manifest | NoDeltaReason> {
     this.#options.divergence.refuse();
@@ -87,7 +88,7 @@ export class CheckpointWriter {
     await assertDiskSpace(nodeDir, 0);
     const nowMs = await objects.now();
 
-    // 1. Choose the parent. In the rare case that it builds on an outdated base, use the newest base instead.
+    // 1. Choose the parent. In the rare case that the parent builds on an outdated base, build on the newest base.
     const parent = await this.#parents.find(level, nowMs);
     if (parent === undefined) return NEEDS_BASE;
     const deltaOnNewerBase = await this.#trySwitchToNewerBase(parent, level, path, nowMs);
@@ -96,17 +97,18 @@ export class CheckpointWriter {
     // 2. Write to `path` all transactions except those that the parent has (`holdings`).
     const delta = await deltas.takeDelta(parent.holdings, path);
     if (delta.kind === "behind") return "behind";
-    // Any other failure means that the delta would be too long, or would miss deletions whose tombstones were purged.
+    // The remaining failures mean that the parent is too old: either too much has changed since the parent, or the
+    // tombstones of rows deleted since then have been purged.
     const isParentTooOld = delta.kind !== "delta";
     if (isParentTooOld) return level === "d1" ? this.#takeD0Instead(path, nowMs) : NEEDS_BASE;
     if (this.#maySkipUpload(delta.facts, level, parent, nowMs)) return "unchanged";
 
-    // 3. Upload the file, unless its parent has disappeared.
+    // 3. Upload the delta, unless the parent has disappeared from the store.
     if (!(await this.#parents.existsInStore(parent))) return NEEDS_BASE;
     return this.#uploadDelta(path, delta.facts, level, parent);
   }
 
-  /** A ten-second delta without changes is skipped, except once every `heartbeatMs`. */
+  /** Whether the delta is a `d0` without changes. Even such a delta is uploaded once every `heartbeatMs`. */
   #maySkipUpload(delta: ImageFacts, level: Level, parent: Manifest, nowMs: number): boolean {
     const hasSameRows = delta.digest === parent.digest;
     const isHeartbeatDue = nowMs - parent.takenAtMs >= this.#options.heartbeatMs;
@@ -114,9 +116,11 @@ export class CheckpointWriter {
   }
 
   /**
-   * Suppose that `parent` was taken while base B was still uploading, and so builds on the older base A. All later
-   * deltas would then skip B too. To prevent that, this takes a delta directly on B, with the level `d2` so that deltas
-   * of every level build on it. Returns undefined if that is unnecessary or impossible.
+   * Takes a delta directly on the newest base, B, if `parent` builds on an older base, A. Returns undefined if this
+   * switch is unnecessary or fails.
+   *
+   * `parent` builds on A if it was taken while B was still uploading. Without the switch, all later deltas would build
+   * on A too. The new delta gets the level `d2`, so that deltas of every level can use it as their parent.
    */
   async #trySwitchToNewerBase(
     parent: Manifest,
@@ -130,8 +134,9 @@ export class CheckpointWriter {
     const base = await tryReadManifest(objects, parent.cluster, id);
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#uploadDelta(path, delta.facts, "d2", base);
-    // The switch has failed, so deltas keep building on A, since taking yet another base might do no better. A retry
-    // helps if this replica merely lacks some of B's transactions, but not if B is lost or tombstones were purged.
+    // The switch has failed. Deltas keep building on A, because a switch to yet another base might fail too. If this
+    // replica only lacks some of B's transactions, the next delta tries again. If B is lost or too old, a retry cannot
+    // succeed.
     const isWorthRetrying = delta?.kind === "behind";
     if (!isWorthRetrying) this.#skippedBase.settle(id, level); // Stops further attempts on this base at this level.
     await rm(path, { force: true });
@@ -139,8 +144,8 @@ export class CheckpointWriter {
   }
 
   /**
-   * Replaces a `d1` whose parent is too old with a `d0`, whose parent is the most recent checkpoint. This is not done
-   * for a `d2`, because chains would then grow to thousands of short deltas.
+   * Takes a `d0` in place of a `d1` whose parent is too old. A `d0` may still succeed, because it builds on the newest
+   * checkpoint of any level. A `d2` has no such fallback, or chains would grow to thousands of short deltas.
    */
   async #takeD0Instead(path: string, nowMs: number): Promise<Manifest | NoDeltaReason> {
     await rm(path, { force: true });
@@ -164,14 +169,14 @@ export class CheckpointWriter {
 }
 
 /**
- * Deletes the temporary files of a killed process, which may be as large as the database. No checkpoint may be in
- * progress.
+ * Deletes the temporary files that a killed process has left behind. They may be as large as the database. Call it only
+ * while no checkpoint is being taken.
  */
 export async function removeCheckpointTempFiles(nodeDir: string): Promise<void> {
   for (const name of [IMAGE_FILE, DELTA_FILE]) await removeTempFile(join(nodeDir, name));
 }
 
-/** Deletes the file before and after the work, since a killed process may have left one. */
+/** Runs `work`, and then deletes the file. It also deletes the file first, in case a killed process left it behind. */
 async function withTempFile<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
   await removeTempFile(path);
   try {

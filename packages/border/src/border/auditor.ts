@@ -1,11 +1,11 @@
 /**
- * Repairs the global index, in which routers record which regions run each app. If `shop` starts while its region has
- * no publisher (the agent that updates the index), other regions cannot find it. The publisher therefore regularly
- * audits the index against the "summary", its own list of the region's apps:
+ * Repairs the global index, in which routers record which regions run each app. One agent per region, the publisher,
+ * updates the index. If `shop` starts while its region has no publisher, the index never gets a row for `shop`. The
+ * publisher therefore regularly audits the index against the "summary", its own list of the region's apps:
  *
  * 1. `audit` asks a router for a checksum of each "part", a hash bucket of app names.
  * 2. `onSums` compares the checksums. Usually all match, and the audit is over.
- * 3. Otherwise, `audit` requests the differing parts' rows in rounds, and `onIndex` has the summary repair them.
+ * 3. Otherwise, `audit` requests the rows of the differing parts, a few parts per round. `onIndex` repairs the rows.
  */
 import type { Now } from "@patina/base";
 import type { AuditRounds } from "./audit-rounds.js";
@@ -18,21 +18,20 @@ import type { SummaryKeeper } from "./summary-keeper.js";
 export class Auditor {
   readonly #config: BorderConfig;
   /**
-   * Its `state` is undefined while this agent keeps no summary. Beside the `summary`, it has `indexAudit`, a filter
-   * that postpones premature repairs. Removals wait for an audit's last round. A row that is newer than this agent's
-   * data waits too, because it may reflect a change that has not replicated here yet.
+   * Holds the summary, and `indexAudit`, which postpones premature repairs. Both are in `state`, which is undefined
+   * while this agent keeps no summary.
    */
   readonly #keeper: SummaryKeeper;
   /** Queues the rows to publish, and chooses the router for the next request. */
   readonly #outbox: Outbox;
-  /** Builds the audit's requests, and remembers the one in flight (`underWay`) and the rounds that remain. */
+  /** Builds the audit's requests. It remembers the request in flight (`underWay`) and the remaining rounds. */
   readonly #rounds: AuditRounds;
   /** Collects requests and timers for the caller to perform. This class does no I/O. */
   readonly #effects: EffectQueue;
   /** True while this agent is the publisher, and the fleet has routers. */
   #isEnabled = false;
   #auditedMs = -Infinity;
-  /** An audit or its next round was due, and waits for an answer or for the outbox. */
+  /** Whether `audit` had to wait, so that `resumeIfWaiting` must call it again. */
   #isAuditWaiting = false;
 
   constructor(config: BorderConfig, keeper: SummaryKeeper, outbox: Outbox, rounds: AuditRounds, effects: EffectQueue) {
@@ -46,22 +45,21 @@ export class Auditor {
   /** Abandons any running audit. Call it when this agent starts or stops publishing. */
   reset({ isEnabled }: { readonly isEnabled: boolean }): void {
     this.#isEnabled = isEnabled;
-    this.#keeper.state?.indexAudit.begin(); // Forgets the removals that the abandoned audit had postponed.
+    // Make `indexAudit` forget the removals that the abandoned audit had postponed.
+    this.#keeper.state?.indexAudit.begin();
     this.#rounds.forget();
     this.#effects.cancelTimer("audit");
   }
 
-  /**
-   * Starts an audit or its next round, or else leaves that to `resumeIfWaiting`. An audit is never skipped, because a
-   * new publisher relies on its first audit to publish the changes from before the takeover.
-   */
+  /** Sends the next request: for the next round of the running audit, or else for the checksums of a new audit. */
   audit(now: Now): void {
     if (!this.#isEnabled) {
       this.#isAuditWaiting = false;
       return;
     }
     const { state } = this.#keeper;
-    // Wait while there is no summary, another request is in flight, or there is a backlog of rows to publish.
+    // Wait while there is no summary, a request is in flight, or the outbox has a backlog. The audit must not simply be
+    // skipped, because a new publisher relies on its first audit to publish the changes from before the takeover.
     if (state === undefined || this.#rounds.underWay !== undefined || this.#outbox.isBehind) {
       this.#isAuditWaiting = true;
       return;
@@ -81,9 +79,9 @@ export class Auditor {
     // If this agent has stopped publishing meanwhile, discard the response as if the request had failed.
     if (state === undefined || !this.#isEnabled) return this.#rounds.onFailed();
     const differingParts = this.#rounds.onSums(sums, state.summary);
-    // Without a result, the parts were too large to read, so start again with smaller ones.
+    // Undefined means that even one part has too many rows for a round. The audit starts again with smaller parts.
     if (differingParts === undefined) return this.audit(now);
-    // The rows in all other parts are correct, so the filter can forget any repairs that it has postponed there.
+    // The matching parts are correct, so `indexAudit` can drop the repairs that it has postponed for their rows.
     state.indexAudit.onDiffering(differingParts);
     const hasRowsToRead = differingParts.wanted.length > 0;
     if (hasRowsToRead) this.audit(now);
@@ -97,16 +95,18 @@ export class Auditor {
     const isRoundCurrent = this.#rounds.onRows();
     if (!isRoundCurrent || this.#keeper.state === undefined) return;
     const { pending, summary, indexAudit } = this.#keeper.state;
-    // The summary knows nothing of an app whose local rows could never be read, so its index row is left alone.
+    // If this agent has never managed to read an app from its database, it cannot judge the app's index row.
     const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
     const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
+    // `indexAudit` postpones the repair of a row that is newer than this agent's data, because this agent may be
+    // behind. It also postpones removals until the last round, so that the summary can recognise a mass removal.
     const filteredRows = indexAudit.compare(rows, neverReadableApps, now, round);
     // The summary checks these rows against its own apps, and queues a correction for each wrong or missing row.
     this.#keeper.stepSummary({ kind: "index", rows: filteredRows, parts: request.parts }, now);
     if (!round.isLast) this.audit(now);
   }
 
-  /** Retries at the next router, because this one may still be loading the index. */
+  /** Schedules a retry at the next router, because the router that failed may still be loading the index. */
   onAuditFailed(now: Now): void {
     const request = this.#rounds.underWay;
     if (request !== undefined) this.#outbox.onUnanswered(request.to);

@@ -1,11 +1,14 @@
 /**
  * Publishes a region's list of apps (the "summary") to the global index, which is kept by servers called routers. Every
- * regional agent runs a `Border`, but only the elected one publishes. The next few in line keep a summary too, so that
- * they can take over at once.
+ * regional agent runs a `Border`, but only one elected agent, the publisher, sends index rows and heartbeats. The next
+ * few agents in line keep a summary too, so that they can take over at once.
  *
  * The class does no I/O. Its driver passes each event to `handle`, performs the returned requests and timers (effects),
- * and reports their results as further events. For example, when `shop` gets its first machine, the event `touched`
- * sets the timer `look`. When that fires, `shop` is read into the summary, and its index row goes out to a router.
+ * and reports their results as further events. For example:
+ *
+ * 1. `shop` gets its first machine. The driver reports `shop` as `touched`, and `handle` sets the timer `look`.
+ * 2. The timer fires. `handle` examines `shop`: it reads the app from the database into the summary.
+ * 3. The summary has changed, so `handle` returns a request that sends the app's index row to a router.
  */
 import { type Now, unreachable } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -38,15 +41,17 @@ export class Border {
   readonly #outbox: Outbox;
   /** Notices when the publisher's heartbeats stop reaching the routers, so that another agent can stand in. */
   readonly #failover: PublisherFailover;
-  /** Tracks the progress of `#auditor`. */
+  /** Tracks the progress of the running audit, and counts the finished audits. */
   readonly #rounds: AuditRounds;
   /** Collects what `handle` will return. `wakeAfter` sets a named timer, which comes back to `#onTimer`. */
   readonly #effects = new EffectQueue();
-  /** Runs the election, and creates or discards the summary according to its result. */
+  /** Decides whether this agent is elected, and whether it needs to keep a summary. */
   readonly #role: RoleReview;
-  /** Updates the summary, and puts its changes in the outbox. Its `state` is undefined if there is no summary here. */
+  /**
+   * Holds the summary, and puts changed rows in the outbox. Its `state` is undefined if this agent keeps no summary.
+   */
   readonly #keeper: SummaryKeeper;
-  /** Regularly compares the index with the summary, and repairs the differences. */
+  /** Runs the audits, which regularly compare the index with the summary, and repair the index. */
   readonly #auditor: Auditor;
   #isPublishing = false;
   /** This agent is elected, but must complete its summary before it publishes. */
@@ -116,7 +121,7 @@ export class Border {
       case "doubts":
         return this.#onWrongRows(input.apps, now);
       case "confirm-withdrawals":
-        // The summary holds back a mass removal of apps. An operator has now confirmed that they are gone.
+        // When many apps vanish at once, their rows stay in the index. An operator has now allowed the removal.
         return this.#keeper.stepSummary(input, now);
       default:
         return unreachable(input);
@@ -150,11 +155,11 @@ export class Border {
     this.#effects.wakeAfter("role", this.#config.roleMs, now);
   }
 
-  /** Queues the apps, and sets the `look` timer. Its delay lets a burst of changes be examined together. */
+  /** Queues the touched apps for the `look` timer, so that a burst of changes is examined together. */
   #scheduleExamination(changedApps: readonly string[], now: Now): void {
     if (this.#keeper.state === undefined) return;
     this.#keeper.state.pending.touch(changedApps);
-    // An agent that is only next in line waits longer, because nobody needs its result yet.
+    // An agent that is not publishing waits longer, because nobody needs its summary yet.
     const delayMs = this.#isPublishing ? this.#config.gatherMs : this.#config.restingGatherMs;
     this.#effects.wakeAfter("look", delayMs, now);
   }
@@ -168,9 +173,11 @@ export class Border {
     if (this.#isCatchingUp) this.#startOrStopPublishing(now);
   }
 
+  /** Runs the election, and acts on the result. */
   #startOrStopPublishing(now: Now): void {
     const isElected = this.#role.review({ isPublishing: this.#isPublishing, hasRouters: this.#hasRouters }, now);
-    // With an incomplete summary, a new publisher would remove apps that exist. It therefore examines the rest first.
+    // A newly elected agent first examines all touched apps. Otherwise, its summary could lack a running app, and its
+    // first audit would remove that app from the index.
     this.#isCatchingUp = isElected && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
     else if (isElected !== this.#isPublishing) this.#setPublishing(isElected, now);
@@ -184,17 +191,18 @@ export class Border {
     this.#auditor.reset({ isEnabled: publishing && this.#hasRouters });
     this.#effects.cancelTimer("heartbeat");
     if (publishing && this.#hasRouters) this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
-    // These two do nothing unless this agent is publishing to routers.
+    // A new publisher sends a heartbeat and audits at once. Both calls do nothing unless it publishes to routers.
     this.#sendHeartbeat();
     this.#auditor.audit(now);
   }
 
-  /** A heartbeat tells a router that the region is alive, and where its agents are. */
+  /** Sends the regular heartbeat, which tells a router that the region is alive, and where its agents are. */
   #onHeartbeatDue(now: Now): void {
-    // Only an agent that is in sync with its peers may publish, and no event announces that it no longer is.
+    // Run the election first. A publisher must stop if it falls out of sync with its peers, and no event reports that.
     this.#startOrStopPublishing(now);
     if (!this.#isPublishing) return;
-    // If this agent stands in for a silent publisher, it uses every second turn to ask whether another one publishes.
+    // A stand-in must notice when the regular publisher returns, but its own heartbeats would overwrite that
+    // publisher's. Every second time, a stand-in therefore reads the region's last heartbeat instead of sending.
     if (this.#failover.shouldCheckInsteadOfHeartbeat()) this.#role.requestLastHeartbeat();
     else this.#sendHeartbeat();
     this.#effects.wakeAfter("heartbeat", this.#config.heartbeatMs, now);
@@ -206,16 +214,18 @@ export class Border {
     this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferred, beat });
   }
 
-  /** When a standalone region gets its first routers, its publisher is elected anew, to start heartbeats and audits. */
+  /** Records the number of routers. */
   #onRouterCount(count: number, now: Now): void {
     this.#outbox.useGlobals(count);
     if (this.#hasRouters || count === 0) return;
     this.#hasRouters = true;
+    // A standalone region has got its first routers. Heartbeats and audits begin only when an agent starts to publish,
+    // so the publisher steps down, and the election runs again.
     if (this.#isPublishing) this.#setPublishing(false, now);
     this.#effects.wakeAfter("role", this.#config.gatherMs, now);
   }
 
-  /** A router has reported wrong rows, so the next audit is brought forward to repair them. */
+  /** Handles a router's report of wrong rows by bringing the next audit forward. */
   #onWrongRows(apps: readonly (string | null)[], now: Now): void {
     if (!this.#isPublishing || apps.length === 0) return;
     // Null stands for the region's heartbeat row.

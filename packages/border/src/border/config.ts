@@ -10,23 +10,24 @@ export interface BorderConfig {
   /** The limits of the published list (the "summary"), and the delays before an app is removed from it. */
   readonly summary: SummaryConfig;
 
-  // Updating the list. When an app's data changes, the border reads the app again.
+  // Updating the summary. When an app's data changes, the border reads the app from the database again.
 
   /** How long the publisher collects changes before it reads the changed apps. */
   readonly gatherMs: number;
-  /** The same for the other agents. It is longer, because reading takes time and nobody is waiting for the result. */
+  /** How long the other agents collect changes. They read less often, because nobody needs their summaries yet. */
   readonly restingGatherMs: number;
   /** The most apps that are read in one batch, so that a flood of changes never blocks the thread. */
   readonly appsPerLook: number;
   /** The pause between two batches. */
   readonly lookAgainMs: number;
 
-  // Sending the list to the routers, the servers of the global index. Each app is one row there.
+  // Sending the summary to the routers, the servers of the global index. The index has one row for each app.
 
   /** The most rows in one message. */
   readonly rowsPerPublish: number;
   /** Limits the total length of the app names in a message, so that it does not time out on a slow connection. */
   readonly charsPerPublish: number;
+  /** The delay before a failed message is sent again. It doubles with each failure, up to `retryMaxMs`. */
   readonly retryMinMs: number;
   readonly retryMaxMs: number;
   /** How often the publisher sends the routers a heartbeat. */
@@ -40,11 +41,11 @@ export interface BorderConfig {
   readonly roleMs: number;
   /** If the routers get no heartbeat for this long, the next agent publishes. */
   readonly standInAfterMs: number;
-  /** How many of the first agents keep the whole list up to date, so that they can take over at once. */
+  /** How many of the highest-ranked agents keep a summary, so that they can take over at once. */
   readonly keepersMax: number;
   /**
-   * In a region with at least this many apps, the old publisher continues until the new one has started. In a smaller
-   * region, the new publisher needs only about a second to read all apps.
+   * The number of apps from which an outgoing publisher keeps publishing until its successor has started. A smaller
+   * region needs no such overlap, because the successor reads all apps in about a second.
    */
   readonly handOverFromApps: number;
 
@@ -52,15 +53,21 @@ export interface BorderConfig {
 
   /** How often an audit runs. */
   readonly auditMs: number;
-  /** An audit divides the rows into parts of about this size (at most `INDEX_PARTS_MAX`), and compares checksums. */
+  /**
+   * The approximate number of rows per checksum. An audit divides the rows into at most `INDEX_PARTS_MAX` parts, and
+   * compares one checksum for each part.
+   */
   readonly rowsPerPart: number;
-  /** It then reads about this many rows of the differing parts at a time, and sends their repairs before reading on. */
+  /** The approximate number of rows that an audit reads and repairs at a time, from parts whose checksums differ. */
   readonly rowsPerRound: number;
-  /** A router's report of a wrong row also triggers an audit. Reports are collected for this long first. */
+  /** How long the publisher collects routers' reports of wrong rows before it starts an extra audit. */
   readonly reportGatherMs: number;
-  /** The shortest time between two audits that reports trigger, because the index may be large. */
+  /** The shortest time between an audit and such an extra audit, because the index may be large. */
   readonly reportAuditMs: number;
-  /** The time that a change may need to reach every agent. A row that is newer than the data is spared this long. */
+  /**
+   * The time that a change may need to reach every agent. If an index row is newer than the publisher's data, the
+   * publisher waits this long for the change before it overwrites the row.
+   */
   readonly settledMs: number;
 }
 

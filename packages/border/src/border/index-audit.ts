@@ -1,6 +1,7 @@
 /**
- * In an audit, a region's publishing agent reads its rows back from the global index. Its own list of apps (`Summary`)
- * then repairs the rows that differ. This class stands between the two, and holds back repairs that would be premature.
+ * Holds back premature repairs of the global index. In an audit, a region's publishing agent reads the region's rows
+ * from the index. `Summary`, the agent's own list of apps, then repairs every row that differs from the list. The rows
+ * pass through this class on their way to `Summary`.
  */
 import { amongParts as inBuckets, type IndexParts, type Now, partOf as bucketOf } from "@patina/base";
 import type { IndexRow } from "../summary-messages.js";
@@ -18,13 +19,13 @@ export interface Round {
 const SINGLE_ROUND: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
-  /** This agent's summary, database and configuration. */
+  /** This agent's summary, database and configuration. The field is unrelated to a round's `parts`. */
   readonly #parts: LocalRegion;
-  /** The apps that were published during the read. The index may still show their old rows, which need no repair. */
+  /** The apps whose new rows may not have reached the index when it was read. Their old rows need no repair. */
   #justPublished = new Set<string>();
   /**
-   * The waiting repairs, by app, each with the time when its wait began. A repair waits if the index row is newer than
-   * this agent's data, because the row may reflect a change that has not replicated here yet.
+   * The wait of each app whose index row is newer than this agent's data. Such a row may reflect a change that has not
+   * replicated here yet, so the agent waits for the change before it repairs the row.
    */
   #newer = new Map<string, NewerRow>();
   /** The index rows whose apps no longer exist here ("ghosts"). Their removal is held back until the last round. */
@@ -34,14 +35,12 @@ export class IndexAudit {
     this.#parts = local;
   }
 
-  /** Call it when this agent starts to publish. */
+  /** Forgets the ghosts of an unfinished audit. Call it when this agent starts or stops publishing. */
   begin(): void {
     this.#ghosts = [];
   }
 
-  /**
-   * Call it when the index is requested. The rows of the `unsent` apps are still on their way, and are not compared.
-   */
+  /** Records that the index is being read, while the new rows of the `unsent` apps are still on their way. */
   onRequested(unsent: Iterable<string>): void {
     this.#justPublished = new Set(unsent);
   }
@@ -50,7 +49,7 @@ export class IndexAudit {
     this.#justPublished.add(app);
   }
 
-  /** Call it with the buckets whose checksums differ. All others are correct, so their waiting repairs are dropped. */
+  /** Takes the buckets whose checksums differ. The rows in all other buckets are correct, so their waits end. */
   onDiffering(buckets: IndexParts): void {
     const differs = inBuckets(buckets);
     this.#newer = new Map([...this.#newer].filter(([app]) => differs(bucketOf(app))));
@@ -72,18 +71,22 @@ export class IndexAudit {
     const skippedApps = new Set([...this.#justPublished, ...unreadable]);
 
     const rowsToCompare = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
-    // This marks which rows may be repaired now, and returns the waits that begin or continue in this round's buckets.
+    // `compareRows` marks the rows that may be repaired now. Its `waits` cover only this round's buckets.
     const compared = compareRows(this.#parts, rowsToCompare, this.#newer, now);
     const waitsInOtherBuckets = [...this.#newer].filter(([app]) => !isInRound(app));
     this.#newer = new Map([...waitsInOtherBuckets, ...compared.waits]);
 
-    // `Summary` would take an omitted row for a missing one, so each skipped app gets the row that `Summary` expects.
-    // A row's `class` is `serving`, `standby`, or undefined for an absent app.
+    // If a skipped app were simply left out, `Summary` would conclude that the index lacks the app, and publish it
+    // again. Each skipped app therefore gets a made-up row with the class (`serving` or `standby`) that `Summary`
+    // expects.
     const assumedCorrect = [...skippedApps].map((app) => ({ app, class: summary.advertised(app) }));
     return [...this.#deferGhostsToLastRound(compared.rows, isLast), ...assumedCorrect];
   }
 
-  /** `Summary` blocks the removal of suspiciously many apps. For that, it must see the ghosts of all rounds at once. */
+  /**
+   * Returns the rows without their ghosts, except that the last round returns the ghosts of all rounds. `Summary`
+   * blocks the removal of suspiciously many apps, so it must see all ghosts at once.
+   */
   #deferGhostsToLastRound(rows: readonly IndexRow[], isLastRound: boolean): IndexRow[] {
     const { summary, config } = this.#parts;
     const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;

@@ -1,7 +1,9 @@
 /**
- * The messages of `Border`, the state machine with which one elected agent tells the routers which apps its region has.
- * It does no I/O. It returns effects, such as "send these rows to the routers' index". Its driver performs them, and
- * reports the results as inputs.
+ * The inputs and effects of `Border`. With this state machine, one elected agent (the publisher) writes its region's
+ * apps to the global index, which is kept by servers called routers. `Border` does no I/O. It returns effects, such as
+ * "send these rows". Its driver performs the effects, and reports their results as inputs.
+ *
+ * In every message, `to` identifies a router by its position in the region's order of preference.
  */
 import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -20,19 +22,20 @@ export interface IndexedRow {
   readonly highWater: Hlc;
 }
 
+/** The publisher's regular report to a router that the region is alive. */
 export interface Heartbeat {
   /** The latest timestamp of all the region's rows. */
   readonly highWater: Hlc;
   /** The URLs of the region's agents, this one first. */
   readonly apis: readonly string[];
   readonly agents: number;
-  /** The number of apps, including those beyond the region's limit, which the index lacks. */
+  /** The number of apps in the region. It includes apps that are unpublished because the region has too many. */
   readonly apps: number;
 }
 
 /**
- * The number and the checksums of this region's rows at a router. In a regular audit, the publisher divides the rows
- * into parts, fetches these checksums, and then reads only the parts that differ from its own.
+ * The row count and checksums of this region's rows at a router. The publisher regularly audits the index: it divides
+ * the rows into parts, fetches each part's checksum, and reads only the parts whose checksums are wrong.
  */
 export interface IndexSums {
   readonly rows: number;
@@ -40,12 +43,14 @@ export interface IndexSums {
   readonly sums: readonly (number | null)[];
 }
 
-/** Timed work. `look` examines the apps whose rows have changed, and `role` reviews whether this agent publishes. */
+/**
+ * The names of timers. `look` examines the apps whose rows have changed. `role` decides whether this agent publishes.
+ */
 export type Deadline = "look" | "role" | "heartbeat" | "audit";
 
 export type BorderTimer =
   | { readonly kind: "retry" }
-  /** `atMs` identifies the timer, which may since have been replaced by one that is due sooner. */
+  /** `atMs` is the due time. It lets `Border` recognise a timer that has been replaced by an earlier timer. */
   | { readonly kind: Deadline; readonly atMs: number }
   /** A timer of `Summary`, the publisher's list of apps, which delays the removal of an app that has disappeared. */
   | { readonly kind: "summary"; readonly timer: SummaryTimer };
@@ -55,7 +60,7 @@ export type BorderInput =
   | { readonly kind: "start" }
   /** Rows of these apps have changed. The apps are queued until the `look` timer fires. */
   | { readonly kind: "touched"; readonly apps: readonly string[] }
-  /** The driver has spare time, so some queued apps can be examined without waiting for that timer. */
+  /** The driver has spare time, so `Border` can do the work of the `look` timer early. */
   | { readonly kind: "look" }
   /** The region's members, their states, or its schema may have changed. */
   | { readonly kind: "region-changed" }
@@ -71,9 +76,8 @@ export type BorderInput =
   | { readonly kind: "index"; readonly rows: readonly IndexedRow[] }
   /** Either request of an audit has failed. */
   | { readonly kind: "index-failed" }
-  /** In all messages, `to` identifies a router by its position in the region's order of preference. */
   | { readonly kind: "heartbeat-failed"; readonly to: number }
-  /** The region's last heartbeat at a router, if any. If it stays too old, another agent takes over publishing. */
+  /** A router has returned the region's last heartbeat, if any. Agents read it to detect a failed publisher. */
   | { readonly kind: "standing"; readonly standing: PublishedHeartbeat | undefined }
   | { readonly kind: "standing-failed"; readonly to: number }
   // News from outside the region:
@@ -100,11 +104,13 @@ export type BorderEffect =
   // Notifications, which have no result:
   /** This agent has started or stopped publishing. */
   | { readonly kind: "role"; readonly publishing: boolean }
-  /** The app's published row stays unchanged until its data, or the schema's definition of an app, is corrected. */
+  /** The schema's definition of an app fails on this app's data. The app's index row stays unchanged until a fix. */
   | { readonly kind: "unreadable"; readonly app: string }
   /**
-   * Reports that a mass removal of apps is being `held` back, that an audit has found rows to `repair`, or that an app
-   * was `refused` because the region has too many.
+   * Reports for the operator:
+   * - `held`: a mass removal of apps is waiting for confirmation.
+   * - `repair`: an audit has found wrong rows.
+   * - `refused`: an app is not published, because the region has too many apps.
    */
   | Extract<SummaryEffect, { kind: "held" | "repair" | "refused" }>;
 

@@ -1,8 +1,9 @@
 /**
- * One agent of each region publishes the region's apps to the global index, and corrects the rows that are wrong there.
- * Suppose that a row says that `shop` went on standby at 12:05, while this agent's last change of `shop`, from 12:00,
- * says that it is serving. The row may be right, because the change may not have replicated to this agent yet. This
- * file decides how long the agent waits for such a change.
+ * Decides when an agent may overwrite a row of the global index that is newer than the agent's own data.
+ *
+ * Suppose that the row says that `shop` went on standby at 12:05, while the agent's database says that `shop` has been
+ * serving since 12:00. The row may be right, because the change of 12:05 may not have replicated to this agent yet. The
+ * agent therefore waits for the change before it treats the row as wrong.
  */
 import { type Hlc, hlcToMs, isUpFor, type Now } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -10,15 +11,17 @@ import type { BorderConfig } from "./config.js";
 import { seesMost } from "./quorum.js";
 import type { RegionView } from "./region-view.js";
 
-/** The row's timestamp (`highWater`), and when this agent first saw the row. */
+/** An index row whose change the agent is waiting for. */
 export interface NewerRow {
+  /** The row's timestamp. */
   readonly highWater: Hlc;
+  /** When this agent first saw the row. */
   readonly sinceMs: number;
 }
 
 /**
- * Whether the agent may now overwrite the row. `view` is its data about its region. `understatesApp` means that the row
- * shows less than is running here, as in the example above.
+ * Whether the agent may now overwrite the row. `understatesApp` is true if overwriting would raise the row's
+ * `presenceLevel`, for example from standby to serving.
  */
 export function isWaitOver(
   { view, config }: { readonly view: RegionView; readonly config: BorderConfig },
@@ -28,11 +31,12 @@ export function isWaitOver(
 ): boolean {
   // `settledMs`, 30 seconds by default, is the time that a change may need to reach every agent.
   const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
-  // An agent with incomplete data, as on the smaller side of a network partition, may add apps but never remove them.
-  // A superfluous row only costs routers one request, whereas a missing row hides an app.
+  // An agent with incomplete data, as on the smaller side of a network partition, may never receive the change. It may
+  // therefore only raise the level. A level that is too high costs routers one request, whereas a level that is too low
+  // hides a running app.
   if (!hasCompleteData(view)) return understatesApp && hasWaited;
-  // The wait can be skipped for an old row. `regionHighWater` is the time of this agent's newest change of any app. If
-  // a change of `blog` from 12:06 is already here, a change of `shop` from 12:05 would have arrived too.
+  // The wait ends early if a much later change has already arrived. If the agent has a change of `blog` from 12:06, any
+  // change of `shop` from 12:05 would have arrived too. `regionHighWater` is the newest change of any app.
   return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
 }
 
@@ -43,7 +47,7 @@ function hasCompleteData(view: RegionView): boolean {
   return seesMost(view.voters(), new Set([view.nodeId, ...accountedFor.map(({ nodeId }) => nodeId)]));
 }
 
-/** Ranks absent < standby < serving. The caller compares these ranks to compute `understatesApp`. */
+/** Ranks how present an app is in a region: absent < standby < serving. */
 export function presenceLevel(appClass: PlacementClass | undefined): number {
   if (appClass === undefined) return 0;
   return appClass === "standby" ? 1 : 2;

@@ -1,7 +1,7 @@
 /**
- * Reviews an agent's role in publishing its region's list of apps (the "summary") to the routers. One agent is elected
- * to publish. The next few in the election's order keep a summary too, so that they can take over at once, and the rest
- * keep none. `Border` calls `review` when the `role` timer fires.
+ * Makes two decisions for an agent: whether it publishes its region's list of apps (the "summary") to the routers, and
+ * whether it keeps a summary at all. The election ranks the agents. Normally the first agent publishes, and the next
+ * few keep a summary so that they can take over at once.
  */
 import type { Now } from "@patina/base";
 import type { BorderConfig } from "./config.js";
@@ -20,7 +20,7 @@ interface Components {
   readonly keeper: SummaryKeeper;
   /** Chooses the router for each request. */
   readonly outbox: Outbox;
-  /** Collects requests and timers. Of each kind of timer, only the earliest counts. */
+  /** Collects requests and timers. The `role` timer calls `review`. If it is set twice, the earlier time counts. */
   readonly effects: EffectQueue;
 }
 
@@ -44,7 +44,7 @@ export class RoleReview {
     this.#keepSummaryIf(this.#election.isAmongFirst(), now);
   }
 
-  /** Schedules a review. Many members often change at once, so it waits briefly, and keeps reviews `roleMs` apart. */
+  /** Schedules a review after a short delay, so that one review covers many members that change at once. */
   reviewSoon(now: Now): void {
     const { config, effects } = this.#components;
     const { gatherMs: shortestDelayMs, roleMs: shortestIntervalMs } = config;
@@ -60,20 +60,22 @@ export class RoleReview {
     const schemaDefinesApps = view.definition !== undefined;
     // An agent that has not synced with its peers has incomplete data, and would withdraw apps that exist.
     const isEligible = hasSynced && schemaDefinesApps;
-    if (!isEligible) failover.reset(); // It cannot stand in either, so it stops checking the publisher's heartbeats.
+    // An ineligible agent cannot stand in for the publisher, so it stops checking the publisher's heartbeats.
+    if (!isEligible) failover.reset();
     const isElected = isEligible && this.#runElection(situation, now);
 
-    // Once the publisher's heartbeat is overdue, even an agent far down the order prepares a summary.
+    // Once the publisher's heartbeat is overdue, even a low-ranked agent prepares a summary.
     const mayHaveToStandIn = failover.isAlarmed;
     this.#keepSummaryIf(isElected || mayHaveToStandIn || this.#election.isAmongFirst(), now);
 
     if (!isEligible) {
-      // Poll, because no event announces a late schema, or that an agent without peers now counts as synced.
-      // The polls have no settings of their own, and borrow two other intervals.
+      // Poll, because the agent can become eligible without any event: the schema may arrive late, or an agent without
+      // peers may come to count as synced. The two polls reuse the intervals of other settings.
       const { auditMs: schemaPollMs, roleMs: syncPollMs } = config;
       effects.wakeAfter("role", hasSynced ? schemaPollMs : syncPollMs, now);
     }
-    effects.wakeAt("role", failover.nextCheckMs, now); // The next heartbeat check is also part of a review.
+    // Only a review checks the publisher's heartbeat, so schedule a review for the next check.
+    effects.wakeAt("role", failover.nextCheckMs, now);
     return isElected;
   }
 

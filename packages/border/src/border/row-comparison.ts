@@ -3,8 +3,8 @@
  * runs in this region, but this agent's database has no such app. Either the row is stale, or `shop` is so new that it
  * has not replicated here yet.
  *
- * The later timestamp wins. This file therefore gives the local state a timestamp: one after the row's (`highWater`)
- * to overwrite the row, or one before it to leave the row alone for now.
+ * Each decision takes the form of a timestamp for the correction. `Summary`, which publishes the corrections, skips any
+ * correction that is older than its row. A later timestamp thus overwrites the row, and an earlier timestamp spares it.
  */
 import type { Hlc, Now } from "@patina/base";
 import type { IndexRow as AnnotatedRow } from "../summary-messages.js";
@@ -27,15 +27,15 @@ export interface LocalRegion {
 }
 
 interface Verdict {
-  /** The timestamp with which the local state competes against the row. */
+  /** The correction's timestamp. It is earlier than the row's timestamp if the row must stay for now. */
   readonly correctionTime: Hlc;
-  /** Set if the row is newer than the local data. It records when the wait for the change began. */
+  /** Set if the row is newer than the local data. It records since when this agent has been waiting to catch up. */
   readonly wait?: NewerRow;
 }
 
 /**
- * Takes the rows as a router sent them, and returns them annotated for `Summary`, which publishes the corrections.
- * Pass the returned `waits` to the next call as `earlierWaits`.
+ * Returns the index rows, with a correction's timestamp (`detailHighWater`) added to each row that differs from the
+ * summary. Pass the returned `waits` to the next call as `earlierWaits`.
  */
 export function compareRows(
   local: LocalRegion,
@@ -47,15 +47,14 @@ export function compareRows(
   const rows = indexRows.map((row): AnnotatedRow => {
     const { app } = row;
     const predatesRestore = row.generation < local.generation;
-    // Nearly all rows are correct. A row from before a restore is still published once more, because an agent of the
-    // old generation could otherwise overwrite it.
+    // Nearly all rows match the summary. A matching row from before a restore is marked for publishing under the new
+    // generation, because an agent of the old generation could otherwise overwrite the row.
     if (row.class === local.summary.classOf(app)) return { app, class: row.class, isOutdated: predatesRestore };
 
-    // The row differs. If it predates a restore, it has nothing that this agent could have missed, so it always loses.
+    // The row differs. A row from before a restore gets the timestamp 0, so that any correction overwrites it.
     const indexTime = predatesRestore ? 0n : row.highWater;
     const { correctionTime, wait } = chooseCorrectionTime(local, row, indexTime, earlierWaits.get(app), now);
     if (wait !== undefined) waits.set(app, wait);
-    // `Summary` calls the local state's timestamp `detailHighWater`, and overwrites the row unless that is earlier.
     return { app, class: row.class, highWater: indexTime, detailHighWater: correctionTime };
   });
   return { rows, waits };
@@ -72,16 +71,18 @@ function chooseCorrectionTime(
   if (indexTime < localTime) return { correctionTime: localTime }; // The row is stale, so correct it at once.
 
   const justAfterRow = indexTime + 1n;
-  // A row that is only a few ticks ahead comes from an earlier correction, because a real change is hardly ever that
-  // close. There is then no change to wait for.
+  // A correction is dated one tick after the row that it replaces, whereas two real changes are hardly ever that close.
+  // A row that is only a few ticks ahead is therefore an earlier correction, and this agent has missed no change.
   const isEarlierCorrection = indexTime - localTime <= CORRECTIONS_MAX;
   if (isEarlierCorrection) return { correctionTime: justAfterRow };
 
-  // The row is really newer, so give the change behind it time to replicate here. The wait counts from the first
-  // comparison that saw this row.
+  // The row reflects a change that this agent lacks, so wait for the change to replicate here. The wait counts from the
+  // first comparison that saw this row.
   const wait = earlierWait?.highWater === indexTime ? earlierWait : { highWater: indexTime, sinceMs: now.monotonicMs };
-  // An agent with incomplete data may only upgrade a row (absent → standby → serving), so that it never hides an app.
+  // If this agent's data is incomplete, the wait ends only for an upgrade (absent → standby → serving), because a
+  // mistaken downgrade would hide a running app.
   const isUpgrade = presenceLevel(local.summary.classOf(row.app)) > presenceLevel(row.class);
   if (isWaitOver(local, wait, isUpgrade, now)) return { correctionTime: justAfterRow, wait };
-  return { correctionTime: localTime, wait }; // This is earlier than the row, which therefore stays.
+  // Keep waiting. `localTime` is earlier than the row's timestamp, so the row stays.
+  return { correctionTime: localTime, wait };
 }

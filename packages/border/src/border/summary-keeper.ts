@@ -1,8 +1,10 @@
 /**
- * Keeps the summary of a region's apps up to date. The summary has one row per app with its class (serving or standby),
- * and one agent of the region, the publisher, sends it to the global index. A change takes this path:
+ * Keeps the summary of a region's apps up to date. The summary has one row per app, with the app's class (`serving` or
+ * `standby`). One agent of the region, the publisher, sends these rows to the global index.
  *
- *   the app's rows change ─► `pending` ─► `examineSomeApps` ─► `stepSummary` ─► outbox ─► global index
+ * 1. When an app changes in the database, the app is queued in `pending`.
+ * 2. `examineSomeApps` reads the app's class from the database.
+ * 3. `stepSummary` passes the class to the summary, and puts any changed row in the outbox for sending.
  */
 import { appNameProblem, type Now } from "@patina/base";
 import type { PlacementClass } from "../rows.js";
@@ -24,7 +26,7 @@ export class SummaryKeeper {
   /** Knows whether an audit is running. An audit reads the index back, and repairs the rows that differ. */
   readonly #rounds: AuditRounds;
   readonly #effects: EffectQueue;
-  /** The summary, its pending apps and its audit. Set only on the publisher, and on the agents next in line. */
+  /** The summary and its queue of pending apps. Set only on the publisher, and on agents that may have to take over. */
   #state: PublisherState | undefined;
   /** The counters of summaries that have been discarded, so that the totals never decrease. */
   readonly #discardedCounts = { transitions: 0, repaired: 0 };
@@ -57,14 +59,14 @@ export class SummaryKeeper {
     this.#state = undefined;
   }
 
-  /** Users define in SQL which rows make up an app. If this summary has not seen that SQL, all apps become pending. */
+  /** Queues all apps if the summary is new, or if users have changed the SQL that defines which rows make up an app. */
   queueAllAppsIfRedefined(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
-    // `review` does nothing unless the SQL is new. It then queues the database's apps, and also the two lists given to
-    // it, because those apps may not exist under the new definition.
+    // The apps of the old definition must be examined too, because they may not exist under the new definition.
     const publishedApps = summary.apps();
     const appsWaitingForRoom = summary.overflow.apps(); // A region may publish only a limited number of apps.
+    // `review` checks whether the definition is new. If so, it queues these two lists and all apps in the database.
     const hasQueuedAllApps = pending.review(publishedApps, appsWaitingForRoom);
     // The `look` timer calls `examineSomeApps`.
     if (hasQueuedAllApps) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
@@ -80,7 +82,8 @@ export class SummaryKeeper {
         this.#effects.push({ kind: "unreadable", app });
         continue;
       }
-      // A vanished app is always passed on, because the summary may still list it as waiting for room in the index.
+      // A vanished app never counts as unchanged. `summary.classOf` is also undefined for an app that is waiting for
+      // room in the index, and the summary must learn that such an app is gone.
       const hasVanished = appClass === undefined;
       const isUnchanged = !hasVanished && appClass === summary.classOf(app);
       if (isUnchanged) continue;
@@ -89,7 +92,7 @@ export class SummaryKeeper {
     }
   }
 
-  /** The summary is a state machine. This gives it one input, and queues the rows that it publishes or withdraws. */
+  /** Passes one input to the summary, which is a state machine, and queues the resulting rows, timers and reports. */
   stepSummary(input: SummaryInput, now: Now): void {
     if (this.#state === undefined) return;
     const { summary, indexAudit } = this.#state;
@@ -128,7 +131,9 @@ export class SummaryKeeper {
     return { transitions, repaired, held: counts?.held ?? 0 };
   }
 
-  /** The class that the index should have. Unlike `classOf`, it includes a vanished app whose row awaits removal. */
+  /**
+   * Returns the class that the index should have for the app. A vanished app keeps its class until its row is removed.
+   */
   advertised(app: string): PlacementClass | undefined {
     const summarized = this.#state?.summary.advertised(app);
     const isSummaryComplete = this.#state?.pending.waiting === 0;

@@ -1,10 +1,11 @@
 /**
- * Opens or creates a folder, such as `v1/iad/m`, for a write to an object store that is a directory. Several Unix users
- * may use one store, so a new folder inherits its parent's `Access`: its owner, its group, and whether it is "shared"
- * with that group through setgid.
+ * Opens and creates the folders of an object store that is a directory, and sets the permissions of new files and
+ * folders. Several Unix users may use one store. A new entry therefore inherits its parent's `Access`: the owner, the
+ * group, and whether the parent is "shared" with that group through setgid.
  *
- * An ordinary user reaches a folder by its path. Root must not, because another user could replace part of the path
- * with a symbolic link, and so make root write outside the store. Root walks from one open handle to the next instead.
+ * An ordinary user reaches a folder by its path. For root, a path is unsafe: another user could replace part of the
+ * path with a symbolic link, and so make root write outside the store. Root therefore opens each folder through the
+ * open handle of its parent.
  */
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, mkdir, open, rmdir, stat } from "node:fs/promises";
@@ -27,9 +28,9 @@ const CANNOT_CHANGE = ["EPERM", "EACCES", "EINVAL", "ENOTSUP", "ENOSYS"];
 export const UNCHANGED_ID = -1;
 
 export interface Folder {
-  /** The path for system calls. For root, it is that of `handle`, such as `/proc/self/fd/21`: Node lacks openat(2). */
+  /** The path for system calls. For root, it names the open handle (`/proc/self/fd/21`), since Node lacks openat(2). */
   readonly path: string;
-  /** The path for messages. */
+  /** The folder's real path, for messages. */
   readonly name: string;
   readonly stats: Stats;
   /** The open folder. It is set only when running as root. */
@@ -50,8 +51,8 @@ export async function inFolder<T>(
   const existing = isRoot ? undefined : await unlessAbsent(folderFromPath(join(storeDir, ...segments)));
   if (existing !== undefined) return work(existing);
 
-  // Create the store's own directory if necessary. If `/mnt` is shared, a new `/mnt/store` must inherit that like any
-  // other folder, so the walk starts one level higher: at `/mnt`, with `store` as the first segment.
+  // The store's directory, say `/mnt/store`, may be missing too. If `/mnt` is shared, `store` must inherit its access,
+  // which only `walkDown` arranges. In that case, start again from `/mnt`, with `store` as the first segment.
   if (await isMissingFromSharedFolder(storeDir))
     return inFolder(dirname(storeDir), [basename(storeDir), ...segments], work);
   await makeDirectory(storeDir);
@@ -62,7 +63,7 @@ export async function inFolder<T>(
   return walkDown(top, segments, work);
 }
 
-/** Whether `path` does not exist yet, and the nearest folder above it is shared. */
+/** Whether `path` does not exist yet, and its nearest existing ancestor is shared. */
 async function isMissingFromSharedFolder(path: string): Promise<boolean> {
   if (await exists(path)) return false;
   const parent = await unlessAbsent(stat(dirname(path)));
@@ -111,10 +112,7 @@ async function folderFromHandle(handle: FileHandle, displayPath: string): Promis
   }
 }
 
-/**
- * Replaces the folder's /proc path in an error message with its real name, because the /proc path tells the reader
- * nothing.
- */
+/** Returns the error, with the folder's real path in its message in place of the meaningless /proc path. */
 export function withFolderName(error: unknown, { path, name }: Pick<Folder, "path" | "name">): unknown {
   // The lookahead keeps `/proc/self/fd/3` from matching in `/proc/self/fd/31`.
   if (error instanceof Error && path !== name)
@@ -126,7 +124,8 @@ export function withFolderName(error: unknown, { path, name }: Pick<Folder, "pat
 
 async function createAndEnter(parent: Folder, segment: string): Promise<Folder> {
   const access = accessOf(parent); // Undefined unless the parent is shared, or root writes for another user.
-  // Only a child process can create a folder with another owner or umask atomically, so that is tried first.
+  // Try a child process first. A child can run with the right user and umask, so the folder never has the wrong access.
+  // This process can only create the folder, and correct the access afterwards.
   const isCreated = access !== undefined && (await mkdirInChild(parent, segment, access));
   if (!isCreated) await mkdirInThisProcess(parent, segment, access);
   await syncPath(parent.path);
@@ -143,8 +142,8 @@ async function mkdirInThisProcess(parent: Folder, segment: string, access: Acces
   }
   if (access === undefined) return;
   if (await trySettingAccess(path, access)) return;
-  // The folder could not be shared. Keeping it would lock the other hosts out permanently, whereas a failed write is
-  // retried.
+  // The folder could not be shared, so other hosts could never write to it. Remove the folder and fail the write, so
+  // that the write's retry creates the folder anew.
   await rmdir(path);
   throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, segment)} for the store's group`);
 }
@@ -171,14 +170,15 @@ export function accessOf(folder: Folder): Access | undefined {
 /** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
 export async function grant(handle: FileHandle, access: Access): Promise<void> {
   const created = await handle.stat();
-  // In a folder that is not shared, keep a mode that came from a default ACL, or its users would be locked out.
+  // If a default ACL has set the entry's mode, chmod would lock out the users that the ACL names. Such a mode is
+  // therefore kept, unless the parent is shared.
   if (access.isShared || !followsDefaultAcl(created)) await setGroupAndMode(handle, created, access);
   if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, UNCHANGED_ID));
 }
 
 async function setGroupAndMode(handle: FileHandle, created: Stats, access: Access): Promise<void> {
   if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(UNCHANGED_ID, access.gid));
-  // If the entry did not get the folder's group, keep it private. Otherwise the wrong group would gain access.
+  // If the entry did not get its parent's group, keep the entry private. Otherwise the wrong group would gain access.
   const isSharing = access.isShared && (await handle.stat()).gid === access.gid;
   const modes = modesOf({ ...access, isShared: isSharing });
   await ifAllowed(handle.chmod(created.isDirectory() ? modes.folder : modes.file));

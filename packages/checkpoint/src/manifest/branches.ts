@@ -1,11 +1,10 @@
 /**
  * Finds the most complete checkpoints of a cluster, which a restore of `latest` uses. The newest checkpoint is not
- * always the most complete, because an agent that is partitioned, or that started empty, takes new checkpoints of an
- * old state.
+ * always the most complete, because its agent may have been partitioned, or may have started empty.
  *
- * This file therefore compares the checkpoints' version vectors (`holdings`), which list the transactions that each
- * contains. A checkpoint that is not contained in any other is called the tip of a branch. Usually there is only one
- * tip. Checkpoints are compared within one generation, the numbered period between two restores.
+ * Each checkpoint has a manifest, which lists the checkpoint's transactions. A checkpoint is a "tip" if no other
+ * checkpoint contains all of those transactions. Usually there is only one tip. Checkpoints are compared within one
+ * generation, the numbered period between two restores.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
@@ -28,16 +27,13 @@ export interface CatalogEntry extends IdParts {
  * one.
  */
 export const COMPARED_MAX = 1000;
-/** Their total size is limited too, because manifests grow with the number of members. */
+/** The limit on the total size of those manifests, because a manifest grows with the number of members. */
 const COMPARED_BYTES_MAX = 32 * 2 ** 20;
-/** For this many of the newest full checkpoints (bases), the checkpoint just before the base is compared too. */
+/** How many bases (full checkpoints) have their predecessor added to the comparison. */
 const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
 
-/**
- * Returns the ids of the tips in the newest checkpoint's generation. If that checkpoint's manifest is unreadable, only
- * its id is returned, so that the caller runs into the damage and reports it.
- */
+/** Returns the ids of the tips in the newest checkpoint's generation, the most complete tip first. */
 export async function findTips(
   objects: ObjectStore,
   cluster: string,
@@ -46,12 +42,13 @@ export async function findTips(
 ): Promise<string[]> {
   const ids = (await selectForComparison(objects, cluster, newestFirst)).map(({ id }) => id);
   const generation = newestFirst[0]?.generation ?? 0;
-  // Each generation after the first starts from an initial checkpoint, which its restore wrote. Compare that one too,
-  // because all later checkpoints may come from an empty agent.
+  // A restore starts each later generation from an initial checkpoint. That checkpoint may still be the most complete,
+  // if all later checkpoints come from an agent that started empty.
   const initialId = generation > 1 ? await initialCheckpointOf(objects, cluster, generation) : undefined;
   if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
   const manifests = await readableManifests(objects, cluster, ids);
+  // If the newest manifest is unreadable, return only its id, so that the caller finds the damage and reports it.
   const isNewestReadable = manifests[0]?.id === ids[0];
   if (!isNewestReadable) return ids.slice(0, 1);
   return tipsOf(manifests).map(({ id }) => id);
@@ -68,7 +65,7 @@ async function readableManifests(objects: ObjectStore, cluster: string, ids: rea
   return ids.flatMap((id) => manifestsById.get(id) ?? []);
 }
 
-/** Reading every manifest would take too long, so this picks the recent ones, and older ones that may be tips. */
+/** Returns the recent checkpoints, and older checkpoints that may be tips. Comparing all would take too long. */
 async function selectForComparison(
   objects: ObjectStore,
   cluster: string,
@@ -77,13 +74,13 @@ async function selectForComparison(
   const [newest] = newestFirst;
   if (newest === undefined) return [];
   const sameGeneration = newestFirst.filter(({ generation }) => generation === newest.generation);
-  // An agent that starts empty first takes a base, so the previous checkpoint may be the last one with the real data.
-  // The list is newest first, so that checkpoint is the entry after the base.
+  // An agent that starts empty first takes a base, so a base's predecessor may be the last checkpoint with the real
+  // data. The list is newest first, so the predecessor is the entry after the base.
   const beforeBases = new Set(
     sameGeneration.filter((_, at) => sameGeneration[at - 1]?.level === "base").slice(0, BASES_MAX),
   );
-  // Always include checkpoints that are recorded as having writes which the members lack. A busy region can take a
-  // thousand newer checkpoints before an operator reacts to the warning.
+  // A note with the cause `ahead` warns that a checkpoint has writes which the members lack. Include that checkpoint at
+  // any age, because a busy region can take a thousand more checkpoints before an operator reacts.
   const notes = await readLostWrites(objects, cluster, newest.generation);
   const idsWithMissingWrites = new Set(notes.filter(({ cause }) => cause === "ahead").map(({ id }) => id));
   const recent = newestWithinLimits(sameGeneration);

@@ -13,33 +13,33 @@ import { listCheckpoints, unknownCheckpointError } from "./list-checkpoints.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 
 /**
- * Reads the manifest that `which` selects. `which` is an id, "latest", or a time with a zone, such as
- * `2026-11-22T20:13:45Z`. A time selects the most complete checkpoint that was taken up to then.
+ * Reads the manifest that `which` selects. A time selects the most complete checkpoint that was taken up to then.
  *
- * Throws `checkpoint-unknown` (listing existing checkpoints), `checkpoint-damaged`, or `bad-request` for a time without
- * a zone.
+ * Throws `checkpoint-unknown`, `checkpoint-damaged`, or `bad-request` for an absolute time without a zone.
  */
 export async function readManifest(objects: ObjectStore, cluster: string, which: string): Promise<Manifest> {
   const id = await selectCheckpoint(objects, cluster, which);
   const bytes = isManifestId(id) ? await objects.get(manifestKey(cluster, id)) : undefined;
   if (bytes !== undefined) return parseManifest(cluster, id, bytes);
-  // The manifest is missing. If the id came from the store and not from the operator, the store is damaged.
+  // The manifest is missing. If `latest` or a time selected the id, the store has just named this checkpoint, so the
+  // store is damaged. Otherwise, the operator has given an unknown id.
   if (id !== which) throw damageError(missing(manifestKey(cluster, id), "the manifest that was just listed"));
   throw await unknownCheckpointError(objects, cluster, which);
 }
 
 /** Resolves `latest` or a time to a checkpoint's id. Any other text is returned unchanged. */
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
-  const { newest: defaultId, listed: oldestFirst } = await newestByDate(objects, cluster, which);
-  // The checkpoint from which a restore restarts the cluster has a reserved generation number in its id. It supersedes
-  // all earlier checkpoints, so there is nothing to compare it with.
-  const isPreparedByRestore = partsOfId(defaultId)?.generation === INITIAL_CHECKPOINT_GENERATION;
-  if (isPreparedByRestore) return defaultId;
-  // The newest checkpoint may come from a partitioned agent, and so have fewer writes than an earlier one. Compare it
-  // with those before it, newest first. `findTips` returns the ones that no other checkpoint contains.
-  const candidates = oldestFirst.slice(0, oldestFirst.findIndex(({ id }) => id === defaultId) + 1).reverse();
+  // If `which` is already an id, `newestId` is that id and the list is empty, so the steps below return `which`.
+  const { newest: newestId, listed: oldestFirst } = await newestByDate(objects, cluster, which);
+  // A restore prepares a checkpoint from which the cluster restarts, and marks its id with a reserved number. That
+  // checkpoint supersedes all earlier checkpoints, so it needs no comparison.
+  const isPreparedByRestore = partsOfId(newestId)?.generation === INITIAL_CHECKPOINT_GENERATION;
+  if (isPreparedByRestore) return newestId;
+  // The newest checkpoint may come from a partitioned agent, and so have fewer writes than an earlier checkpoint. The
+  // candidates are therefore `newestId` and all earlier checkpoints, newest first. `findTips` compares their writes.
+  const candidates = oldestFirst.slice(0, oldestFirst.findIndex(({ id }) => id === newestId) + 1).reverse();
   const [idWithMostWrites] = await findTips(objects, cluster, candidates);
-  return idWithMostWrites ?? defaultId; // If `which` is an id, nothing was listed, and `defaultId` is that id.
+  return idWithMostWrites ?? newestId;
 }
 
 /**
@@ -63,15 +63,15 @@ export async function newestByDate(
 /** Parses `which` as a time. Returns undefined for an id, for `latest`, and for any other text that is not a time. */
 export async function timeOf(objects: ObjectStore, which: string): Promise<number | undefined> {
   if (which === "latest" || isManifestId(which)) return undefined;
-  // Only a relative time needs the store's clock. Avoid reading it otherwise, since that fails in a directory that
-  // cannot be written.
+  // Only a relative time needs the store's clock. An absolute time avoids `objects.now()`, because that call fails if
+  // the store is a read-only directory.
   const startsWithYear = /^\d{4}-/.test(which);
   return readTime(which, { nowMs: startsWithYear ? 0 : await objects.now() })?.atMs;
 }
 
 /**
- * S3 reports its time in whole seconds, so a checkpoint from the same second as `atMs` may contain later writes. This
- * function drops such a checkpoint if the timestamp of its latest write is after `atMs`.
+ * Drops the checkpoints that seem to be from `atMs` or before, but contain later writes. S3 reports its time in whole
+ * seconds, so a checkpoint taken at 10:00:00.9 is dated 10:00:00, and would otherwise be selected for 10:00:00.5.
  */
 async function withoutLaterWrites(
   objects: ObjectStore,
@@ -83,7 +83,8 @@ async function withoutLaterWrites(
   const startOfSecondMs = atMs - (atMs % 1000);
   for (const { id } of allCheckpoints.filter(({ takenAtMs }) => takenAtMs === startOfSecondMs)) {
     const manifest = await readManifest(objects, cluster, id).catch((thrown: unknown) => {
-      if (!isUnreadable(thrown)) throw thrown; // A restore reports the damage.
+      // An unreadable checkpoint stays in the list, so that a restore reports the damage.
+      if (!isUnreadable(thrown)) throw thrown;
     });
     if (manifest === undefined) continue;
     const latestWriteMs = hlcToMs(BigInt(manifest.hlc));

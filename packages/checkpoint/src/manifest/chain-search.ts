@@ -1,10 +1,13 @@
 /**
  * Finds the best checkpoints to restore when some may be damaged. A restore needs a chain: a base (a full checkpoint)
- * and the deltas that follow it, up to the chain's tip. Only restoring a chain shows whether it is intact, so:
+ * and the deltas that follow it. The chain's last checkpoint is its tip. Only restoring a chain shows whether the chain
+ * is intact, so the caller searches by trial:
  *
- * 1. `next` proposes a chain, such as [base, A, B, C]. If it has none left, the caller throws `exhausted`.
- * 2. If the restore finds that B is damaged, the caller tells `reject`. `next` then proposes [base, A].
+ * 1. `next` proposes a chain, such as [base, A, B, C].
+ * 2. The restore finds that B is damaged, and the caller passes B to `reject`. `next` then proposes [base, A].
  * 3. `lossesOf` says whether restoring that shorter chain loses any writes.
+ *
+ * Each restore begins a new "generation", a numbered period of the cluster's history.
  */
 import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
@@ -37,13 +40,13 @@ const TRIES_MAX = 10;
 /** How many manifests are read in one batch while looking for a checkpoint that does not build on a damaged one. */
 const READ_AHEAD = 64;
 
-/** `--from ID` allows only that `single` checkpoint. `--from latest` or a time gives a `list` to fall back through. */
+/** The checkpoints that may be tried: a `single` checkpoint for `--from ID`, or a `list` for `latest` or a time. */
 type Candidates =
   | { readonly kind: "single"; readonly id: string }
   | { readonly kind: "list"; readonly newestFirst: readonly CatalogEntry[] };
 
 export class ChainSearch {
-  /** Set by `lossesOf` to the tips whose writes are lost, such as C above. Unreadable manifests are left out. */
+  /** The second result of `lossesOf`: the tips whose writes are lost, if their manifests are readable. */
   lostTips: Manifest[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
@@ -62,8 +65,8 @@ export class ChainSearch {
   }
 
   /**
-   * Searches from `which` backwards: `latest`, a time, or an id. An id selects exactly that checkpoint. Throws
-   * `checkpoint-unknown` if there is none.
+   * Creates a search. If `which` is `latest` or a time, the search goes backwards from that point. If `which` is an id,
+   * it tries only that checkpoint. Throws `checkpoint-unknown` if no checkpoint matches.
    */
   static async from(objects: ObjectStore, cluster: string, which: string): Promise<ChainSearch> {
     const { newest, listed } = await newestByDate(objects, cluster, which);
@@ -71,8 +74,8 @@ export class ChainSearch {
     if (isId) return new ChainSearch(objects, cluster, which);
     const candidates = await historyUpTo(objects, cluster, listed.toReversed(), newest);
     const search = new ChainSearch(objects, cluster, candidates);
-    // For `latest`, also look for newer checkpoints that have been deleted from the store. That takes the number of the
-    // generation (the period between two restores), which is in every id unless a restore wrote the checkpoint.
+    // For `latest`, check whether even newer bases of the same generation have vanished from the store. The check is
+    // skipped if a restore wrote the newest checkpoint, because such an id does not reveal the generation.
     const parts = partsOfId(newest);
     if (which === "latest" && parts !== undefined && !isWrittenByRestore(parts))
       await search.findVanished(parts.generation);
@@ -85,8 +88,8 @@ export class ChainSearch {
   }
 
   /**
-   * Records this generation's newer bases as damaged if they are gone from the store. Such a base is recognised by the
-   * record that its test restore has left behind.
+   * Finds bases that are newer than all candidates but have vanished from the store, and records them as damaged. The
+   * evidence for a vanished base is the record that its test restore has left behind.
    */
   async findVanished(generation: number): Promise<void> {
     if (this.#candidates.kind === "single") return;
@@ -106,8 +109,8 @@ export class ChainSearch {
   }
 
   /**
-   * Returns the damaged checkpoints that cost this restore some writes. If [base, A, B, C] was cut to [base, A], it
-   * returns B, and sets `lostTips` to C. Call it after the `next` that returned the chains.
+   * Returns the damaged checkpoints that make this restore lose writes. If damage to B has cut [base, A, B, C] to
+   * [base, A], it returns B, and sets `lostTips` to C. `restored` is the last result of `next`.
    */
   async lossesOf(restored: readonly Chain[]): Promise<Damaged[]> {
     const lostTipIds: string[] = [];
@@ -125,9 +128,9 @@ export class ChainSearch {
   }
 
   /**
-   * Like `next`, but no chain ends in a checkpoint that the caller distrusts, such as one from a revoked host. Unlike
-   * `reject`, it does not count that checkpoint as damaged. Refusing C turns [base, A, B, C] into [base, A, B].
-   * Refusing only B changes nothing, because the agent that took C already had B's writes.
+   * Returns the best chains whose tips the caller trusts. The caller may refuse a checkpoint from a revoked host, for
+   * example. Refusing C turns [base, A, B, C] into [base, A, B]. A refused checkpoint is not damaged, so it may stay
+   * inside a chain: refusing only B changes nothing, because the trusted agent that took C already had B's writes.
    */
   async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
     if (this.#candidates.kind === "single") return undefined;
@@ -171,7 +174,7 @@ export class ChainSearch {
     const hasDamage = this.damaged.length > 0;
     if (candidates.kind === "single") return hasDamage ? [] : [candidates.id];
     const usable = hasDamage ? await this.#withoutDamage(candidates.newestFirst) : candidates.newestFirst;
-    // A checkpoint that an earlier restore prepared replaces all history before it, so nothing competes with it.
+    // If an earlier restore wrote the newest checkpoint, that checkpoint supersedes all others, and is the only tip.
     const [newest] = usable;
     const compared = newest !== undefined && isWrittenByRestore(newest) ? [newest] : usable;
     return findTips(this.#objects, this.#cluster, compared, async (id) => this.#damage.checkUsable(id));
@@ -207,7 +210,7 @@ export class ChainSearch {
   }
 }
 
-/** A restore prepares the checkpoint from which the next generation starts. All of these share a reserved number. */
+/** Whether a restore wrote this checkpoint to start a generation. Such an id has a reserved generation number. */
 function isWrittenByRestore({ generation }: { readonly generation: number }): boolean {
   return generation === INITIAL_CHECKPOINT_GENERATION;
 }

@@ -20,21 +20,24 @@ export async function checkpointAtTime(
   atMs: number | undefined,
 ): Promise<string | undefined> {
   if (oldestFirst.length === 0) return undefined;
-  // Initial checkpoints are listed under a reserved generation number, and count only once a restore names them.
+  // First find the last checkpoint taken by `atMs`. Leave out initial checkpoints, which are listed under a reserved
+  // generation number. An initial checkpoint counts only once a restore's record names it.
   const regularCheckpoints = oldestFirst.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
   const lastTaken =
     atMs === undefined
       ? newestUnlessFutureDated(regularCheckpoints, await objects.now())
       : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+  // Then look for the record of a restore that started a later generation by `atMs`.
   const after = lastTaken?.generation ?? NO_GENERATION;
   const restoreInBetween = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after });
   if (restoreInBetween === undefined) return lastTaken?.id;
 
+  // There was such a restore, so the result is its initial checkpoint. The id is null if the generation began empty.
   const { generation, manifestId: initialId } = restoreInBetween;
-  // The store records the current generation, and keeps a spare copy of that record.
   const currentGeneration = await recordedOrSpareGeneration(objects, cluster);
   const wasRestoredAgain = generation < currentGeneration;
-  // An earlier restore's checkpoint may have been pruned. That is not damage, so return it only if it is still listed.
+  // If the cluster has been restored again since, this initial checkpoint may have been pruned. The caller would
+  // mistake a pruned checkpoint for damage, so return the id only if the checkpoint is still listed.
   if (wasRestoredAgain) return oldestFirst.find(({ id }) => id === initialId)?.id;
   if (initialId === null) throw beganEmptyError(cluster, generation);
   return initialId;

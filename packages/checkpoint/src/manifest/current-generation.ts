@@ -23,11 +23,12 @@ export interface CurrentGeneration {
 }
 
 /**
- * For a restore that needs the next free number: returns the highest generation in use, or 0 for an empty store. It
+ * Returns the highest generation in use, or 0 for an empty store, so that a restore can choose the next number. It
  * relies on the objects' keys rather than their content, so that a damaged object cannot prevent the restore.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  // A number must never be reused, so this spends two extra requests on records that survive only as spare copies.
+  // A lost record may survive as a spare copy. Looking for copies costs two extra requests, which is worthwhile here
+  // because a restore must never reuse a number.
   const highestRecorded = await recordedOrSpareGeneration(objects, cluster);
   return highestCheckpointGeneration(objects, cluster, highestRecorded);
 }
@@ -48,33 +49,33 @@ async function highestCheckpointGeneration(
 }
 
 /**
- * For an agent that checks whether its cluster was restored: returns the current generation if it is newer than
- * `knownGeneration`. Throws `checkpoint-damaged` if neither that generation's record nor its checkpoint can be read.
+ * Returns the current generation if it is newer than `knownGeneration`, which tells an agent that its cluster was
+ * restored. Throws `checkpoint-damaged` if neither the generation's record nor its checkpoint can be read.
  */
 export async function generationAfter(
   objects: ObjectStore,
   cluster: string,
   knownGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  // Find the number by listing keys. No record is read yet, so damage cannot affect an agent that is up to date.
+  // 1. Find the number from keys alone. An agent that is up to date stops here, so a damaged record cannot affect it.
   const highestRecorded = await recordedGeneration(objects, cluster);
   const generation = await highestCheckpointGeneration(objects, cluster, Math.max(knownGeneration, highestRecorded));
   if (generation <= knownGeneration) return undefined;
 
-  // A key could belong to a stray or forged object, so verify the generation by reading its record, if it has one.
+  // 2. A key could belong to a stray or forged object, so the generation needs proof. A readable record is proof.
   if (generation === highestRecorded) {
     const record = await latestRecordUnlessDamaged(objects, cluster);
     if (record !== undefined) return { generation, opened: record };
   }
 
-  // The record is lost or damaged. A readable checkpoint of this generation, or a later one, is proof too.
+  // 3. The record is lost or damaged. A readable checkpoint of this generation or a later generation is proof too.
   const newestCheckpoint = (await listCheckpoints(objects, cluster, { generation })).at(-1);
   if (newestCheckpoint !== undefined) {
     const manifest = await readManifest(objects, cluster, newestCheckpoint.id);
     return { generation: manifest.generation, opened: undefined };
   }
 
-  // There is no checkpoint either. Read the latest record once more, and this time let its error reach the caller.
+  // 4. There is no proof. Step 2 suppressed the damaged record's error, so read the record again to throw that error.
   const latestRecord = await readLatestRecord(objects, cluster);
   return { generation: highestRecorded, opened: latestRecord };
 }

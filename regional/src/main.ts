@@ -67,11 +67,12 @@ await runProgram({
   },
 });
 
+/** Returns the settings that make the generic daemon a regional agent. */
 function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
     schemaSql: builtInSchema(config.machine_owners),
-    // To spread the load, the routers' order depends on a key. With this key, the whole region uses the same order.
+    // To spread the load, `inOrder` shuffles the routers by a key. The region's name gives all its agents one order.
     globalApis: () => routers.inOrder(config.cluster.name),
     isStandalone: () => routers.isStandalone,
   } as const;
@@ -99,7 +100,7 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
 function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher, workerTracking }: Components) {
   const { address_column: addressColumn, only, keep: keepSeconds, spill: spills } = config.endpoints;
   const endpointRules = { addressColumn, only, spills };
-  // An app's class is `serving` or `standby`. If the reader cannot compute it, it uses the last published class.
+  // If the reader cannot compute an app's class (`serving` or `standby`), the publisher supplies the last known class.
   const appReader = new AppReader(daemon.database, (name) => publisher.lastClass(name));
   // Answers lookups from the local database, and from a cache of what the routers report about other regions.
   const lookups = openWorkerView({
@@ -119,7 +120,7 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
     endpointRules,
     view: lookups.view,
     ownRegion: config.cluster.name,
-    routers: () => routers.inOrder(daemon.nodeId), // With this key, each agent has its own order.
+    routers: () => routers.inOrder(daemon.nodeId), // The node id gives each agent its own order.
     followCatalog: catalogOnDemand(daemon, lookups.catalog),
     knownUnhealthyApps: serveHealth(routes, routeParts),
     standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },
@@ -128,16 +129,16 @@ function createApi(config: Config, daemon: Daemon, routers: Routers, { publisher
   return { context, handlers };
 }
 
-/** What the features need in order to describe a fleet that consists of this region alone, without routers. */
+/** Returns what the features need to describe a standalone fleet, which has only this region and no routers. */
 function standaloneRegion(daemon: Daemon, appReader: AppReader, routers: Routers) {
   return {
-    isStandalone: () => routers.isStandalone, // The settings say so, and this agent has heard of no router.
-    isWholeFleet: () => routers.isWholeFleet, // In addition, it has caught up, and its peers know no router either.
+    isStandalone: () => routers.isStandalone, // This agent is configured as standalone, and knows no router.
+    isWholeFleet: () => routers.isWholeFleet, // The agent has also caught up, and its peers know no router either.
     appClasses: async () => appClasses(daemon, appReader),
   };
 }
 
-/** Without `machine_owners`, the schema is that of the first release, whose rows have no owner, `tags` or `meta`. */
+/** Returns the default schema. Without `hasOwners`, it is the first release's, with no owner, `tags` or `meta`. */
 function builtInSchema(hasOwners: boolean): string {
   const currentSchema = readSchema(SCHEMA_FILES);
   return hasOwners ? currentSchema : asFirstReleased(currentSchema);

@@ -1,10 +1,9 @@
 /**
- * Gathers what gossip and the replicated records say about the region's agents. `Workers` calls `gatherAgentFacts` on
- * each refresh, and decides from the result which workers are down.
+ * Gathers what gossip and the replicated records say about the region's agents. `Workers` decides from these facts
+ * which workers are down.
  *
  * A worker is a name such as `iad-2`, which several hosts may use in succession. Each host's agent is a node with its
- * own id. The "roster" is the replicated list of current members, and "orders" are administrative records about a
- * worker, such as its removal.
+ * own id. The "roster" is the replicated list of the nodes that are current members.
  */
 import { hlcToMs } from "@patina/base";
 import { type AgentSeen, replacedNodes } from "@patina/endpoints";
@@ -34,7 +33,8 @@ export function gatherAgentFacts(
   const ownWorker = database.owners.self.worker;
   const workerByNode = new Map<string, string>();
   for (const worker of workers) for (const node of database.workers.nodesNamed(worker)) workerByNode.set(node, worker);
-  // A replaced node was removed, and a new host has taken its name.
+  // A node is "replaced" if it was removed, and a new host has taken its worker name. Removals are recorded in
+  // `orders`, the workers' administrative records.
   const replaced = replacedNodes(workerByNode, (worker) => database.orders.of(worker));
   const gossipStates = new Map(daemon.members().map(({ nodeId: node, state }) => [node, state]));
   const sinceRestoreMs = msSinceRestore(daemon, wallMs);
@@ -49,17 +49,20 @@ export function gatherAgentFacts(
   };
 }
 
-/** Each former name of a renamed node appears as a separate agent that is gone, so that its machines get no traffic. */
+/**
+ * Returns a placeholder agent for a node's former name. If a node was renamed from `iad-2` to `iad-9`, `iad-2` appears
+ * as a separate agent that is gone. Machines that still name `iad-2` then get no traffic.
+ */
 function agentForFormerName({ node, worker }: AgentSelection["formerNames"][number]): AgentSeen {
   return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
 }
 
 /**
- * Restoring a region from a backup drops its members from the roster, and they are then expected back for a limited
- * time. That time runs from when the first host joins again.
+ * Returns how long the region has been running again since a restore from a backup. A restore drops all members from
+ * the roster, and the region expects them back for a limited time. That time starts when the first host rejoins.
  */
 function msSinceRestore({ database, nodeId }: AgentFactsSource, wallMs: number): number | undefined {
-  // A host that is new since the restore has no reason to expect the old ones.
+  // If no restore has dropped this host, the host has no reason to expect the members from before a restore.
   if (!database.members.wasDropped(nodeId)) return undefined;
   const firstJoinTimestamp = database.members.firstEnlistment();
   return firstJoinTimestamp === undefined ? 0 : wallMs - hlcToMs(firstJoinTimestamp);

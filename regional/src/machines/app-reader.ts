@@ -22,12 +22,10 @@ export interface AppPlacement {
   readonly class: PlacementClass;
 }
 
-/** Returns the class that an app had when it was last readable, or undefined if it never was. */
+/** Returns the app's class from the last successful read, or undefined if no read has succeeded. */
 export type LastClass = (app: string) => PlacementClass | undefined;
 
-/**
- * Reads apps from the view. Users can define the view, so it may fail on some rows; the app then keeps its last class.
- */
+/** Reads apps from the view. A user-defined view may fail on an app's rows, and that app then keeps its last class. */
 export class AppReader {
   readonly #database: ReplicatedDatabase;
   readonly #lastClass: LastClass;
@@ -42,8 +40,8 @@ export class AppReader {
   }
 
   /**
-   * The schema's view or the derived query, for use in a FROM clause. Undefined while the schema has no machine tables
-   * and no view, in which case `#readView` returns no rows without running its SQL.
+   * The view's name or the derived query, for use in a FROM clause. Undefined while the schema has neither a view nor
+   * machine tables. Interpolating undefined is harmless, because `#readView` then skips the query and returns no rows.
    */
   get #viewSql(): string | undefined {
     const schema = this.#database.schemas.sql;
@@ -64,10 +62,7 @@ export class AppReader {
     return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply FILE --region ${this.#database.cluster.name}\``;
   }
 
-  /**
-   * Returns a warning about tables whose machines have addresses, but which the schema's own view does not read.
-   * Undefined if there are none.
-   */
+  /** Returns a warning if the schema's own view ignores a table whose machines have addresses. */
   unpublishedTables(addressColumn: string): string | undefined {
     if (this.#viewSql !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
@@ -84,15 +79,17 @@ export class AppReader {
   }
 
   /**
-   * A number that changes whenever the view, or a column that it uses, changes. The publisher then re-examines all
-   * apps. Undefined means that this agent must not publish.
+   * The version of the view's definition, or undefined if this agent must not publish. The version changes when the
+   * view or a column that the view uses changes. The publisher then re-examines all apps.
    */
   get definition(): number | undefined {
     const { version } = this.#viewDefinition;
     if (version !== undefined) return version;
-    // This agent's schema defines no apps. If the whole cluster has that schema, the publisher must still run and send
-    // heartbeats, or `patina status` would not find the region. But if this agent has merely not adopted the cluster's
-    // schema, publishing would withdraw the apps that the other agents have.
+    // There is no version, so this agent's schema defines no apps. That has two possible causes:
+    // - The whole cluster has this schema. The publisher must still send heartbeats, or `patina status` would not find
+    //   the region.
+    // - This agent has not adopted the cluster's schema. If this agent published, it would withdraw the apps that the
+    //   other agents have.
     const hasClusterSchema = this.#database.schemas.unadopted === undefined;
     return hasClusterSchema ? DEFINES_NO_APPS : undefined;
   }
@@ -114,10 +111,7 @@ export class AppReader {
     return beyond !== "unreadable" && beyond.length > 0;
   }
 
-  /**
-   * Lists all apps with their classes. If the view fails, it uses the last known classes, and omits apps that were
-   * never readable.
-   */
+  /** Lists all apps with their classes. If the view fails, lists only the apps that have a last known class. */
   apps(): AppPlacement[] {
     const rows = this.#readView(this.allAppsQuery);
     if (rows !== "unreadable") return rows.map(placementOf);
@@ -127,11 +121,11 @@ export class AppReader {
     });
   }
 
-  /** Undefined if the app is absent. Throws `not-ready` if its class was never readable. */
+  /** Returns the app with its class, or undefined if it is absent. Throws `not-ready` if no class was ever readable. */
   app(app: string): AppPlacement | undefined {
     const currentClass = this.classOf(app);
-    // After an app's last machine has moved away, keep the app for a while. Subscribers then learn from this region
-    // where the machine went, until the other region's update reaches them.
+    // If the app's last machine has just moved to fra, keep reporting the app for a while. Until fra's update reaches
+    // the subscribers, they learn from this region where the machine went.
     if (currentClass === undefined) return hasMovedLately(this.#database, app) ? { app, class: "standby" } : undefined;
     const usableClass = currentClass === "unreadable" ? this.#lastClass(app) : currentClass;
     if (usableClass !== undefined) return { app, class: usableClass };
@@ -145,8 +139,8 @@ export class AppReader {
     const readClass = (name: SqlValue) =>
       this.#readView(`SELECT class FROM ${this.#viewSql} WHERE app = ? LIMIT 1`, [name]);
     const asText = readClass(app);
-    // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
-    // converting either.
+    // The app `42` may be stored as an integer. If the view is a UNION, SQLite does not match the text '42' with that
+    // integer, so retry with the number.
     const isAbsentAsText = asText !== "unreadable" && asText.length === 0;
     const rows = isAbsentAsText && INTEGER_NAME.test(app) ? readClass(BigInt(app)) : asText;
     if (rows === "unreadable") return rows;

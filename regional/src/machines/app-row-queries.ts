@@ -1,7 +1,7 @@
 /**
- * The SQL with which `AppRows` reads one app's machines into memory. Each machine table is read in groups: the started
- * rows, and the others. A `Group` has the table's name, columns and primary key, and the condition (`where`) that
- * selects its rows. If the full rows are too large, they are read "shortened", without their long values.
+ * Builds the SQL that reads and counts one app's machine rows for `AppRows`. Each machine table is split into two
+ * groups: the started rows, and the other rows. A `Group` has the table's name, columns and primary key, and the SQL
+ * condition (`where`) for the group's rows. Rows that are too large are read "shortened", without their long values.
  */
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
 import { appCondition, type Group, STATE } from "./instances.js";
@@ -9,8 +9,8 @@ import { appCondition, type Group, STATE } from "./instances.js";
 export const DESTROYED = "destroyed";
 export const AND_NOT_DESTROYED = ` AND ${STATE} IS NOT '${DESTROYED}'`;
 /**
- * In a shortened row, longer values become NULL. Endpoint lists need the key and the tags, so those columns have the
- * higher limit.
+ * In a shortened row, a value above its limit becomes NULL. The limit `needed` applies to the key, `id` and `tags`,
+ * which endpoint lists need. The limit `usual` applies to all other columns.
  */
 const SHORT_BYTES = { usual: 300, needed: 16 << 10 };
 
@@ -23,7 +23,7 @@ export function selectAppRows(database: RowSource, group: Group, isShortened: bo
   return `SELECT ${columns}, ${group.key.map(quoteName).join()} ${fromTableWhereApp}`;
 }
 
-/** Shortening is cheap in SQL, because SQLite knows a value's length without reading the value. */
+/** Returns SQL that replaces a long value with NULL. SQLite knows a value's length without reading the value. */
 function shortenedColumn(group: Group, name: string): string {
   const isNeeded = group.key.includes(name) || ["id", "tags"].includes(name);
   const maxBytes = isNeeded ? SHORT_BYTES.needed : SHORT_BYTES.usual;

@@ -1,7 +1,7 @@
 /**
- * Holds one app's machine rows in memory for `RowCache`, so that only the changed rows have to be read again after a
- * write. If the rows need too much memory, they are first shortened, by omitting their long values. Rows that still do
- * not fit are left out, and only counted.
+ * Holds one app's machine rows in memory for `RowCache`, so that a write requires rereading only the changed rows. If
+ * the rows exceed a limit, they are "shortened": read again without their long values. Rows that still do not fit are
+ * left out, and only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
 import { quoteName } from "@patina/database";
@@ -12,11 +12,11 @@ import { estimateRowBytes } from "./row-size.js";
 /** No single app may exceed these two limits. */
 const ROWS_MAX = 50_000;
 const APP_BYTES_MAX = 24 << 20;
-/** All apps also share a memory budget. Only an app's bytes beyond this free allowance are charged to it. */
+/** Each app's free allowance: a fixed amount, plus an amount per row. Further bytes come from a shared budget. */
 const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
 /**
- * Destroyed machines are merely history, so they are added to an app's list only until it has this many rows in total.
- * The rest are dropped without being counted.
+ * Destroyed machines are listed only while the app's whole list has fewer rows than this. They are merely history, so
+ * the unlisted ones do not count as `leftOut`.
  */
 const WITH_DESTROYED_MAX = 1000;
 
@@ -38,16 +38,16 @@ export class AppRows {
   /** True if some rows did not fit even after shortening. */
   isPartial = false;
   /**
-   * The budget that was too small for the full rows. Undefined if they fitted, or if they exceeded the limits for one
-   * app, where a larger budget would not help.
+   * The budget that was too small for the full rows. Undefined if the full rows fitted. Also undefined if they exceeded
+   * `ROWS_MAX` or `APP_BYTES_MAX`, because a larger budget would not help.
    */
   readonly exceededBudget: number | undefined;
   bytes = 0;
   readonly #database: RowSource;
   readonly #app: string;
   /**
-   * The machine tables, split into started and other rows. The started rows come first, and so are the last to be left
-   * out.
+   * The machine tables, each split into started rows and other rows. The groups of started rows are read first, so
+   * started machines are the last to be left out.
    */
   readonly #groups: readonly Group[];
   readonly #rowsById = new Map<string, CachedRow>();
@@ -88,7 +88,7 @@ export class AppRows {
     const started: Instance[] = [];
     const others: Instance[] = [];
     const notDestroyedCount = this.#rowsById.size - this.#destroyedCount;
-    // For example, an app with 900 other machines lists at most 100 destroyed ones.
+    // For example, an app with 900 existing machines lists at most 100 destroyed machines.
     let roomForDestroyed = WITH_DESTROYED_MAX - notDestroyedCount;
     for (const { row } of this.#rowsById.values()) {
       if (row[STATE] === DESTROYED) {
@@ -140,32 +140,32 @@ export class AppRows {
     }
     if (!hasEnoughDestroyed()) return true; // The usual case: the loop has read the whole group.
 
-    // The loop stopped early to avoid reading a long history, and may have missed machines that still exist. Read the
-    // group again without the destroyed ones. A row that is read twice replaces itself.
+    // The loop stopped early to avoid reading a long history of destroyed machines, so it may have missed existing
+    // machines. Read the group again, without the destroyed machines. Adding a row twice is harmless.
     for (const values of this.#database.rows(sql + AND_NOT_DESTROYED, [this.#app]))
       if (!this.#tryAdd(group, values, budget)) return false;
     return true;
   }
 
-  /** Adds or replaces a row. Returns false if it does not fit, in which case its previous version is removed too. */
+  /** Adds or replaces a row. If the row does not fit, removes its previous version too, and returns false. */
   #tryAdd({ table, columns }: Group, values: readonly SqlValue[], budget: number): boolean {
     const key = values.slice(columns.length); // The query repeats the key after the columns.
     const id = idOf(table, key);
     const row: Record<string, unknown> = {};
     for (const [at, name] of columns.entries()) row[name] = valueToJson(values[at] ?? null);
-    // There is no point in caching more destroyed machines than a list can ever show.
+    // Cache no more destroyed machines than `listed` can ever return.
     const isSurplusDestroyed = row[STATE] === DESTROYED && this.#destroyedCount >= WITH_DESTROYED_MAX;
     if (isSurplusDestroyed) this.#delete(id);
     else this.#set(id, { row, bytes: estimateRowBytes(values) });
 
-    // The totals now include the row. Take it out again if they are too high.
+    // The totals now include the row. If they exceed a limit, remove the row again.
     const isWithinAppLimits = this.#rowsById.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX;
     if (isWithinAppLimits && this.excess <= budget) return true;
     this.#delete(id);
     return false;
   }
 
-  /** A changed row keeps its position in the map. */
+  /** Stores a row, and updates the totals. A replaced row keeps its position in the map. */
   #set(id: string, cached: CachedRow): void {
     this.#subtractFromTotals(id);
     this.bytes += cached.bytes;

@@ -1,9 +1,10 @@
 /**
- * Serves two HTTP streams of JSON lines, for clients and polling routers: `/v1/apps/:app/watch` for one app, and
- * `/v1/catalog` for all apps of the region. Each stream subscribes to a feed, the same source of app updates that
- * serves the routers' WebSocket links, and converts the updates into the route's public format.
+ * Serves two HTTP streams of JSON lines, for clients and polling routers:
+ * - A watch (`/v1/apps/:app/watch`) streams one app.
+ * - A catalog (`/v1/catalog`) streams all apps of the region.
  *
- * An update carries a `part`, which is the app's state in this region: its machines, and any reasons to avoid them.
+ * Each stream subscribes to a feed, and converts the feed's lines into the route's public format. After an app changes,
+ * the feed sends a line with a `part`: the app's machines in this region, and any reasons to avoid them.
  */
 import { AppError } from "@patina/base";
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
@@ -33,7 +34,7 @@ export class AppStreams {
   readonly #inputs: StreamsInputs;
   readonly #watches = new StreamLimit(WATCHES_MAX);
   readonly #catalogs = new StreamLimit(CATALOGS_MAX);
-  /** All watchers of an app receive a change in succession, so they can share one conversion. */
+  /** Caches the last converted line. An app's watchers receive a change one after another, so they can all reuse it. */
   #lastConversion: { readonly feedLine: string; readonly limit: number; readonly line: string | undefined } | undefined;
 
   constructor(inputs: StreamsInputs) {
@@ -58,12 +59,13 @@ export class AppStreams {
       }
       const line = this.#toWatchLine(feedLine, limit);
       if (line === undefined) return;
+      // If the change is invisible to this client, send a keepalive instead of repeating the line.
       yield line === previousLine ? KEEPALIVE_LINE : line;
       previousLine = line;
     }
   }
 
-  /** Returns undefined if the feed has reported a failure instead of the app's state. */
+  /** Converts a feed line into the watch format. Returns undefined if the line reports a failure. */
   #toWatchLine(feedLine: string, limit: number): string | undefined {
     const last = this.#lastConversion;
     if (last?.limit === limit && last.feedLine === feedLine) return last.line;
@@ -88,7 +90,8 @@ export class AppStreams {
         continue;
       }
       const reply = JSON.parse(feedLine) as LinkReply<RegionPart>;
-      // The only reply without an app says that every app has been sent once. An app's failure is not passed on.
+      // A reply without `app` says that every app has been sent once. A reply without `part` reports an app's failure,
+      // and is skipped.
       if (!("app" in reply)) yield jsonLine({ synced: true });
       else if (reply.part !== undefined) yield jsonLine(catalogEntry(reply.app, reply.part));
     }
@@ -101,7 +104,7 @@ function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, ru
   if (part.class === null) return part;
   const machines = truncateMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;
-  // The feed states an age only while this agent is behind its region or the app's workers, so the default is 0.
+  // The part has `age_ms` only while this agent lags behind its region or the app's workers. Otherwise the age is 0.
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 

@@ -1,7 +1,7 @@
 /**
- * Finds the machines that an old host left behind when a new host took over its worker name. If `iad-2` is replaced,
- * the old host's rows still say `iad-2`, but those machines are probably gone. They get no traffic while they are
- * "waiting" for the new host to write their rows again, or for an operator to make it adopt them.
+ * Finds the machines that a former host left behind when a new host took over its worker name. If `iad-2` is replaced,
+ * the former host's rows still say `iad-2`, but those machines are probably gone. Such machines are "waiting": they get
+ * no traffic until the new host writes their rows again, or adopts the rows at an operator's request.
  */
 import type { WorkerRow } from "@patina/database";
 import { adoptableAmong, awaitsAutoDeletion } from "./former-host-rows.js";
@@ -39,9 +39,9 @@ export class FormerHosts {
     this.#cache.forget(worker);
   }
 
-  /** The worker's waiting machines. There are none while the whole worker is down. */
+  /** Returns the worker's waiting machines. There are none while the whole worker is down. */
   waiting(worker: string): readonly WaitingMachine[] {
-    // Unlike the worker name, a node id is never passed on to another host.
+    // Hosts never share a node id, so a name with only one node id cannot have a former host.
     const wasNameReused = this.#daemon.database.workers.nodesNamed(worker).length >= 2;
     if (!wasNameReused || this.#workers.down.has(worker)) return [];
     const nowMs = this.#daemon.now().monotonicMs;
@@ -52,21 +52,21 @@ export class FormerHosts {
     const { database, hasSynced: hasCaughtUpWithRegion } = this.#daemon;
     const found = this.#machinesAmong(this.#rowsWithoutTraffic(worker));
     const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: awaitsAutoDeletion(database, worker, row) }));
-    // While this agent is catching up, more of the old host's rows may arrive, so the result is not cached yet.
+    // While this agent is catching up, more of the former host's rows may arrive, so the result is not cached yet.
     if (hasCaughtUpWithRegion) this.#cache.set(worker, machines, nowMs);
-    // A change to one of these apps may mean that the new host has taken over a row.
+    // If the new host rewrites a waiting machine's row, the machine's app changes, and the result must be read again.
     if (found.length > 0) this.#cache.forgetWhenAppsChange(worker, new Set(found.map(({ app }) => app)));
     return machines;
   }
 
-  /** The former hosts' rows that `workers resume --adopt` gives to the present host. */
+  /** Returns the former hosts' rows that `workers resume --adopt` gives to the new host. */
   adoptable(worker: string): WorkerRow[] {
     return adoptableAmong(this.#daemon.database, worker, this.#rowsWithoutTraffic(worker));
   }
 
   /**
-   * The ids of the machines that have this agent's worker name, but came from other hosts, whether or not those are
-   * running.
+   * Returns the ids of the machines that came from other hosts with this agent's worker name. Unlike `waiting`, this
+   * includes the machines of hosts that are still running.
    */
   idsFromOtherHosts(): string[] {
     const { database } = this.#daemon;
@@ -76,7 +76,7 @@ export class FormerHosts {
     return this.#machinesAmong(otherHostsRows).map(({ id }) => id);
   }
 
-  /** The worker's rows whose host gets no traffic. A row's `nodes` are all the node ids that its host has had. */
+  /** Returns the worker's rows whose host gets no traffic. A row's `nodes` are all node ids that its host has had. */
   #rowsWithoutTraffic(worker: string): WorkerRow[] {
     const workerRows = this.#daemon.database.workerRows.of(worker);
     return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));

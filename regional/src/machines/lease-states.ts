@@ -16,7 +16,7 @@ import {
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
 
-/** One worker's leases. Each covers the machines whose ids have its prefix, such as `<worker>/<lease name>/`. */
+/** A summary of one worker's leases. A lease covers the machine ids with its prefix, such as `iad-2/docker/`. */
 interface LeaseSummary {
   readonly expiredPrefixes: readonly string[];
   readonly validPrefixes: readonly string[];
@@ -33,8 +33,8 @@ export class LeaseStates {
   /** A cache by worker, for the workers that have appeared in a response. */
   readonly #leaseSummaries = new Map<string, LeaseSummary>();
   /**
-   * An agent that cannot write an expiry to the database, for example on a full disk, tells its peers directly. These
-   * are the names of such leases, by worker.
+   * The names of the expired leases that the database still shows as valid, by worker. An agent that cannot write an
+   * expiry, for example on a full disk, reports the expiry directly to its peers.
    */
   #unwrittenExpiries: ReadonlyMap<string, readonly string[]> = new Map();
 
@@ -43,15 +43,19 @@ export class LeaseStates {
     this.#workers = workers;
   }
 
-  /** Returns which of these machines are unhealthy: by id prefix for expired `registrars`, and by id for `checks`. */
+  /**
+   * Returns the unhealthy machines among `machines`:
+   * - `registrars` has the id prefixes of the machines whose lease has expired.
+   * - `checks` has the output of each failing health check, by machine id.
+   */
   reasonsToAvoid(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
     const summaries = workers.map((worker) => this.#leaseSummaryOf(worker));
     const withExpiredLeases = summaries.filter((it) => it.expiredPrefixes.length > 0);
     const failing = summaries.flatMap((it) => [...it.failing]);
     if (withExpiredLeases.length === 0 && failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
-    // Leases can overlap, as those of a Kubernetes cluster and of one of its namespaces do. `silentPrefixes` returns
-    // the prefixes of the machines that have an expired lease and no valid one.
+    // Two leases can cover one machine, such as the leases of a Kubernetes cluster and of one of its namespaces. One
+    // valid lease is enough, so `silentPrefixes` leaves out the machines that a valid lease still covers.
     const registrars = withExpiredLeases.flatMap((it) =>
       silentPrefixes(it.expiredPrefixes, it.validPrefixes, [...ids]),
     );
@@ -77,7 +81,7 @@ export class LeaseStates {
     return summary;
   }
 
-  /** The worker's leases as recorded in the database, corrected by any expiries that its agent could not write. */
+  /** Returns the worker's leases from the database, with the unwritten expiries applied. */
   registrarsOf(worker: string): RegistrarState[] {
     const namesReportedExpired = this.#unwrittenExpiries.get(worker) ?? [];
     return this.#database.registrars
@@ -89,7 +93,9 @@ export class LeaseStates {
     this.#leaseSummaries.delete(worker);
   }
 
-  /** Replaces the expiries that agents could not write. Returns the workers for which they have changed. */
+  /**
+   * Replaces the unwritten expiries with the nodes' latest reports. Returns the workers whose expiries have changed.
+   */
   setUnwrittenExpiries(leaseNamesByNode: ReadonlyMap<string, readonly string[]>): string[] {
     const before = this.#unwrittenExpiries;
     const after = new Map<string, readonly string[]>();
@@ -105,13 +111,14 @@ export class LeaseStates {
   }
 
   /**
-   * When a host is replaced, several hosts (nodes) can claim one worker name. A former host, or one that is waiting for
-   * the name, knows nothing about the registrars of the host that holds the name, so its reports are ignored.
+   * Whether a node's report of expiries counts for this worker. When a host is replaced, several hosts (nodes) can have
+   * the same worker name, but only one holds the name. The other hosts know nothing about the holder's registrars.
    */
   #representsWorker(node: string, worker: string): boolean {
     const { holdsName, writes: mayWrite } = HOST_STATES[this.#workers.stateOf(node)];
+    // A host that may not write, such as a host that is still waiting for the name, never counts.
     if (!mayWrite) return false;
-    // A host that does not hold the name counts only while no agent with that name is reachable.
+    // Any other host that does not hold the name counts only while no agent with that name is reachable.
     return holdsName || this.#workers.reachableNodesOf(worker).length === 0;
   }
 }

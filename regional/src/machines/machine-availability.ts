@@ -1,13 +1,14 @@
 /**
  * Collects the reasons why a machine should not get traffic although its row looks healthy:
  *
- * - Its worker is down, or is excluded, for example by a drain.
- * - Its worker is unconfirmed: it is running, but its latest writes may be missing here.
- * - The process that registered the machine (its registrar) has let its lease expire.
- * - Its row comes from a former host with the same worker name.
+ * - The machine's worker is down.
+ * - The worker is "excluded": taken out of service, for example by a drain.
+ * - The worker is "unconfirmed": running, but this agent may lack its latest writes.
+ * - The process that registered the machine (its registrar) reports a failed check, or has let its lease expire.
+ * - The row comes from a former host with the same worker name.
  *
- * None of these changes the row, so every response calls `about`, and sends the result along with the rows. Caches of
- * responses listen to `onChanged`.
+ * None of these reasons changes the row. Every response therefore calls `about`, and sends the result along with the
+ * rows. Caches of responses listen to `onChanged`.
  */
 import type { ChangedRow } from "@patina/base";
 import {
@@ -45,7 +46,7 @@ export class MachineAvailability {
   /** If a new host takes over the name `iad-2`, this finds the old host's rows, whose machines are probably gone. */
   readonly formerHosts: FormerHosts;
   readonly #addressColumn: string;
-  /** Its `orders` are the administrative records of each worker: drains, shutdowns and removals. */
+  /** `database.orders` has each worker's administrative records: drains, shutdowns and removals. */
   readonly #database: HostAgent["database"];
   readonly #workers: Workers;
   readonly #leases: LeaseStates;
@@ -78,7 +79,8 @@ export class MachineAvailability {
    * Returns the reasons to avoid any of these machines. `columns` are the columns that hold a machine's worker name.
    */
   about(machines: readonly MachineRow[], columns: readonly string[]): Unavailability {
-    // Find the machines' workers, and which of them are down. `this` supplies the excluded and the unconfirmed ones.
+    // Find the machines' workers. `hosts` lists the workers that are down. `reasons` lists the excluded and unconfirmed
+    // workers, which `reportOnWorkers` looks up through the methods below.
     const { workers, hosts, reasons } = reportOnWorkers(machines, columns, this.#workers.down, this);
     // Rows that come from a former host with the same worker name.
     const leftBehind = findLeftBehind(this.formerHosts, machines, workers, this.#addressColumn);
@@ -88,10 +90,12 @@ export class MachineAvailability {
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
   }
 
-  // Exclusions. An unreachable worker's machines are still listed if their app has no others, but an excluded worker's
-  // machines never are.
+  // Exclusions. If an app has no other machines, lookups fall back on those of an unreachable worker. Lookups never
+  // fall back on an excluded worker.
 
-  /** A worker is excluded by an automatic removal, on request, or by the way it went down, such as an eviction. */
+  /**
+   * Returns why the worker is excluded: an automatic removal, a request, or the way it went down (say, an eviction).
+   */
   exclusionOf(worker: string): Exclusion | undefined {
     if (this.isAutoRemoved(worker)) return "removed";
     return this.requestedExclusionOf(worker) ?? this.#workers.down.get(worker)?.exclusion;
@@ -126,7 +130,7 @@ export class MachineAvailability {
     return this.#leases.registrarsOf(worker);
   }
 
-  /** Records the leases that have expired although their agents could not write that, for example on a full disk. */
+  /** Records the lease expiries that agents could not write to the database, for example on a full disk. */
   noteLapses(leasesByNode: ReadonlyMap<string, readonly string[]>): void {
     const changed = this.#leases.setUnwrittenExpiries(leasesByNode);
     if (changed.length > 0) this.#notify(changed);

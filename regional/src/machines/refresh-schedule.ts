@@ -1,6 +1,6 @@
 /**
- * Decides when an agent works out again which of its region's workers are up (a refresh). That happens soon after a
- * change in gossip or in the workers' records, and periodically while a state can change with time alone.
+ * Decides when to run a "refresh", which recomputes which of the region's workers are up. A refresh runs soon after a
+ * change in gossip or in the workers' records. Refreshes also run periodically while a worker's state can time out.
  */
 import type { Absence, WorkerHealth, WorkersDown } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
@@ -12,7 +12,7 @@ import { affectsWorkerNames, type RefreshScope } from "./refresh-scope.js";
  */
 const IMMEDIATE_REFRESH_MEMBERS_MAX = 64;
 const GATHER_MS = 50;
-/** While a worker is unreachable, a refresh runs at this interval to notice when it has been gone for a long time. */
+/** While a worker is unreachable, a refresh runs every this many ticks, to notice when the worker is long gone. */
 const AGEING_TICKS = 30;
 
 export class RefreshSchedule {
@@ -36,7 +36,8 @@ export class RefreshSchedule {
         this.#refreshSoon();
       } else if (event.kind === "changed") {
         for (const row of event.rows) this.#scope.noteChangedRow(row);
-        // Only a change of workers' names is urgent. For other rows about a node, the next `tick` refreshes.
+        // Only a change to worker names is urgent. Other changes to a node's records set `scope.hasChangedNodes`, which
+        // makes the next `tick` refresh.
         if (event.rows.some(affectsWorkerNames)) this.#refreshSoon();
       }
     });
@@ -47,13 +48,15 @@ export class RefreshSchedule {
     else this.#timer ??= setTimeout(() => this.#refresh(), GATHER_MS).unref();
   }
 
-  /** Call it when a refresh begins. */
+  /** Cancels the scheduled refresh. Call this whenever a refresh begins. */
   cancelTimer(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 
-  /** Call it every second. */
+  /**
+   * Refreshes if a node has changed, or if a worker's state may have changed without an event. Call it every second.
+   */
   tick(down: WorkersDown, health: WorkerHealth): void {
     this.#ticks++;
     const isAgeCheckDue = this.#ticks % AGEING_TICKS === 0 && [...down.values()].some(mayBecomeLongGone);
@@ -63,7 +66,10 @@ export class RefreshSchedule {
   }
 }
 
-/** A worker without an `exclusion` (such as an eviction) is merely unreachable, and is long gone after an hour. */
+/**
+ * Whether the worker has yet to become "long gone", which a merely unreachable worker does after an hour. A worker with
+ * an `exclusion`, such as an eviction, is not merely unreachable.
+ */
 function mayBecomeLongGone({ exclusion, isLongGone }: Absence): boolean {
   return exclusion === undefined && isLongGone === undefined;
 }

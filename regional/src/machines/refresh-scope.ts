@@ -1,7 +1,7 @@
 /**
- * Decides which worker names the next refresh of `Workers` evaluates. A region remembers every host that it has ever
- * had, so a refresh covers only the names that are in use, and those whose records have changed. For example, a worker
- * that was evicted last year is evaluated at startup, found to be down, and then skipped until an operator removes it.
+ * Decides which worker names the next refresh evaluates. A refresh recomputes which workers are up. A region remembers
+ * every host that it has ever had, so a refresh covers only the names that are in use or whose records have changed.
+ * For example, a worker that was evicted last year is evaluated once at startup, and is then skipped.
  */
 import type { ChangedRow } from "@patina/base";
 import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
@@ -18,7 +18,7 @@ export interface AgentSelection {
 
 export class RefreshScope {
   readonly #daemon: Pick<HostAgent, "database" | "nodeId">;
-  /** A name stays here from one refresh to the next, until `skipUntilChanged` takes it out. */
+  /** The names that the next refresh evaluates. A name stays across refreshes, until `skipUntilChanged` deletes it. */
   readonly #namesToEvaluate = new Set<string>();
   #hasChangedNodes = false;
 
@@ -39,7 +39,8 @@ export class RefreshScope {
     const formerNames = database.workers.formerNames();
     for (const node of roster) this.#includeWorkerOf(node);
     for (const { worker } of formerNames) this.#namesToEvaluate.add(worker);
-    // This agent's own name counts once the database has any node under it, even if that is not yet this node.
+    // The loop over the roster misses this agent's name until this node has recorded it. If an earlier host's node is
+    // recorded under that name, evaluate the name anyway.
     const ownWorker = database.owners.self.worker;
     if (database.workers.nodesNamed(ownWorker).length > 0) this.#namesToEvaluate.add(ownWorker);
     return { roster, workers: this.#namesToEvaluate, formerNames };
@@ -78,14 +79,14 @@ export class RefreshScope {
 }
 
 /**
- * Whether a changed row affects which agent represents a worker (names, removals, and `tenure`, the record of when a
- * host got its name), or for how long (transfers to another region).
+ * Whether a changed row affects which agent represents a worker, or for how long. Such a row records a node's worker
+ * name, a removal, a transfer to another region, or a `tenure` (when a host got its name).
  */
 export function affectsWorkerNames({ table, key }: ChangedRow): boolean {
   if (table === WORKERS_TABLE_NAME) return true;
   if (table !== ORDERS.table) return false;
   const orderKind = String(key[1]);
   const { removal, transfer, tenure } = ORDER_RECORDS;
-  // `partsIn` parses a key, and returns undefined if it is of another kind.
+  // `partsIn` returns undefined unless the key belongs to that kind of record.
   return [removal, transfer, tenure].some((record) => record.key.partsIn(orderKind) !== undefined);
 }

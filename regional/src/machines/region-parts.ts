@@ -1,6 +1,7 @@
 /**
- * Reads an app's state in this region (a `RegionPart`) for routers and for the worker's own lookups: its machine rows,
- * the reasons not to use some of them, and the age of the data. Listeners are told when they should read it again.
+ * Reads an app's state in this region (a `RegionPart`), for routers and for the worker's own lookups. The state has the
+ * machine rows, the reasons to avoid some machines, and the age of the data. The second half of the class announces to
+ * listeners when an app's state may have changed.
  */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -34,7 +35,9 @@ const ALL_APPS = undefined;
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
-  /** When each app will change without a write, because a record of a machine's move between regions gets too old. */
+  /**
+   * The times at which the records of machines' moves between regions get too old. Apps then change without a write.
+   */
   readonly #moveDeadlines = new AgingNotes();
   /** The rows of the apps that have been read, within a memory budget. */
   readonly #rowCache: RowCache;
@@ -43,7 +46,10 @@ export class RegionParts {
   readonly #workerAddresses: WorkerAddresses;
   /** The apps that were too large to be read in full. They are recorded only for a health warning. */
   readonly #oversized = new OversizedApps();
-  /** Set by the first read. Until then, nobody has a state that could go out of date, so only writes are announced. */
+  /**
+   * Whether changes other than writes are announced. The first read sets this, because until then no listener has a
+   * state that could go out of date.
+   */
   #isTracking = false;
   #hadSynced = false;
   #stopTicking: Stop | undefined;
@@ -74,7 +80,7 @@ export class RegionParts {
     const { name, generation } = database.cluster; // The generation rises with each restore of the region.
     this.#startTrackingOnce();
     const { hasSynced } = daemon;
-    this.#moveDeadlines.watch(database, app); // `#tick` announces the app again when such a deadline passes.
+    this.#moveDeadlines.watch(database, app); // `#tick` announces the app when one of its move records gets too old.
     // The placement's `class` says whether the app is serving or on standby here. An unknown app has no placement.
     const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
@@ -94,9 +100,9 @@ export class RegionParts {
     const { database } = daemon;
     // To fit a large app into memory, the cache may drop long values from its rows (`isShortened`), or omit machines.
     const { machines: cachedMachines, leftOut: uncachedCount, isShortened } = this.#rowCache.listed(app);
-    // The reasons not to use some of the machines, such as a worker that is down or drained.
+    // The reasons to avoid some machines, such as a worker that is down or drained.
     const unavailable = availability.about(cachedMachines, workerColumns(database));
-    // A reply has its own limit on the number of machines, so more of them may be omitted here.
+    // A reply has its own limit on the number of machines, which may omit further machines.
     const machines = truncateMachines(
       { instances: cachedMachines, ...unavailable },
       defaultViewConfig.appMachinesMax,
@@ -118,10 +124,7 @@ export class RegionParts {
     };
   }
 
-  /**
-   * How far out of date these rows may be. It is 0 unless the agent is behind its region, or behind a worker of these
-   * machines.
-   */
+  /** Returns how far out of date these rows may be: 0 unless the agent lags behind its region or the rows' workers. */
   ageMsOf(machines: readonly MachineRow[]): number {
     return this.#ageFields(machines).age_ms ?? 0;
   }
@@ -131,18 +134,18 @@ export class RegionParts {
     this.#startTrackingOnce();
     const behindMs = replicaLagMs(daemon);
     const late = this.#lateWorkers.of(machines, workerColumns(daemon.database));
-    // `late_workers` says that only those workers' rows are out of date. That is untrue if the whole replica is behind.
+    // If the whole replica is behind, omit `late_workers`, which would say that only those workers' rows are outdated.
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
     return late.ageMs > 0 ? { age_ms: late.ageMs, late_workers: late.workers } : {};
   }
 
-  /** False while this agent may lack apps that its peers have. Like a read, it starts the tracking of changes. */
+  /** Whether this agent has caught up with its region. Like a read, this call starts the tracking of changes. */
   hasSynced(): boolean {
     this.#startTrackingOnce();
     return this.#inputs.daemon.hasSynced;
   }
 
-  /** The text of the finding `oversized-apps`, or undefined if all apps fit. */
+  /** The text of the health warning `oversized-apps`, or undefined if all apps fit. */
   get fault(): string | undefined {
     return this.#oversized.findingText;
   }
@@ -167,7 +170,8 @@ export class RegionParts {
       else this.#notifyAppsOn(workers);
     });
     daemon.onEvent((event) => {
-      // Writes are always announced, because a router that switches to this agent asks which apps changed recently.
+      // Writes are announced even before the first read, because a router that switches to this agent asks which apps
+      // have changed recently.
       if (event.kind === "changed") this.#announceWrittenRows(event.rows);
       if (this.#isTracking) this.#notifyIfSyncChanged();
     });
@@ -191,7 +195,8 @@ export class RegionParts {
       }
     }
     if (rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) {
-      // A new schema can affect every app. Clear the cache's flag for it, or the next tick would announce it again.
+      // A new schema can affect every app. `#tick` also polls the cache for schema changes, so clear the cache's flag
+      // to avoid a second announcement.
       this.#rowCache.takeSchemaChange();
       this.#notify(ALL_APPS);
     } else {
@@ -207,7 +212,7 @@ export class RegionParts {
     if (workersWithNewLag.length > 0) this.#notifyAppsOn(workersWithNewLag, "age");
     if (this.#rowCache.takeSchemaChange()) this.#notify(ALL_APPS);
     for (const app of this.#moveDeadlines.takeDue()) this.#notify(app);
-    // These apps may fit into the cache's memory budget by now, or no longer fit.
+    // Announce the shortened apps that may now fit into the memory budget, and the apps that no longer fit.
     for (const app of this.#rowCache.takeDue()) {
       this.#notify(app);
       this.#oversized.scheduleRecheck(app);

@@ -17,9 +17,9 @@ export class RowCache {
   readonly #database: ReplicatedDatabase;
   /** The rows in this agent's memory. */
   readonly #cached: RecentApps;
-  /** The bytes in the routers' memory. A local eviction frees none of them, so an evicted app stays charged here. */
+  /** Accounts for the routers' memory. Evicting an app from `#cached` frees nothing there, so the app stays charged. */
   readonly #budget = new ExcessBudget();
-  /** Apps that have lost their share of the budget, but whose subscribers still hold the full rows. */
+  /** The apps that have lost their share of the budget, but whose full rows the routers still hold. */
   readonly #appsToShorten: string[] = [];
 
   constructor(database: ReplicatedDatabase) {
@@ -47,7 +47,10 @@ export class RowCache {
     return new CachedApp(new AppRows(this.#database, app, budgetBytes), nowMs);
   }
 
-  /** Charges the app's bytes beyond a free allowance (its excess). The largest apps make room if necessary. */
+  /**
+   * Charges the budget with the app's "excess", its bytes beyond a free allowance. If that overdraws the budget, the
+   * largest apps lose their share, and are queued for shortening.
+   */
   #chargeBudget(app: string, rows: AppRows): void {
     this.#budget.setExcess(app, rows.excess);
     while (this.#budget.isOverdrawn) {
@@ -61,13 +64,13 @@ export class RowCache {
   note(app: string, row: ChangedRow): void {
     const cached = this.#cached.get(app);
     const needsFullRead = cached === undefined || cached.isFasterToReadInFull;
-    // If the app is not cached, or over half of its rows have changed, the next `listed` reads and charges it afresh.
-    // `forget` matters for an uncached app too, because the budget may still hold its old charge.
+    // A full read is faster once over half of the rows have changed. After `forget`, the next `listed` reads and
+    // charges the app afresh. An uncached app needs `forget` too, because an evicted app still has its old charge.
     if (needsFullRead) this.forget(app);
     else cached.markOutdated(row);
   }
 
-  /** Unlike a plain eviction, this drops both the app's cached rows and its charge in the budget. */
+  /** Drops both the app's cached rows and its charge in the budget. */
   forget(app: string): void {
     this.#cached.evict(app);
     this.#budget.setExcess(app, 0);
@@ -82,8 +85,8 @@ export class RowCache {
   }
 
   /**
-   * Returns the apps that must be read again because they may fit now, or no longer fit. It also evicts idle apps. Call
-   * it every second.
+   * Returns the apps to read again: those that no longer fit into the budget, and the shortened apps that may fit now.
+   * Also evicts idle apps. Call it every second.
    */
   takeDue(): string[] {
     const nowMs = monotonicMs();

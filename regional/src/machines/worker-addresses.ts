@@ -1,7 +1,7 @@
 /**
- * Tracks each worker's own host address, taken from the gossip address of its agent. The Consul API reports a node's
- * address separately from a service's address, and the two differ when a machine is a container with its own IP
- * address. `RegionParts` therefore sends these addresses along with an app's machines.
+ * Tracks each worker's address, which is its agent's gossip address without the port. The Consul API reports a node's
+ * address separately from a service's address. The two differ if a machine is a container with its own IP address, so
+ * an app's state includes the workers' addresses.
  */
 import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -35,15 +35,19 @@ export class WorkerAddresses {
   }
 
   /**
-   * For a machine at 172.17.0.2 on the worker iad-1 at 10.0.0.1, returns `{ "iad-1": "10.0.0.1" }`. Workers whose
-   * machines all share their address are left out, and the result is undefined if none remains.
+   * Returns the address of each worker that has a machine at a different address, or undefined if no worker does. For a
+   * machine at 172.17.0.2 on the worker iad-1 at 10.0.0.1, the result is `{ "iad-1": "10.0.0.1" }`.
    */
-  of(machines: readonly MachineRow[], hosts: DownWorkers, addressColumn: string): Record<string, string> | undefined {
+  of(
+    machines: readonly MachineRow[],
+    downByColumn: DownWorkers,
+    addressColumn: string,
+  ): Record<string, string> | undefined {
     if (!this.#isTracking) this.#recordAddresses(this.#daemon.members());
     this.#isTracking = true;
     const found = new Map<string, string>();
-    // Only the keys of `hosts` matter here. They are the names of the columns that hold a machine's worker.
-    for (const column of Object.keys(hosts)) {
+    // `downByColumn` has a key for each column that names a machine's worker. Which workers are down is irrelevant.
+    for (const column of Object.keys(downByColumn)) {
       for (const { [column]: worker, [addressColumn]: address } of machines) {
         if (typeof worker !== "string" || found.has(worker)) continue;
         const host = this.#addressByWorker.get(worker);
@@ -65,7 +69,8 @@ export class WorkerAddresses {
       const host = parseAddress(address)?.host;
       if (worker === undefined || host === undefined) return [];
       if (addressByWorker.get(worker) === host) return [];
-      // A dead host must not override the host that has taken over its name. This agent's own address never changes.
+      // Only a responding member may replace a known address. Otherwise, a dead host could overwrite the address of the
+      // host that has taken over its worker name. This agent's own address never changes.
       const mayReplace = isUpFor("work", state) && worker !== owners.self.worker;
       if (addressByWorker.has(worker) && !mayReplace) return [];
       addressByWorker.set(worker, host);

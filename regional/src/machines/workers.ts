@@ -34,7 +34,7 @@ export class Workers {
   readonly #savedDownNodes: SilentNodes;
   /** Decides each node's state from the facts about its agent. */
   readonly #health: WorkerHealth;
-  /** A region remembers every worker that it ever had, so a refresh covers only those that are in use or changed. */
+  /** Selects the workers that a refresh covers. A region remembers all past workers, so unchanged ones are skipped. */
   readonly #scope: RefreshScope;
   /** Calls `refresh` soon after gossip or the records change, and while a state may time out. */
   readonly #schedule: RefreshSchedule;
@@ -76,7 +76,7 @@ export class Workers {
     this.#isReplaced = isSelfReplaced;
     this.#schedule.memberCount = memberCount; // A large region batches its refreshes.
 
-    // 2. Decide which of them are down.
+    // 2. Decide which workers are down.
     const before = { cutOffSinceMs: this.cutOffSinceMs, hasRollCall: this.hasRollCall };
     const down = this.#findDownWorkers(agents, nowMs);
     const changed = this.#results.store(selection.workers, agents, down, wallMs);
@@ -87,12 +87,13 @@ export class Workers {
       this.#daemon.log.info({ workers, down: this.down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    // Also report if this agent has become cut off from its region or has reconnected, or got or lost the roll call.
+    // This agent is "cut off" while it reaches less than half of its region. Separate listeners are told when that
+    // begins or ends, and when the roll call arrives or is lost.
     if (before.cutOffSinceMs !== this.cutOffSinceMs || before.hasRollCall !== this.hasRollCall)
       for (const listener of this.#cutOffListeners) listener();
   }
 
-  /** Evaluates the agents' health, and saves the list of nodes that are certainly down if it has changed. */
+  /** Returns the workers that are down. Also saves the nodes that are certainly down, if that list has changed. */
   #findDownWorkers(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
     const certainlyDownBefore = this.#health.surelySilent;
     const agentsHeardByRouters = () => this.#routerReports.roll();
@@ -118,12 +119,12 @@ export class Workers {
     return this.#results.withAbsentHosts;
   }
 
-  /** Undefined unless the node's state counts as absent. */
+  /** Returns the details of the node's absence, or undefined if the node is not absent. */
   absenceOf(node: string): NodeAbsence | undefined {
     return this.#health.absenceOf(node);
   }
 
-  /** A node that the region does not know is `gone`. */
+  /** Returns the node's state, which is `gone` for a node that the region does not know. */
   stateOf(node: string): HostState {
     return this.#health.stateOf(node) ?? "gone";
   }
@@ -134,8 +135,8 @@ export class Workers {
     const state = this.stateOf(node);
     if (HOST_STATES[state].traffic !== "yes") return false;
     if (state !== "doubted") return true;
-    // A `doubted` host is unreachable, but keeps its traffic because this agent may be the one that is isolated. If
-    // this agent has taken over that host's worker name, though, lookups must not list the machines of both.
+    // A `doubted` host is unreachable, but keeps its traffic because the fault may be at this agent. The exception is a
+    // host whose worker name this agent has taken over: lookups must not list both hosts' machines.
     const sharesOurName = workers.all().get(node) === owners.self.worker;
     return !sharesOurName;
   }
@@ -167,7 +168,7 @@ export class Workers {
     return this.#isReplaced;
   }
 
-  /** The nodes of the hosts that got this agent's worker name before it did. */
+  /** The nodes of the older hosts, which got this agent's worker name before this agent did. */
   get olderNodes(): readonly string[] {
     const { database, nodeId } = this.#daemon;
     return olderNodesOf(this.#daemon, nodeId, database.owners.self.worker);
@@ -178,7 +179,7 @@ export class Workers {
     return this.#health.holderAmong(this.olderNodes);
   }
 
-  /** False if this host is assumed to be an earlier host with its worker name, which has merely got a new disk. */
+  /** Whether this host differs from the earlier hosts with its worker name, rather than being one with a new disk. */
   get isDistinct(): boolean {
     return isDistinctHost(this.#daemon);
   }
@@ -189,8 +190,8 @@ export class Workers {
   }
 
   /**
-   * An agent that is cut off cannot tell whether the other hosts are down. Its endpoint lists remain usable if it has
-   * the routers' roll call, which tells it.
+   * Whether this agent is cut off, but has the routers' roll call. A cut-off agent cannot tell by itself which hosts
+   * are down. The roll call supplies that knowledge, so the agent's endpoint lists remain usable.
    */
   get hasRollCall(): boolean {
     return this.#health.hasRollCall;

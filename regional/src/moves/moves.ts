@@ -1,13 +1,11 @@
 /**
- * The routes that move a machine's row between workers or regions, one step at a time. `patina move` plans the steps
- * (see `packages/moves/src/plan.ts`) and sends each to one region, where it runs as a single transaction. A region
- * records its side of a move as a "note" in `_patina_moves`, so that an interrupted move can be finished later.
+ * Serves the routes that move a machine's row between workers or regions, and warns about unfinished moves. `patina
+ * move` reads the machine with `getMove`, and plans the steps (`packages/moves/src/plan.ts`). It sends each step to one
+ * region's `stepMove`, which runs the step as a single transaction.
  *
- * A note has the move's number, the other region, and a state. When a machine moves from `iad` to `fra`, the note in
- * `iad` says `leaving` and later `gone`, and the note in `fra` says `here`. The move is unfinished while a note says
- * `leaving`, or is flagged `open` because the old row may still exist. Such a note never expires.
- *
- * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
+ * Each region records its side of a move as a "note" in `_patina_moves`, so that an interrupted move can be finished
+ * later. A note names the other region, and has a state. When a machine moves from iad to fra, iad's note says
+ * `leaving` and later `gone`, and fra's note says `here`.
  */
 import { bodyOf, serve } from "@patina/api";
 import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
@@ -31,6 +29,7 @@ type Values = Readonly<Record<string, SqlValue>>;
 
 export function addMoveRoutes(app: Hono, daemon: Daemon): void {
   serve(app, API.getMove, (c) => moveResponse(daemon, c.req.query("table") ?? MOVED_TABLE, c.req.param("id")));
+  // The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
   serve(app, API.stepMove, async (c) => {
     const step = await bodyOf(c, API.stepMove);
     const machine = readMachine(daemon.database, step.table, step.id);
@@ -50,7 +49,7 @@ function moveResponse({ database }: Daemon, table: string, id: string): GivenAns
     row: row ?? null,
     worker: typeof worker === "string" && worker !== "" ? worker : null,
     note: note ?? null,
-    // The note's version tag. The next step sends it back, and fails if the note has changed since.
+    // The note's version tag. The next step sends the tag back, and fails if the note has changed in between.
     seen: database.readObject(MOVES, { tbl: table, id })?.tag ?? null,
     app,
     written_at: writtenMs,
@@ -67,7 +66,7 @@ function readMachine(database: AgentDatabase, table: string, id: string): Machin
   assertMovable(database, table);
   const values = database.readObject(table, { id })?.values;
   const noteValues = database.readObject(MOVES, { tbl: table, id })?.values;
-  // The table behind the user's table has the time of each row's last write, on a hybrid logical clock.
+  // `rowsTable` names the internal table that stores the rows. `_patina_hlc` is the timestamp of a row's last write.
   const [[hlc] = []] = database.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
   return {
     region: database.cluster.name,
@@ -86,11 +85,13 @@ function toJson(values: Values): Record<string, unknown> {
 }
 
 /**
- * The text of the finding `unfinished-moves`. An interrupted move does not affect lookups, but may leave a surplus row
- * behind.
+ * Returns the text of the health warning `unfinished-moves`. An unfinished move does not affect lookups, but may leave
+ * a surplus row behind.
  */
 function unfinishedText({ database }: Daemon): string | undefined {
   const { wallMs } = systemNow();
+  // A move is unfinished while its note says `leaving`, or is flagged `open` because the old row may still exist. Such
+  // a note never expires.
   const open = database.moves
     .all()
     .filter((move) => isUnfinished(move.note) && wallMs - move.atMs > UNFINISHED_AFTER_MS);

@@ -19,13 +19,12 @@ import { SaveQueue } from "./save-queue.js";
 
 /** The delay before changes are saved. A crash loses the changes made during this time. */
 const SAVE_AFTER_MS = 500;
-/**
- * After this time, a transaction takes no further apps, so as not to block the thread. The next transaction follows
- * immediately.
- */
+/** A save stops taking apps after this long, so as not to block the thread. The next save follows immediately. */
 const SAVING_MS_MAX = 2;
 const NO_DEADLINE = Infinity;
-/** Without changes, the contact time is saved this often. After a crash, ages are at most this much too high. */
+/**
+ * How often the contact time is saved if no app changes. After a crash, ages are overestimated by at most this much.
+ */
 const CONTACT_EVERY_MS = 30_000;
 
 export interface FollowedFileOptions {
@@ -33,16 +32,16 @@ export interface FollowedFileOptions {
   readonly log: Pick<Daemon["log"], "warn">;
   /** Has the connection to a router (`link`), and the apps that the router has sent (`link.mirror`). */
   readonly source: WorkerSource;
-  /** The cache that serves lookups. Each loaded app is added to its subscriptions. */
+  /** The cache that serves lookups. The apps loaded from the file are added to this cache. */
   readonly view: View;
   /** How long an app's machines remain usable without contact to a router. */
   readonly keepMs: number;
-  /** Checkpoints and restarts a database's write-ahead log in another thread. */
+  /** Flushes a database's write-ahead log on another thread, so that the log starts again from its beginning. */
   readonly restartLog: Daemon["restartLogOf"];
 }
 
 export class FollowedFile {
-  /** Reads and writes the file's rows. Its `apps` are those that the file currently has. */
+  /** Reads and writes the file's rows. `tables.apps` lists the apps that the file currently has. */
   readonly #tables = new FollowedTables();
   /** The changed apps that have yet to be written. */
   readonly #queue: SaveQueue;
@@ -56,7 +55,7 @@ export class FollowedFile {
     const path = join(dir, "followed.db");
     this.#queue = new SaveQueue(source, this.#tables);
     this.#logRestarter = new LogRestarter(() => options.restartLog(path));
-    // The file is only a cache, so after any error it is deleted, and all its apps are written again.
+    // The file is only a cache. After any error, `discardOnError` deletes the file, and all apps are queued again.
     this.#file = new FollowedDatabase({ path, log, deleteFiles, onDiscarded: () => this.#queue.requeueForEmptyFile() });
     if (existsSync(path)) this.#file.discardOnError(() => loadSavedApps(this.#file.open(), this.#tables, options));
     source.link.mirror.onChanged((app) => this.#queueSave(app));
@@ -93,8 +92,8 @@ export class FollowedFile {
   }
 
   /**
-   * Waits until the other thread has finished with the log. Await it before `close`, or the last save could fail and
-   * delete the file.
+   * Waits until the other thread has finished with the write-ahead log. Await this before `close`. Otherwise the last
+   * save could fail, and a failed save deletes the file.
    */
   async settled(): Promise<void> {
     await this.#logRestarter.inProgress;

@@ -7,11 +7,15 @@ import { applyPatch, type FleetPart, type KnownPlace, type PartPatch } from "@pa
 import { PatchSeries } from "./patch-series.js";
 
 /**
- * `apps` has each app's state as JSON (`part`), when it `arrived`, and when routers stopped updating it (`stale_since`,
- * which is null while they still do). All times are Unix milliseconds.
+ * The file's tables. All times are Unix milliseconds.
  *
- * `patches` has the later changes of large apps, to avoid rewriting their rows. The last patch's times override the
- * row's. `base` is a copy of the row's `arrived`, which reveals a patch whose row has since been replaced.
+ * `apps` has one row for each app:
+ * - `part` is the app's state as JSON, and `arrived` is when that state arrived.
+ * - `stale_since` is when the routers stopped updating the app, or null while updates continue.
+ *
+ * `patches` has the later changes of large apps, so that their rows in `apps` need not be rewritten:
+ * - The last patch's `arrived` and `stale_since` override the values in the app's row.
+ * - `base` is a copy of the row's `arrived`. If the two differ, the row has been replaced, and the patch is obsolete.
  *
  * `link` has one row, with the time of the last contact with a router (`current_at`) and the known regions.
  */
@@ -49,7 +53,7 @@ export function prepareStatements(db: Database): Statements {
 }
 
 export class FollowedTables {
-  /** How each saved app's next change is written: in full, or as a patch that its `PatchSeries` computes. */
+  /** The apps in the file. The value says how to write the app's next change: in full, or as a series' next patch. */
   readonly apps = new Map<string, PatchSeries | "in-full">();
 
   /** Reads all apps at startup, with their patches applied. Call `expireApps` first, so that no time is null. */
@@ -67,7 +71,7 @@ export class FollowedTables {
       for (const [, patch] of patchRows) part = applyPatch(part, JSON.parse(patch) as PartPatch);
       const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
       yield { app, part, arrivedMs, staleSinceMs };
-      // The caller has now loaded the app. Even a large one is written in full at its first change after a start.
+      // The caller has now loaded the app. The first change after a start is written in full, even for a large app.
       this.apps.set(app, "in-full");
     }
   }
@@ -82,7 +86,7 @@ export class FollowedTables {
     return true;
   }
 
-  /** `currentAtMs` is the last time at which the app was known to be up to date. */
+  /** Replaces the app's row and patches. `currentAtMs` is when the app was last known to be up to date. */
   writeInFull(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp, currentAtMs: number): void {
     const text = JSON.stringify(part);
     if (this.apps.has(app)) statements.remove(app);
@@ -92,11 +96,11 @@ export class FollowedTables {
       this.apps.set(app, "in-full");
       return;
     }
-    // A large app's row falls behind as patches are added. Release 0.2.0 reads only the row, so in case of a downgrade,
-    // the row is marked as stale from the start.
+    // A large app's later changes go into patches, so its row becomes outdated. After a downgrade, release 0.2.0 would
+    // ignore the patches, and take the row for current. The row therefore gets `currentAtMs` as its `stale_since`.
     statements.putApp.run(app, text, arrivedMs, currentAtMs);
     const series = new PatchSeries(part, arrivedMs, text.length);
-    // For releases that do read patches, an empty patch overrides that mark with the true value.
+    // Later releases take `stale_since` from the last patch, so an empty patch gives them the true value.
     statements.appendPatch.run(app, series.baseArrivedMs, "{}", arrivedMs, staleSinceMs);
     this.apps.set(app, series);
   }
@@ -112,7 +116,7 @@ export function expireApps(db: Database, oldestMs: number): void {
   // The apps that were current in the previous process have been stale since its last contact with a router.
   for (const table of ["apps", "patches"])
     db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
-  // Delete the patches whose row in `apps` has been replaced or deleted. An agent of 0.2.0 leaves them behind.
+  // Delete the obsolete patches. Release 0.2.0 replaces and deletes rows in `apps` without deleting their patches.
   db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
   // Take each app's `stale_since` from its patches, or from its row if it has none.
   const staleSinceSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";

@@ -30,8 +30,8 @@ export class KnownRegions {
   }
 
   /**
-   * Subscribes to the app, so that it stays known while the routers are down. If the view is full, the lookup continues
-   * without a subscription. `need` says how much to cache, and defaults to the machines' whole rows.
+   * Subscribes to the app, so that the app stays known while the routers are down. Returns the cached snapshot, or
+   * undefined if the name is invalid or the view is full. `need` says how much to cache, by default whole rows.
    */
   subscribe(app: string, need: Need = "rows"): AppSnapshot | undefined {
     try {
@@ -43,22 +43,25 @@ export class KnownRegions {
     }
   }
 
+  /** Returns the app's machines in this worker's region, or undefined if the app is not found here. */
   inOwnRegion(app: string): PlacedRegion | undefined {
     const { here, liveAge: routerLagAt } = this.#options.source.own(app, "rows");
     if (here === undefined) return undefined;
-    // A worker whose replica is stale reads even its own region through a router. Only then is there a lag to report.
+    // A worker whose replica is stale reads even its own region through a router. Only then is `routerLagAt` set.
     const cameThroughRouter = routerLagAt !== undefined;
     return cameThroughRouter ? asReadThroughRouter(here, routerLagAt(this.#nowMs())) : here;
   }
 
-  /** The regions of an app's cached snapshot, or undefined if the client's `options` rule out using it. */
+  /** Returns the snapshot's regions, or undefined if the snapshot is incomplete or the client's options rule it out. */
   cached(snapshot: AppSnapshot, options: ResolveOptions): PlacedRegion[] | undefined {
     if (!snapshot.placement.complete || needsRouter(options)) return undefined;
-    // A client must opt in to the cache with `max_age`. Counting an age as at least 1 ms makes the default of 0 fail.
+    // A client must opt in to the cache with `max_age`. The snapshot counts as at least 1 ms old, so it is always too
+    // old for the default `max_age` of 0.
     const { maxAgeMs = 0 } = options;
     const snapshotAgeMs = Math.max(1, snapshot.ageMs(this.#nowMs()));
     if (snapshotAgeMs > maxAgeMs) return undefined;
-    // A region that a router keeps updating is as old as the snapshot. Any other region has an age of its own.
+    // A region that a router keeps updating gets the snapshot's age. A stale region, or the region from the local
+    // replica, has its own age.
     return snapshot.placement.regions.map((it) =>
       this.#isUpdatedByRouter(it) ? asStillUpdated(it, snapshotAgeMs) : withPresentAge(it, snapshot, this.#nowMs()),
     );
@@ -69,7 +72,7 @@ export class KnownRegions {
     return !isFromLocalReplica && grade !== "stale";
   }
 
-  /** All regions that the client accepts, including outdated ones. `reason` says why there is no newer data. */
+  /** Returns the last known regions that the client's `options` allow. `reason` says why there is no newer data. */
   lastKnown(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const remote = this.#lastKnownRemote(app, options, reason);
     if (!isRequested(this.#options.region, options)) return remote;
@@ -88,7 +91,7 @@ export class KnownRegions {
   }
 }
 
-/** A request that refuses cached data, waits for a particular write, or names its regions is left to a router. */
+/** Whether the request must bypass the cache: it demands live data, waits for a write, or names its regions. */
 function needsRouter({ requireLive, wait, regions }: ResolveOptions): boolean {
   return requireLive === true || wait !== undefined || regions !== undefined;
 }

@@ -1,7 +1,7 @@
 /**
- * Supplies the data for a worker's catalog, from which some features list all machines rather than those of one app.
- * The catalog's code is shared with routers, so it expects a connection (`Link`) to an agent in each region. A worker
- * lists only its own region, and therefore gives it a single link, which leads back to the worker itself.
+ * Supplies the data for a worker's catalog, which lists the machines of all apps. Routers use the same catalog code, so
+ * the catalog expects a connection (`Link`) to an agent in each region. A worker lists only its own region. Its catalog
+ * therefore gets a single link, which leads back to the worker itself.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -41,7 +41,7 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
     regions: () => [ownRegion],
     mayHave: () => true, // Could this region have the app? Only a router has an index that could rule that out.
     follow: (app) => subscribeInOwnRegion(view, app), // Called when a client requests an app.
-    // The catalog calls this to be told of each region's link. Here, the only region is added at once.
+    // The catalog passes `addRegion` to receive each region's link. A worker adds its only region immediately.
     onRegion: (addRegion) => {
       const connect = connectLocally<RegionPart>(feed, clock);
       const link: RegionLink = new Link({
@@ -60,10 +60,10 @@ export function ownCatalog({ daemon, rules, feed, source, view }: OwnCatalogInpu
 }
 
 /**
- * Subscribes to an app's endpoints in this region (`"own"`), and returns a promise if they are still on the way.
+ * Subscribes to an app's endpoints in this region (`"own"`). Returns a promise if the endpoints have yet to arrive.
  *
- * The catalog already has every app from the worker's replica. If that replica is stale, however, the worker reads
- * through a router, and does so only for subscribed apps. If the view is full (`too-many`), the replica's data is used.
+ * The subscription matters while the worker's replica is stale. The worker then fetches fresher copies through a
+ * router, but only of subscribed apps. If the view is full (`too-many`), the catalog keeps using the replica.
  */
 function subscribeInOwnRegion(view: View, app: string): Promise<unknown> | undefined {
   try {

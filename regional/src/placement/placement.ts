@@ -26,7 +26,7 @@ export interface PlacementRequest {
 export interface PlacementFinderOptions extends KnownRegionsOptions, PlacementContext {
   /** Reads an app's state (`part`) from this worker's replica. */
   readonly parts: Pick<RegionParts, "replyOf" | "hasSynced">;
-  /** The connection to a router (`link`), and this region's apps (`own`) and outage status (`ownContact`). */
+  /** Supplies the connection to a router (`link`), this region's apps (`own`), and its outage status (`ownContact`). */
   readonly source: Pick<WorkerSource, "link" | "own" | "ownContact" | "whyNoRouter">;
   /** Whether this region is known to be the only one, in a fleet without routers. */
   readonly isWholeFleet: () => boolean;
@@ -36,7 +36,9 @@ export interface PlacementFinderOptions extends KnownRegionsOptions, PlacementCo
 
 export class PlacementFinder {
   readonly #options: PlacementFinderOptions;
-  /** Reads an app's regions from the local replica and the cache. `subscribe` adds an app and returns its entry. */
+  /**
+   * Reads an app's regions from the replica and the cache. `subscribe` starts caching an app, and returns its entry.
+   */
   readonly #knownRegions: KnownRegions;
 
   constructor(options: PlacementFinderOptions) {
@@ -55,7 +57,7 @@ export class PlacementFinder {
       if (subscription?.isPending === true) await untilLoaded(view, app, "own");
     }
 
-    // 1. This region alone.
+    // 1. This region alone, unless the client wants all regions, or this region is in or just after an outage.
     const localRegion = isEverywhere ? undefined : this.#usableLocalRegion(app, query);
     // The local response is incomplete, because the other regions have not been asked.
     const localPlacement =
@@ -64,7 +66,8 @@ export class PlacementFinder {
     // `contact` is normally undefined. It is `lost` while the region is cut off, and `returning` just afterwards.
     const isInOrAfterOutage = ownStatus.contact !== undefined;
     if (localPlacement !== undefined && !isInOrAfterOutage) {
-      // One healthy endpoint is enough. So is a running machine, if the app has no endpoints anywhere.
+      // This region is enough if it has a healthy endpoint. For an app without endpoints in any region, such as a queue
+      // consumer, a running machine is enough.
       const isEnough = await isEnoughLocally(localPlacement, this.#knownRegions, this.#options);
       if (isEnough) return localPlacement;
     }
@@ -74,7 +77,7 @@ export class PlacementFinder {
     const cached = this.#subscribeAndReadCache(app, options);
     if (cached !== undefined) return cached;
 
-    // 3. A router, unless the routers are known to be unresponsive, and the request would only time out.
+    // 3. A router. Skip the request if the routers are known to be unresponsive, because it would only time out.
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await askRouters(this.#options, app, query);
     const hasRouterResponded = "result" in answer;
     if (hasRouterResponded) {
@@ -91,15 +94,18 @@ export class PlacementFinder {
   #findInSingleRegionFleet(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
     const { regions, missing } = selectOnlyRegion(region, source.own(app, "rows"), options);
-    // With `?wait=`, a client asks to see a certain write. The HTTP route has already waited for that write, and has
-    // left the parameter in the query only if it did not arrive.
+    // With `?wait=`, a client asks to see a certain write. The HTTP route waits for the write, and removes `wait` from
+    // the query once the write has arrived. If `wait` is still set, this region therefore lacks the write.
     const lacksWrite = options.wait !== undefined;
     const complete = missing.length === 0 && !lacksWrite;
     const placement = buildPlacement(this.#options, app, regions, { complete, missing }, options);
     return lacksWrite ? { ...placement, hasWaited: false } : placement;
   }
 
-  /** Skips the local rows if they are too old for the client. A router may reach a more current agent of the region. */
+  /**
+   * Returns this region's machines, unless they are too old for the client. A router may then reach a more current
+   * agent of the region.
+   */
   #usableLocalRegion(app: string, query: URLSearchParams): PlacedRegion | undefined {
     const localRegion = this.#knownRegions.inOwnRegion(app);
     if (localRegion === undefined) return undefined;
@@ -126,16 +132,17 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#knownRegions.lastKnown(app, options, reason);
     const cachedApp = this.#knownRegions.subscribe(app);
-    // The response also says whether the app is unlikely to run anywhere else. That holds if the cached list of its
-    // regions is complete. The cache's own flag covers two weaker cases: the list was complete when the router's
-    // updates stopped, or there are no routers.
+    // The response also says whether the app is unlikely to run in further regions. That holds if:
+    // - the cached list of the app's regions is complete (`knowsAllRegionsOfApp`); or
+    // - the list was complete when the router's updates stopped, or there are no routers (the flag on `cachedApp`).
     const knowsAllRegionsOfApp = cachedApp?.hasPartialMap === false;
     const expectsNoOtherRegion = knowsAllRegionsOfApp || cachedApp?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
     return buildPlacement(this.#options, app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }
 
-  // The route saves calls of `find` by reusing the JSON of step 1's responses. The two members below serve that cache.
+  // The HTTP route avoids calling `find` by reusing the JSON of step 1's responses. The two members below tell the
+  // route when reuse is safe.
 
   /** True if this agent has all changes of its region, and the region is not in or just after an outage. */
   get isCurrent(): boolean {
@@ -145,15 +152,15 @@ export class PlacementFinder {
   }
 
   /**
-   * Returns the response that `find` would give from this region alone, if it can be cached. It stays valid until the
-   * app or `isWholeFleet` changes, or `isCurrent` becomes false.
+   * Returns the response that `find` would give from this region alone, or undefined if that response cannot be reused.
+   * The response stays valid until the app or `isWholeFleet` changes, or `isCurrent` becomes false.
    */
   cacheablePlacement(app: string): Placement | undefined {
     const { region, parts, isWholeFleet } = this.#options;
     const { part } = parts.replyOf(app);
     const replicaStaleMs = 0;
     const here = part && placedHere(region, part, replicaStaleMs);
-    // An age grows, and the records of machines that have moved between regions expire, so neither can be cached.
+    // A reused response must not change with time. An age above 0 would grow, and records of moves would expire.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
     const localPlacement = buildPlacement(this.#options, app, [here], { complete: isWholeFleet(), missing: [] });
     return hasHealthyEndpoint(localPlacement) ? localPlacement : undefined;

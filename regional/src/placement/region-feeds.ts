@@ -20,7 +20,9 @@ interface RouterFeedInputs {
   readonly availability: MachineAvailability;
 }
 
-/** Routers always get the worker's own replica, with a status that says how reliable it is. */
+/**
+ * Opens the feed for routers. This feed always serves the replica, with a status that says how reliable the data is.
+ */
 export function openRouterFeed(
   { daemon, appReader, workers, availability }: RouterFeedInputs,
   parts: RegionParts,
@@ -35,7 +37,7 @@ export function openRouterFeed(
       status: () => ({
         // This number rises when the region is restored from a backup, which makes all earlier responses obsolete.
         generation,
-        // This is the delay in sending changes on. The replica's own age is reported in `stale_ms`.
+        // The delay in passing changes on to the router. The replica's own age is reported in `stale_ms`.
         lag_ms: 0,
         // The workers that were most recently drained or removed.
         excluded: availability.excluded,
@@ -43,11 +45,11 @@ export function openRouterFeed(
         ...(!daemon.hasSynced && { behind: true }),
         // This worker reaches less than half of its region.
         ...(workers.cutOffSinceMs !== undefined && { unreached: 1 }),
-        // Although it is cut off, this worker knows from the routers which hosts are running.
+        // This worker reaches less than half of its region, but knows from the routers which hosts are running.
         ...(workers.hasRollCall && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs !== undefined && { stale_ms: staleMsOf(daemon) }),
-        // Some member of the region lags in replication. If it is the one that tells the routers which apps the region
-        // has, their index may be outdated.
+        // Some agent of the region lags in replication. If that agent publishes the region's apps, the routers' index
+        // may be outdated.
         ...(daemon.freshness.isUneven && { uneven: true }),
       }),
       // The list of all apps is withheld until the agent has caught up. An agent with an unwritable disk cannot catch
@@ -63,8 +65,9 @@ export function openRouterFeed(
 }
 
 /**
- * Watching clients normally get the worker's replica too. But if, say, its gossip port is blocked, the replica goes
- * stale. `borrowed` then fetches the watched apps from another agent of the region, relayed by a router.
+ * Opens the feed for clients that watch an app. This feed normally serves the replica too. But the replica can become
+ * stale, for example if the gossip port is blocked. The feed then serves copies that `borrowed` fetches through a
+ * router from another agent of the region.
  */
 export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
@@ -72,7 +75,8 @@ export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, ge
     const fromReplica = parts.replyOf(app);
     const fromRouter = borrowed.replacementFor(app, fromReplica.part);
     if (fromRouter === undefined) return fromReplica;
-    // The relayed copy can be stale too. The age that clients see must then be at least `staleMs`.
+    // The relayed copy may itself have been missing changes for `staleMs`. Clients see only `age_ms`, so raise that
+    // field to at least `staleMs`.
     const { part, staleMs } = fromRouter;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
   };
@@ -82,7 +86,7 @@ export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, ge
     source: {
       replyOf,
       status: () => ({ generation, lag_ms: 0 }),
-      // An app is held while a client watches it, so that it is read through a router whenever the replica is stale.
+      // The feed calls `hold` for a watched app. Until `release`, the app is relayed whenever the replica is stale.
       hold: (app) => borrowed.hold(app),
       release: (app) => borrowed.release(app),
     },

@@ -9,27 +9,27 @@
 import type { PlacedRegion } from "@patina/placement";
 import { aged, type AppSnapshot } from "@patina/view";
 
-/** Data that still gets updates is only as old as their delay. */
+/** Labels a cached region that still gets updates. The region's age is the delay of those updates. */
 export function asStillUpdated(region: PlacedRegion, updateLagMs: number): PlacedRegion {
   return { ...region, grade: "fresh", source: "kept", ageMs: updateLagMs };
 }
 
-/** A worker whose replica lags reads even its own region through a router. That data is then `fresh` at best. */
+/** Labels the worker's own region if the replica is stale and a router relays the data, which is `fresh` at best. */
 export function asReadThroughRouter(region: PlacedRegion, routerLagMs: number): PlacedRegion {
   const grade = region.grade === "live" ? "fresh" : region.grade;
   return { ...region, ageMs: Math.max(region.ageMs, routerLagMs), source: "kept", grade };
 }
 
-/** Labels a region whose updates have stopped. `snapshot` is the app's cache entry, from which `region` was taken. */
+/** Labels a region whose updates have stopped. `snapshot` is the app's cached state, which contains `region`. */
 export function asLastKnown(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number, reason: string): PlacedRegion {
-  // Inside the cache, `region.ageMs` is the age when the entry was built, and is 0 if the region was current then.
+  // In a snapshot, `region.ageMs` is the region's age when the snapshot was built, and 0 means that it was current.
   const wasOutdatedWhenCached = region.ageMs > 0;
   if (wasOutdatedWhenCached) return withPresentAge(region, snapshot, nowMs);
-  // The region stayed current until the updates stopped. `snapshot.ageMs` says how far behind they may be by now.
+  // The region was current until the updates stopped, so the region is now as far out of date as the whole snapshot.
   return { ...region, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
 }
 
-/** A region that was 5 s old in a snapshot built 2 s ago is now 7 s old. A current region keeps the age 0. */
+/** Updates a region's age: 5 s in a snapshot built 2 s ago becomes 7 s. A current region keeps the age 0. */
 export function withPresentAge(region: PlacedRegion, snapshot: AppSnapshot, nowMs: number): PlacedRegion {
   return aged(region, nowMs - snapshot.madeMs);
 }

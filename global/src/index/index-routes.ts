@@ -71,7 +71,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const stamps = [BigInt(beat.high_water)];
       const sentMs = sender?.sentMs; // The time in the request's signature.
       assertAdmitted(parts, admission, sender?.region, { region, generation: beat.generation, stamps, sentMs });
-      // `assertAdmitted` has compared the signature's time with this router's clock, and has accepted the request. The
+      // `authenticate` has compared the signature's time with this router's clock, and has accepted the request. The
       // publisher has thereby confirmed that this router's clock is right.
       if (sender !== undefined) daemon.confirmTime();
       const { high_water: highWater, location, ...rest } = beat;

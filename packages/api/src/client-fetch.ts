@@ -23,7 +23,7 @@ export type Sign = (request: {
 /** Like `fetch`, but it trusts this process's CAs, never times out on an idle response, and follows no redirects. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
   const { origin } = new URL(url);
-  // This is the origin itself, unless the agent is reached through a tunnel's URL or at `unix:/PATH`.
+  // `reachableUrl` normally equals `origin`. It can also be a tunnel's URL, or `unix:/PATH`.
   const reachableUrl = reachableUrlOf(origin);
   const { method, headers, body: stream } = new Request(url, init);
   const isInMemory = typeof init.body === "string" || init.body instanceof Uint8Array;
@@ -48,15 +48,17 @@ export async function authorizedFetch(url: string, init: RequestInit): Promise<R
 }
 
 /**
- * Returns the `fetch` that `PatinaClient` uses for these agents. Each request is signed with `sign`, or else gets this
- * process's credential for the agent. Its responses are incomplete `Response` objects, so no other code may use it.
+ * Returns the `fetch` with which `PatinaClient` calls the agents at `urls`. Each request is signed with `sign`, or else
+ * gets this process's credential. No other code may use this `fetch`, because its responses implement only the parts of
+ * `Response` that `PatinaClient` reads.
  */
 export function identifiedFetch(urls: readonly string[], sign: Sign | undefined): Fetch {
   const advertisedUrls = urls.map((url) => url.replace(/\/$/, ""));
 
   const chooseTargetAndCredential = async (url: string, method: string, body: Uint8Array | undefined) => {
-    // Split `https://iad-1:7101/v1/apps` into the agent's advertised URL and the path `/v1/apps`. With a tunnel, the
-    // request then goes to, say, `https://localhost:9000/v1/apps`. A URL that matches no agent is left whole.
+    // Split `https://iad-1:7101/v1/apps` into the agent's advertised URL and the path `/v1/apps`, so that a tunnel's
+    // URL, such as `https://localhost:9000`, can replace the first part. If no agent matches, the first part is empty,
+    // and `path` is the whole URL.
     const advertisedUrl = advertisedUrls.find((it) => url.startsWith(`${it}/`)) ?? "";
     const reachableUrl = reachableUrlOf(advertisedUrl);
     const path = url.slice(advertisedUrl.length);
@@ -72,18 +74,18 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
   return async (url, init) => {
     const { method = "GET" } = init;
     const body = init.body as Uint8Array | undefined;
-    // `ownError` marks an unreadable credential as a local error, so that the client does not try another agent.
+    // Reading the credential can fail. `ownError` marks the error as local, so the client tries no other agent.
     const { pool, targetUrl, authorization, socketPath } = await chooseTargetAndCredential(url, method, body).catch(
       (thrown: unknown) => Promise.reject(ownError(thrown)),
     );
-    // The operation's label lets the agent record all writes of one command as a single event.
+    // All writes of one command carry the same operation label, so that the agent can record them as a single event.
     const operation = method === "GET" ? undefined : currentOperation();
     const headers = { ...(init.headers as Record<string, string>) };
     if (authorization !== undefined) headers["authorization"] = authorization.trim();
     if (operation !== undefined) headers[OPERATION_HEADER] = operation;
     const request = { method, headers, body, signal: init.signal ?? undefined, socketPath };
     const answer: Pick<Response, "status" | "ok" | "text"> = await sendFollowingRedirects(pool, targetUrl, request);
-    return answer as Response; // This is a lighter object than a `Response`, but has all that `PatinaClient` reads.
+    return answer as Response;
   };
 }
 

@@ -22,20 +22,20 @@ import { openStore } from "./store/open-store.js";
 import type { StoreLocation } from "./store/store-setting.js";
 
 /**
- * How long a starting agent that has data waits for the store to report a restore. After that it serves, and
- * `GenerationWatch` keeps asking.
+ * How long a starting agent that has data waits to learn from the store whether the cluster was restored. After this
+ * time, the agent starts with its data, and keeps asking the store in the background.
  */
 const STORE_TIMEOUT_MS = 3000;
 
-/** An agent tolerates faults of the object store that would stop a command. */
+/** The options for `openStore` with which an agent tolerates faults that would stop a command. */
 const AGENT_TOLERANCE = {
   readsKeyLater: true, // Open the store even if its key file is unreadable.
   isForAgent: true, // Keep writing even if the store stops respecting If-None-Match.
 } as const;
 
 /**
- * Returns the agent's generation, a number that rises each time an operator restores the cluster, and what happened
- * during the start. It may wait indefinitely for the store.
+ * Restores the data directory if necessary, and may wait indefinitely for the store. Returns what was restored, any
+ * problems with the store, and the agent's generation, a number that rises each time an operator restores the cluster.
  */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
@@ -44,7 +44,7 @@ export async function restoreIfNecessary(
   startOptions: Pick<StartOptions, "databasePath" | "generationAtSeeds">,
 ): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
   let restored: Restored | undefined;
-  let damageAtStart: string | undefined;
+  let damageAtStart: string | undefined; // Set if a checkpoint turns out to be damaged.
   let whyUnread: string | undefined; // Set if the agent starts without having been able to read the store.
   const { store, key_file: keyFile } = config.checkpoint ?? {};
   const waitNote = waitNoteFor(config.node_dir);
@@ -52,7 +52,7 @@ export async function restoreIfNecessary(
   const generation = await prepareOrWait({
     objects: store === undefined ? undefined : await openStore({ store, keyFile }, AGENT_TOLERANCE),
     cluster: config.cluster.name,
-    claimant: claimantOf(credentials), // The agent's fleet identity, which keeps it from using another fleet's store.
+    claimant: claimantOf(credentials), // Identifies the fleet, so that the agent does not use another fleet's store.
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     ...startOptions,
@@ -72,7 +72,7 @@ export async function restoreIfNecessary(
   return { generation, damageAtStart, whyUnread, restored };
 }
 
-/** Manages the local note that says why the agent cannot start yet. */
+/** Returns functions that write and clear the local note which says why the agent cannot start yet. */
 function waitNoteFor(nodeDir: string): { write: (wait: Wait) => void; clear: () => void } {
   let mayExist = true; // An earlier process may have left a note.
   return {
@@ -87,14 +87,14 @@ function waitNoteFor(nodeDir: string): { write: (wait: Wait) => void; clear: () 
   };
 }
 
-/** Returns undefined if no object store is configured. */
+/** Starts and returns the checkpoint service. Returns undefined if no object store is configured. */
 export function startCheckpoints(
   parts: StoreAtStart & {
     readonly config: RecoveryConfig;
     readonly objects: ObjectStore | undefined;
     /**
-     * The current URL and key file of `objects`, which change when the fleet moves to another store. The default is the
-     * configuration.
+     * The current URL and key file of the store `objects`. They change when the fleet moves to another store, and
+     * default to the configured values.
      */
     readonly location?: StoreLocation | undefined;
     /** Supplies the current certificates. It is undefined if the agent runs without TLS. */
@@ -126,7 +126,7 @@ export function startCheckpoints(
     databasePath,
     nodeId,
   });
-  // The fleet identity comes from the certificates, so check again who owns the store whenever they are renewed.
+  // The certificates identify the fleet, so after each renewal, check again that the store belongs to this fleet.
   watch?.follow(() => service.ownership.check());
   return service;
 }

@@ -45,8 +45,8 @@ export function addStatus(program: Command): void {
 async function status(options: StatusFlags): Promise<void> {
   const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await fleetToRead(options));
   const rootCauses = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
-  // Each root cause has the findings for its effects nested inside. Only the causes are printed, but the exit
-  // status and the JSON's lists of problems and warnings cover both.
+  // Each root cause contains the findings for its effects, and `withEffects` flattens them into one list. The text
+  // output shows only root causes. The exit status, and `problems` and `warnings` in the JSON, also cover the effects.
   const causesAndEffects = withEffects(rootCauses);
   const clusters = statuses.map(({ figures }) => clusterJson(figures, rootCauses, causesAndEffects));
   print(options.output, clusters, () => {
@@ -66,8 +66,8 @@ async function status(options: StatusFlags): Promise<void> {
 /** Builds a cluster's entry in `-o json`. */
 function clusterJson(figures: ClusterFigures, rootCauses: readonly Finding[], causesAndEffects: readonly Finding[]) {
   const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
-  // `emptied-apps` names apps that recently lost their last endpoint. It is left out, because scripts treat any entry
-  // of `warnings` as something to fix, and scaling an app to zero must not fail them.
+  // Leave out `emptied-apps`, the finding for apps that recently lost their last endpoint. Scripts treat every entry of
+  // `warnings` as something to fix, so they would fail whenever an app is scaled to zero on purpose.
   const toFix = causesAndEffects.filter((it) => isInCluster(it) && it.name !== "emptied-apps");
   const problems = toFix.filter(({ severity }) => severity === "problem").map(({ text }) => text);
   const warnings = toFix.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
@@ -81,7 +81,7 @@ function findingText(finding: Finding, options: CommonOptions): string {
   return `${LABELS[severity]}  ${allOnSameFleet(lines.join(`\n${INDENT}`), options)}\n`;
 }
 
-/** A standalone fleet has no routers, so its global tier gets no row. */
+/** Renders one row per cluster, except for the global tier of a standalone fleet, which has no routers. */
 function clusterTable(clusters: readonly ClusterFigures[]): string {
   const shown = clusters.filter(({ standalone }) => standalone !== true);
   return renderTable(["cluster", "agents ready", "apps", "backup"], shown.map(rowOf));
@@ -95,8 +95,8 @@ function rowOf(figures: ClusterFigures): unknown[] {
 }
 
 /**
- * Describes how far the backup is behind. The checkpoint's age is only a fallback, because an idle region's checkpoint
- * can be minutes old and still have every write.
+ * Describes how long changes have been waiting for a checkpoint. If no agent reports that time, describes the newest
+ * checkpoint's age instead. The age says less, because an idle region's old checkpoint may still have every write.
  */
 function backupText({
   checkpoint_age_ms: ageMs,
@@ -106,6 +106,5 @@ function backupText({
 }: ClusterFigures): string {
   const hasFoundCheckpoint = ageMs !== null;
   if (!hasFoundCheckpoint) return (isAccessDenied ?? isCheckpointUnknown) === true ? "?" : "none";
-  // `waitingMs` says how long changes have waited for a checkpoint, and is null if no agent reports that.
   return waitingMs === null ? `last checkpoint ${ago(ageMs)}` : backlogText(waitingMs);
 }

@@ -1,7 +1,7 @@
 /**
- * Implements `patina workers remove`, which takes workers or routers out of the fleet. It evicts each host, so that its
- * cluster stops waiting for it, and deletes the worker's rows. With `--revoke`, it also permanently revokes the host's
- * certificate, and removes the host from the operator's fleet directory.
+ * Implements `patina workers remove`, which takes workers or routers out of the fleet. The command evicts each host, so
+ * that the cluster stops waiting for the host, and deletes each worker's rows. With `--revoke`, the command first
+ * revokes the host's certificate permanently, and removes the host from the operator's fleet directory.
  */
 import { printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -24,8 +24,8 @@ type Removed = Answer<typeof API.removeWorker> | { readonly region: string; read
 
 const REMOVE_TIMEOUT_MS = 120_000;
 /**
- * How long to wait until a revoked host is no longer alive in gossip. Members disconnect it immediately, and declare it
- * dead within half a minute.
+ * How long to wait until gossip stops listing a revoked host as alive. Members disconnect the host immediately, and
+ * declare the host dead within half a minute.
  */
 const SHUT_OUT_WITHIN_MS = 60_000;
 
@@ -44,7 +44,7 @@ export function addRemove(command: Command): void {
     .action(remove);
 }
 
-/** Looks up all hosts before removing any, so that a typo in one name changes nothing. */
+/** Removes the named hosts. All names are looked up first, so that a typo in one name changes nothing. */
 async function remove(names: readonly string[], flags: RemoveFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const dir = flags.revoke === true ? await directoryOf(fleet, flags.dir) : undefined;
@@ -74,14 +74,14 @@ async function remove(names: readonly string[], flags: RemoveFlags): Promise<voi
 /** Revokes the host's certificates, removes it from the fleet directory, and waits until its cluster has dropped it. */
 async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Promise<void> {
   const { name, cluster, nodes, client, listed: directoryEntry } = host;
-  // `client` calls the host's cluster. There is none if the host was found only in the fleet directory.
+  // `client` calls an agent in the host's cluster, and is undefined if only the fleet directory knows the host.
   if (client !== undefined) {
     for (const { node, api } of nodes)
       note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, api)).trimEnd());
   }
   if (dir !== undefined && directoryEntry !== undefined) {
-    // The directory may have a certificate for a node that the loop above did not cover. The last argument tells
-    // `removeFromDirectory` whether that certificate is already revoked, or whether it has to revoke it itself.
+    // The directory holds a certificate for the host. If the loop above did not cover that certificate's node, the
+    // argument "revoke" makes `removeFromDirectory` revoke the certificate.
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(directoryEntry));
     await (
       await import("./fleet-remove.js")

@@ -1,10 +1,11 @@
 /**
- * Discovers all agents of a fleet from any one of them, for commands that are given `--addr` or a context. Starting
- * from a worker in `iad`, for example:
+ * Discovers all agents of a fleet from one "entry agent", which a command reaches by URL or through a local socket.
+ * Suppose that the entry agent is a worker in `iad`:
  *
- * 1. That worker, the entry agent, lists the members of `iad` and the addresses of the routers.
+ * 1. The entry agent lists the members of `iad` and the addresses of the routers.
  * 2. `discoverRemaining` asks the routers for the other regions, and each region for its members.
- * 3. The result is saved. The next discovery uses this remembered fleet for clusters that do not respond.
+ * 3. The fleet is remembered under the entry agent's URL. The next discovery falls back on the remembered fleet for
+ *    clusters that do not respond.
  *
  * Agents and regions that are down are included, because `status` reports them and `region restore` works on them.
  */
@@ -19,10 +20,13 @@ import { clusterAtGivenUrl, reachedThrough } from "./discover-entry.js";
 import { discoverRemaining } from "./discover-remaining.js";
 import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 
-/** Without a remembered fleet there is no other agent to try, so a busy agent is given more time. */
+/** The timeout if no fleet is remembered. There is then no other agent to try, so a busy agent gets more time. */
 const ONLY_AGENT_TIMEOUT_MS = 10_000;
 
-/** Throws if the agent rejects the request, or if it is unreachable and no fleet is remembered for its URL. */
+/**
+ * Discovers the fleet from the agent at `url`. Throws if the agent rejects the request, or if the agent is unreachable
+ * and no fleet is remembered for its URL.
+ */
 export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
   const remembered = rememberedFleet(api);
@@ -49,8 +53,8 @@ export async function discoverFleet(url: string): Promise<Fleet> {
 }
 
 /**
- * Returns a fleet with only this agent, for a token that may not list members, such as one that is limited to lookups
- * or to certain apps.
+ * Returns a fleet that consists only of the entry agent. This is the fallback if the user's token may not list members,
+ * for example because the token is limited to lookups or to certain apps.
  */
 async function onlyAgentAt(api: string): Promise<Fleet> {
   const { cluster = "" } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness);
@@ -65,8 +69,10 @@ function errorNamingUrl(thrown: unknown, api: string): AppError {
 }
 
 /**
- * If the entry agent is down, discovery normally continues at the remembered routers. A fleet without routers is asked
- * through the agent's remembered peers instead, because only they can report routers that have been added since.
+ * Returns the region of an unreachable entry agent, as its remembered peers describe the region. In a fleet that had no
+ * routers, only those peers can report whether routers have been added since.
+ *
+ * Returns undefined if routers are remembered, because `discoverRemaining` then asks the routers.
  */
 async function askPeersIfNoRouters(remembered: Fleet): Promise<Cluster | undefined> {
   const [region] = Object.keys(remembered.regions);
@@ -79,7 +85,7 @@ function hadRouters(remembered: Fleet | undefined): boolean {
 }
 
 function rememberIfChanged(api: string, fleet: Fleet, remembered: Fleet | undefined): void {
-  // `successors` lists other checkpoint stores to try for the clusters that are down right now, so it is not saved.
+  // Do not save `successors`, which is temporary: it lists other checkpoint stores to try for clusters that are down.
   const { successors: _, ...toRemember } = fleet;
   if (!isDeepStrictEqual(toRemember, remembered)) rememberFleet(api, toRemember);
 }
@@ -97,7 +103,7 @@ export async function discoverThroughSockets(sockets: readonly string[]): Promis
   const failures = outcomes.flatMap((it) => (it.status === "rejected" ? asAppError(it.reason) : []));
   if (localClusters.length === 0) throw must(failures[0], "a socket");
   for (const { message } of failures) note(`An agent of this host was left out: ${message}`);
-  // The store is left out, since its key and its credentials belong to the agents.
+  // Leave out the checkpoint store, because its key and credentials belong to the agents rather than to this user.
   const { regions, global } = await discoverRemaining(localClusters, undefined, ONLY_AGENT_TIMEOUT_MS);
   return { regions, global };
 }

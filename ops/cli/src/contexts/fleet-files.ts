@@ -1,7 +1,9 @@
 /**
- * Reads what the operator's local files say about a fleet, without contacting any agent. With `--fleet`, they supply
- * the whole description. For a fleet that was discovered over the network, they supply only the key and the location of
- * its checkpoint store, which holds the backups.
+ * Reads what the operator's local files say about a fleet, without contacting any agent. The files have two uses:
+ *
+ * - With `--fleet`, they describe the whole fleet (`fleetInFiles`).
+ * - For a fleet that was discovered over the network, they supply only the URL and key of the checkpoint store, which
+ *   holds the backups (`storeOfIdentity` and `withStoreOf`).
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -24,15 +26,19 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
   return new FleetDir(dirname(file)).agents();
 }
 
-/** A plain list of agents can also be named `fleet.json`, but only a fleet directory's file has the key `machines`. */
+/**
+ * Whether `file` is the `fleet.json` of a fleet directory. A plain list of agents can have the same file name, but
+ * lacks the key `machines`.
+ */
 function isInFleetDirectory(file: string): boolean {
   if (basename(file) !== "fleet.json" || !existsSync(file)) return false;
   return "machines" in Object(readJsonFile(file, { code: "config-invalid" }));
 }
 
 /**
- * Looks for the checkpoint store and its key next to the user's certificates. If those are in `prod/admin/`, then
- * `prod/` may be this fleet's directory, with the store's URL in `fleet.json` and its key in `checkpoint-key.json`.
+ * Returns the checkpoint store and key file that are found next to the user's certificates, if any. For example, if the
+ * certificates are in `prod/admin/`, then `prod/` may be this fleet's directory, with the store's URL in `fleet.json`
+ * and the key in `checkpoint-key.json`.
  */
 export async function storeOfIdentity(
   certificateDir: string | undefined,
@@ -42,13 +48,16 @@ export async function storeOfIdentity(
   return storeInDirectory(join(certificateDir, ".."), fleet);
 }
 
-/** Adds what `storeOfIdentity` found on disk to a discovered fleet, whose agents do not reveal the key. */
+/**
+ * Adds the checkpoint store's key file to a discovered fleet, because agents do not reveal their key. `onDisk` is the
+ * result of `storeOfIdentity`.
+ */
 export function withStoreOf(onDisk: StoreLocation | undefined, fleet: Fleet, keyOverride: string | undefined): Fleet {
   const keyFileFor = (store: string | undefined): string | undefined => {
     if (keyOverride !== undefined) return keyOverride;
     return isSameStore(store, onDisk?.store) ? onDisk?.keyFile : undefined;
   };
   const fleetWithKey = { ...fleet, checkpoint_key_file: keyFileFor(fleet.checkpoints) };
-  // A cluster that is down cannot report its store, so commands will also try the one named on disk.
+  // A cluster that is down cannot report its store, so add the store from `onDisk` as a fallback.
   return withFallbackStore(fleetWithKey, onDisk?.store, keyFileFor);
 }

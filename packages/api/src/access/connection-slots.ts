@@ -1,8 +1,9 @@
 /**
- * Shares a listener's limited number of connections fairly among its callers. A new connection counts as _waiting_
- * until one of its requests is admitted, and only then gets a _slot_ in its caller's name. Connections that never send
- * a valid request therefore displace only each other. One caller can use all slots, but only while no other caller
- * needs any.
+ * Shares a listener's limited number of connections fairly among its callers. A new connection counts as _waiting_.
+ * Once one of its requests is admitted, the connection gets a _slot_ in its caller's name.
+ *
+ * A waiting connection can evict only another waiting connection, so a client that never sends a valid request cannot
+ * take anybody's slot. One caller can use all slots, but only while no other caller needs any.
  */
 import { FairShares } from "@patina/base";
 
@@ -21,8 +22,8 @@ export class ConnectionSlots<Connection> {
   }
 
   /**
-   * Adds a waiting connection. As many may wait as there are free slots, and at least `WAITING_MIN`. Beyond that, the
-   * oldest is evicted and returned.
+   * Adds a waiting connection. If too many connections are now waiting, evicts and returns the oldest of them. The
+   * limit is the number of free slots, but at least `WAITING_MIN`.
    */
   open(connection: Connection): Connection | undefined {
     this.#waiting.add(connection);
@@ -32,18 +33,20 @@ export class ConnectionSlots<Connection> {
   }
 
   /**
-   * Gives a connection a slot for the caller that `share` names. If all slots are taken, it returns one of two things:
+   * Tries to give a waiting connection a slot in the name of `caller`. Returns:
    *
-   * - A connection of the caller with the most slots, which is evicted to make room.
-   * - `connection` itself, if its own caller would be the one to lose a slot. It is then refused, and keeps waiting.
+   * - Undefined if a slot was free, or if the connection was not waiting.
+   * - Another connection, which was evicted to free a slot. That connection's caller had the most slots.
+   * - `connection` itself, if all slots are taken and `caller` already has its fair share. Nothing is evicted, and the
+   *   connection still counts as waiting.
    */
-  admit(connection: Connection, share: string): Connection | undefined {
+  admit(connection: Connection, caller: string): Connection | undefined {
     if (!this.#waiting.has(connection)) return undefined;
     const isFull = this.#admitted.size >= this.#max;
-    const evicted = isFull ? this.#admitted.itemToEvictFor(share) : undefined;
+    const evicted = isFull ? this.#admitted.itemToEvictFor(caller) : undefined;
     if (isFull && evicted === undefined) return connection;
     this.#waiting.delete(connection);
-    this.#admitted.hold(connection, share);
+    this.#admitted.hold(connection, caller);
     return this.#evict(evicted);
   }
 

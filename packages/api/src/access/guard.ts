@@ -32,8 +32,8 @@ export interface GuardOptions extends IdentifierOptions {
   readonly names: ReadonlySet<string>;
   readonly now: () => Now;
   /**
-   * Returns an error once this agent's own host is revoked. Such an agent receives no further changes or revocations,
-   * so it serves only `/readyz`.
+   * Returns an error once this agent's own host is revoked. A revoked agent no longer learns of changes or of revoked
+   * credentials, so the guard then admits only `/readyz`.
    */
   readonly shutOut?: () => AppError | undefined;
   readonly onRefused: (code: string) => void;
@@ -68,10 +68,11 @@ export class Guard {
   }
 
   /**
-   * Checks a request, and returns its lease, which identifies the caller for as long as the request runs. Throws
-   * `origin-refused` in every mode. Under `enforce`, it also throws `credential-missing`, `credential-refused` or
-   * `right-missing`. After many failures from one address, it throws `too-many`. Rejected requests that needed
-   * `operate`, the administrator's permission, are written to the audit log here.
+   * Admits a request and returns its lease, or throws:
+   *
+   * - `origin-refused`, in every mode.
+   * - `credential-missing`, `credential-refused` or `right-missing`, under `enforce`.
+   * - `too-many`, after many rejections of one address, or if no connection slot is free.
    */
   async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
@@ -86,7 +87,7 @@ export class Guard {
     const caller = effectiveCaller(identified, request);
     if (mode === "open") return this.#grantLease(request, caller, access);
 
-    // `enforce` would have rejected an unknown host name above, so `report` has to list such a caller too.
+    // `report` must list every caller that `enforce` would reject, so repeat the host check as `enforce` makes it.
     const unknownHostRefusal = mode === "report" ? this.#hostCheck.refusal(request, "all-clients") : undefined;
     const refusal = unknownHostRefusal ?? permissionError(identified, caller, access);
     if (refusal === undefined) return this.#grantLease(request, caller, access);
@@ -102,9 +103,8 @@ export class Guard {
   }
 
   /**
-   * A fast, synchronous check for lookups, which returns true if the request may resolve any app. False is not a
-   * rejection: the caller must then use `admit`, which does the full check and explains any error. Like `admit`, this
-   * counts an accepted connection against the listener's connection limit.
+   * Returns true if a fast, synchronous check shows that the request may look up every app. The connection then gets a
+   * slot, as in `admit`. False is not a rejection: the listener must then call `admit` for the full check.
    */
   isReader(request: ApiRequest): boolean {
     const { origin, socket, from } = request;
@@ -115,18 +115,18 @@ export class Guard {
     const isOpen = this.#options.mode === "open";
     // This is the same check of the host name as in `admit`, but it builds no error.
     if (this.#hostCheck.problem(request, isOpen ? "browsers-only" : "all-clients") !== undefined) return false;
-    // In `open` mode, everybody may resolve apps, so a credential is not even examined.
+    // In `open` mode, everybody may look up apps, so the credential is not examined.
     const caller = isOpen ? ANONYMOUS : this.#callerWhoMayLookUp(request);
     if (caller === undefined) return false;
     return socket === undefined || claimSlot(socket, quotaKey(caller, from));
   }
 
-  /** Writes the audit line of a request that needed `operate`. */
+  /** Writes the audit line of a request that needed `operate`, the administrator's permission. */
   audit(request: ApiRequest, caller: Caller, status: number, detail?: string): void {
     this.#options.onOperated(auditEntry(request, caller, status, detail));
   }
 
-  /** Undefined if the caller may not resolve all apps, or cannot be identified synchronously. */
+  /** Returns the caller if it can be identified synchronously and may look up every app, and otherwise undefined. */
   #callerWhoMayLookUp(request: ApiRequest): Caller | undefined {
     const { authorization, certificate } = request;
     const isThisAgent = (host: string): boolean => this.#hostCheck.isThisAgent(host, request);
@@ -142,15 +142,15 @@ export class Guard {
    */
   #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
     const { socket, held: response, from, operation } = request;
-    // Permissions apply in the mode `enforce`. They also apply in any mode at a listener that has its own token
-    // (`isStrict`), which checks the returned lease itself.
+    // Permissions apply under `enforce`, and also at a listener that requires credentials in every mode (`isStrict`).
+    // Such a listener rejects unauthorised callers itself, by checking the lease.
     const permissionsApply = this.isEnforced || access.isStrict === true;
-    // Elsewhere, a token's restriction to certain apps is lifted.
+    // Where permissions do not apply, ignore a token's restriction to certain apps.
     const caller = permissionsApply ? identifiedCaller : { ...identifiedCaller, apps: undefined };
     const share = quotaKey(caller, from);
 
-    // A stranger has neither a credential (`name`) nor a permission (`level`). Where permissions apply, it is served on
-    // public routes without reserving a slot, because anybody could otherwise use up the slots.
+    // A stranger has neither a credential (`name`) nor a permission (`level`), but may still call public routes. Where
+    // permissions apply, a stranger is served without a slot, because anybody could otherwise use up the slots.
     const isStranger = caller.name === undefined && caller.level === undefined;
     const reservesSlot = !permissionsApply || !isStranger;
     if (reservesSlot && socket !== undefined) {
@@ -158,8 +158,8 @@ export class Guard {
       if (!hasSlot) throw listenerFullError();
     }
 
-    // A response may stream for hours. The watcher closes it if this agent is revoked or, where permissions apply, if
-    // the caller's credential expires or is revoked.
+    // A response may stream for hours, so the watcher closes the response if this agent is revoked meanwhile. Where
+    // permissions apply, the watcher also does so if the caller's credential expires or is revoked.
     if (access.right !== "public" && response !== undefined) {
       const recheckCredential = permissionsApply ? caller.whyEnded : undefined;
       this.#credentialWatcher.watch(response, socket, recheckCredential);
@@ -179,7 +179,10 @@ export class Guard {
     if (isNew) this.#options.onUnfit({ from, problem: refusal.message });
   }
 
-  /** Counts a rejection, and returns the error to throw. A rate-limited address gets no more lines in the audit log. */
+  /**
+   * Counts a rejection, and returns the error to throw. If the request needed `operate`, also writes an audit line,
+   * unless the address is already rate-limited.
+   */
   #recordRejection(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
     const { now, onRefused } = this.#options;
     const waitMs = this.#failures.count(request.from ?? "this host", now().monotonicMs);
@@ -196,7 +199,10 @@ function quotaKey({ ids }: Caller, from: string | undefined): string {
   return ids?.[0] ?? from ?? "this host";
 }
 
-/** A caller without a credential gets the listener's anonymous permission. One with a rejected credential gets none. */
+/**
+ * Returns the caller whose permission is checked. A request without a credential gets the permission that the listener
+ * gives to anonymous callers. A request with an invalid credential gets no permission.
+ */
 function effectiveCaller(identified: Identified, { anonymous }: ApiRequest): Caller {
   if ("refused" in identified) return ANONYMOUS;
   return identified.name === undefined ? { ...ANONYMOUS, level: anonymous } : identified;

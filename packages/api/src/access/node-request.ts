@@ -12,8 +12,8 @@ import type { RequestHandle } from "./lease.js";
 import type { Level } from "../rights.js";
 
 /**
- * `held` is what the guard destroys if the credential becomes invalid: the response, or the connection after an
- * upgrade.
+ * Converts any request. `held` is the response, or the connection after an upgrade. The guard destroys `held` if the
+ * caller's credential becomes invalid.
  */
 export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefined, held: RequestHandle): ApiRequest {
   const { method = "GET", url = "/", headers, socket } = request;
@@ -36,8 +36,9 @@ export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefi
 }
 
 /**
- * A cheaper conversion for the fast path of lookups. It scans the raw headers, because building Node's `headers` object
- * would take a tenth of such a request's time. Requests with a repeated header never take the fast path.
+ * Converts a request for the fast path of lookups. This function scans the raw headers, because building Node's
+ * `headers` object would take a tenth of a lookup's time. The scan need not handle repeated headers, because a request
+ * with a repeated header never takes the fast path.
  */
 export function quickRequestOf({ rawHeaders, socket }: IncomingMessage, anonymous: Level | undefined): ApiRequest {
   const headers: Record<string, string | undefined> = {};
@@ -53,7 +54,8 @@ export function quickRequestOf({ rawHeaders, socket }: IncomingMessage, anonymou
   const to = socket.localAddress;
   const userAgent = headers["user-agent"];
   const certificate = certificateOf(socket);
-  // The fast path asks the guard only whether this caller may look up every app, which needs no `url` or `held`.
+  // The fast path asks the guard only whether the caller may look up every app. That check reads neither `url` nor
+  // `held`, so `url` stays empty and `held` is omitted.
   return { method: "GET", url: "", host, origin, userAgent, authorization, certificate, from, to, anonymous, socket };
 }
 

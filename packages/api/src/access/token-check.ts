@@ -1,6 +1,9 @@
 /**
- * Decides whether a stored API token is still valid. It is invalid if it has expired, if it or its creator has been
- * revoked, or if it lacks an operator's signature that it needs. Such a signature is called a `Grant`.
+ * Decides whether a stored API token is still valid. A token is invalid if it has expired, if it or one of its issuers
+ * has been revoked, or if it lacks a required signature (`Grant`) from an operator.
+ *
+ * The comments follow one example: Alice creates a token, and so is its issuer. Bob later revokes Alice's credential,
+ * but keeps her token valid by "taking it over".
  */
 import { createHash } from "node:crypto";
 import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, takeoverOf, tokenId } from "@patina/security";
@@ -17,19 +20,20 @@ export interface TokenOrigin {
   /** Alice's signature of the token. */
   readonly grant?: Grant | undefined;
   /**
-   * Bob can revoke Alice, but keep her token valid by taking it over. He then replaces her in `issuers`, and this field
-   * has his signature, with the token's expiry at that time.
+   * Set if Bob has taken the token over. Holds his signature, and the token's expiry as of the takeover. Bob then also
+   * replaces Alice in `issuers`.
    */
   readonly keeper?: (Grant & { readonly expiresMs: number }) | undefined;
 }
 
 /**
- * A later expiry time for a token. It is a separate record, so that writing it cannot bring back a token that another
- * agent has deleted.
+ * A later expiry time for a token. An extension is stored separately from the token's row. Another agent may just have
+ * deleted that row, and rewriting the row would bring the token back.
  */
 export interface Extension {
-  /** The new expiry time, and the time at which the token was extended (`at`), both in Unix milliseconds. */
+  /** The new expiry time, in Unix milliseconds. */
   readonly expiresMs: number;
+  /** When the token was extended, in Unix milliseconds. */
   readonly at: number;
   readonly grant?: Grant | undefined;
 }
@@ -69,31 +73,35 @@ export interface CheckedToken {
    * Returns why the token is invalid now, or undefined if it is valid. It is cheap enough to call for every request.
    */
   readonly problem: () => string | undefined;
-  /** Like `problem`, but ignores the expiry. It returns only the problems that an extension would not fix. */
+  /** Like `problem`, but ignores the expiry, and so reports only what an extension would not fix. */
   readonly defect: () => string | undefined;
 }
 
-/** An expiry time in Unix milliseconds, and the id of the certificate that signed it, if a signature is required. */
+/** An expiry time in Unix milliseconds. `signers` has the id of the certificate that signed that time, if any. */
 export interface Term {
   readonly endMs: number;
   readonly signers: readonly string[];
 }
 
-/** Verifies the token's signatures against the CAs that are valid now, so the result must be cached only briefly. */
+/**
+ * Returns a token's issuers and expiry, and functions that test its validity. Cache the result only briefly, because
+ * the signatures are verified just once, against the CAs that are valid now.
+ */
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
   const { isRevoked, wallMs } = rules;
   const isSignatureNeeded = needsGrant(stored, rules);
   const creationSigner = verifyCreationSignature(stored, rules);
 
-  // Follow the token's history to find its expiry and its signers. At first, they are those of its creation.
+  // Three events can set the token's expiry and signers. The first is its creation by Alice.
   const atCreation: Term = { endMs: stored.expiresMs, signers: "refused" in creationSigner ? [] : [creationSigner.id] };
-  // If Bob has taken the token over, he replaces Alice as its signer, so that her revocation does not affect it.
+  // The second is a takeover. Bob replaces Alice as the signer, so that revoking Alice leaves the token valid.
   const beforeExtension = termAfterTakeover(stored, rules) ?? atCreation;
-  // An extension postpones the expiry, and may add a second signer.
+  // The third is an extension, which postpones the expiry and may add a second signer.
   const afterExtension = termOf(stored.id, beforeExtension.endMs, stored.extension, isSignatureNeeded, rules);
   const { endMs } = afterExtension;
 
-  // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
+  // Count the signers as issuers too. A member could delete Alice from the row's `issuers` to hide the token from her
+  // revocation, but her signature would still name her.
   const ownId = tokenId(stored.id);
   const { issuers = [] } = stored.origin ?? {};
   const ids = [...new Set([ownId, ...beforeExtension.signers, ...afterExtension.signers, ...issuers])];
@@ -102,7 +110,7 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
     const revokedId = ids.find(isRevoked);
     if (revokedId === ownId) return "the token was revoked";
     if (revokedId !== undefined) return `the token's issuer ${revokedId} was revoked`;
-    // Even after a takeover, the original signature must be genuine. This check ignores revocations.
+    // Even after a takeover, Alice's signature must be genuine. It does not matter here whether she was revoked.
     if (isSignatureNeeded && "refused" in creationSigner)
       return `the token needs an operator's signature, and ${creationSigner.refused}`;
     return undefined;
@@ -123,14 +131,14 @@ function verifyCreationSignature(stored: StoredToken, rules: TokenRules): Return
   return grantedBy(grant, stored, rules.cluster, rules.authoritiesOf, rules.wallMs());
 }
 
-/** Identifies a token's text in the data that an operator signs. The fingerprint itself grants no access. */
+/** Returns the hash that stands for a token's text in data that an operator signs. The hash grants no access. */
 export function fingerprintOf({ hash }: StoredToken): string {
   return createHash("sha256").update(hash).digest("hex");
 }
 
 /**
- * Applies an extension to the expiry time `endMs`. The extension is ignored if it is not later, or if it needs an
- * operator's signature and has no valid one. The returned `signers` has at most the extension's own signer.
+ * Returns the term that results from extending the expiry time `endMs`. An extension is ignored if it does not postpone
+ * the expiry, or if it lacks a required, valid signature. The returned `signers` has at most the extension's signer.
  */
 export function termOf(
   id: string,

@@ -1,9 +1,10 @@
 /**
- * The API routes under `/v1/subscriptions`, in Corrosion's formats for compatibility. A client subscribes to a SQL
- * query (a _live query_), and receives its rows and then every change, as JSON lines. After a lost connection, it
- * resumes with the query's id and the last change id that it saw, as in `/v1/subscriptions/ID?from=42`.
+ * Serves `/v1/subscriptions`, in the same formats as Corrosion, Fly.io's service discovery system. A client subscribes
+ * to a SQL query (a _live query_), and receives the query's rows and then every change, as JSON lines. After a lost
+ * connection, the client resumes with the query's id and its last change id, as in `/v1/subscriptions/ID?from=42`.
  *
- * With `?marks=true`, a _mark_ line tells the client whenever its rows equal the query's result at one commit.
+ * With `?marks=true`, the stream also has _mark_ lines. A mark says that the client's rows now equal the query's result
+ * as of one commit.
  */
 import { AppError } from "@patina/base";
 import { API, NDJSON } from "@patina/contract";
@@ -18,7 +19,7 @@ import { parseStatement } from "../bodies/statement.js";
 export function addSubscriptionRoutes(app: Hono, liveQueries: LiveQueriesPort, parametersMax: number): void {
   serve(app, API.subscribe, async (c) => {
     const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
-    // A request's lease describes its caller. The signal aborts if the caller disconnects or loses its access.
+    // `leaseOf` describes the request's caller. Its signal aborts if the caller disconnects or loses its access.
     return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), leaseOf(c).signal));
   });
   serve(app, API.resumeSubscription, async (c) => {
@@ -30,7 +31,7 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
   c.header("content-type", NDJSON);
   c.header("corro-query-id", id);
   c.header("corro-query-hash", hash);
-  // The header confirms that marks will be sent, because agents of earlier releases ignore the parameter.
+  // Agents of earlier releases ignore `?marks=true`, so this header tells the client that marks will really be sent.
   if (c.req.query("marks") === "true") c.header("patina-marks", "true");
   return stream(c, async (out) => {
     out.onAbort(() => void lines.return());
@@ -50,7 +51,7 @@ function attachOptions(c: Context): AttachOptions {
   return {
     from,
     skipRows: isSet("skip_rows"), // Send only the changes.
-    mayReset: isSet("reset"), // Start over if the changes after `from` are gone.
+    mayReset: isSet("reset"), // Send all rows again if the changes after `from` are no longer stored.
     isRanked: isSet("ordered"), // Give each row a number by which the client can sort it.
     isMarked: isSet("marks"),
     share: leaseOf(c).share, // The key under which this caller's use of shared limits is counted.

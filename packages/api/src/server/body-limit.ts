@@ -1,7 +1,9 @@
 /**
  * Middleware that rejects request bodies above a size limit, and makes large bodies wait for room in the shared memory
- * budget (`BodyBudget`). Nearly all requests declare their length, which Node enforces, so checking that header is
- * enough. Hono's own limit is used only for chunked bodies, because it first converts the body into a web stream, which
+ * budget (`BodyBudget`).
+ *
+ * Nearly all requests have a `content-length` header, which Node enforces, so checking the header is enough. Only
+ * chunked bodies go through Hono's `bodyLimit`. That middleware converts the body into a web stream, and the conversion
  * takes longer than writing a small object.
  */
 import type { IncomingMessage } from "node:http";
@@ -12,7 +14,7 @@ import { leaseOf } from "../access/middleware.js";
 import { problemResponse } from "../problem.js";
 import { BodyBudget, type BodyBudgetLimits, defaultBodyBudget } from "./body-budget.js";
 
-/** A large body must arrive within this time, or its connection is closed, because it occupies a part of the budget. */
+/** How long a large body may take to arrive. The time is limited because the body occupies part of the budget. */
 const ARRIVES_WITHIN_MS = 120_000;
 
 /**
@@ -31,14 +33,14 @@ export function limitBodies(
   };
   const limitChunked = bodyLimit({ maxSize: bytesMax, onError: refuse });
   const budget = new BodyBudget(limits);
-  // Waits until `bytes` fit in the budget, and reserves them while `work` runs. `share` identifies the caller, by its
-  // credential or else its address.
+  // Waits until the budget has room for `bytes`, and reserves that room while `work` runs. The room is charged to
+  // `share`, which is the id of the caller's credential, or else the caller's address.
   const withReserved = async <T>(c: Context, bytes: number, work: () => Promise<T>): Promise<T> =>
     budget.within(leaseOf(c).share, bytes, async () => withArrivalDeadline(c, work));
   return async (c, next) => {
     if (isUnlimited(c)) return next();
     if (c.req.header("transfer-encoding") !== undefined) {
-      // A chunked body has no declared length, so first read it with the maximum reserved.
+      // A chunked body's size is unknown, so reserve the maximum size while reading the body.
       const sizeOrRejection = await withReserved(c, bytesMax, async () => {
         // Hono's middleware runs here without a next handler, only to read the body up to the limit.
         const refused = await limitChunked(c, async () => undefined);
@@ -47,14 +49,16 @@ export function limitBodies(
       // Then run the route with only the body's real size reserved.
       return typeof sizeOrRejection === "number" ? withReserved(c, sizeOrRejection, next) : sizeOrRejection;
     }
-    // Without either header there is no body (RFC 9112, 6.3).
+    // A request with neither `transfer-encoding` nor `content-length` has no body (RFC 9112, 6.3).
     const bytes = Number(c.req.header("content-length") ?? 0);
     if (bytes > bytesMax) return refuse();
-    // Small bodies (up to `freeBytes`) are exempt from the budget, because the limit on connections bounds their total.
+    // A body of up to `freeBytes` needs no reservation. The limit on connections already bounds the total size of such
+    // small bodies.
     return bytes <= limits.freeBytes ? next() : withReserved(c, bytes, next);
   };
 }
 
+/** Runs `work`, and closes the connection if the request's body has not arrived within `ARRIVES_WITHIN_MS`. */
 async function withArrivalDeadline<T>(c: Context, work: () => Promise<T>): Promise<T> {
   const incoming = (c.env as { readonly incoming?: IncomingMessage } | undefined)?.incoming;
   // The client may have disconnected while it waited for the budget, and reading its body would then never finish.

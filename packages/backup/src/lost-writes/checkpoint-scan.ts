@@ -1,10 +1,10 @@
 /**
- * Scans the object store for checkpoints with writes that this agent lacks. It needs only each checkpoint's manifest,
- * which lists its transactions and has the digest (a hash) of its rows. For each scan, `LostWritesWatch` calls:
+ * Scans the object store for checkpoints with writes that this agent lacks. The scan reads only each checkpoint's
+ * manifest, which lists the checkpoint's transactions and has a digest (hash) of its rows. One scan is three calls:
  *
- * 1. `readNewManifests`, to read what has appeared since the previous scan,
- * 2. `withMissingWrites`, to select the checkpoints that matter,
- * 3. `markScanned`, once everything has succeeded. After a failure, the next scan thus covers the same checkpoints.
+ * 1. `readNewManifests` reads the manifests that have appeared since the previous scan.
+ * 2. `withMissingWrites` selects the checkpoints that matter.
+ * 3. `markScanned` records the success. A failed scan omits this call, so the next scan covers the same checkpoints.
  */
 import { authoritiesOf, includes, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
@@ -14,11 +14,12 @@ import { holdsWrites } from "./held-writes.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
 /**
- * Scans overlap by this much, because a full checkpoint's manifest appears long after the time in its id.
+ * How far each scan reaches back before the previous scan. A full checkpoint's manifest appears in the store long after
+ * the time in its id, so scans without an overlap would miss that checkpoint.
  */
 const OVERLAP_MS = 30 * 60_000;
 
-/** The size limit of `#skippedIds`. Beyond it the oldest ids are forgotten, and their manifests may be read again. */
+/** The size limit of `#skippedIds`. The oldest ids are forgotten first, and their manifests may be read again. */
 const KNOWN_MAX = 2000;
 
 export class CheckpointScan {
@@ -39,7 +40,7 @@ export class CheckpointScan {
     return this.#times !== undefined;
   }
 
-  /** The times of the first and the latest successful scan, by the store's clock. Both are 0 until there is one. */
+  /** When the first and the latest successful scan ran, by the store's clock. Both are 0 before the first success. */
   get times(): { readonly firstMs: number; readonly lastMs: number } {
     return this.#times ?? { firstMs: 0, lastMs: 0 };
   }
@@ -51,7 +52,7 @@ export class CheckpointScan {
     return readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#skippedIds });
   }
 
-  /** A scan begins shortly before the previous one, but never before the newest checkpoint known at startup. */
+  /** Returns how far back to scan. Checkpoints older than the newest one announced before startup are left out. */
   #oldestTimeToScanMs(generation: number, nowMs: number): number {
     const newestAtStartMs = newestAnnouncedMs(this.#atStart.notes, generation, nowMs);
     const previousScanMs = Math.min(this.times.lastMs, nowMs); // The clock may have been set back.
@@ -59,8 +60,8 @@ export class CheckpointScan {
   }
 
   /**
-   * Returns the checkpoints with writes that this agent lacks. It omits those that a restore would reject, and those
-   * whose extra transactions changed no row, such as checkpoint announcements.
+   * Returns the checkpoints with writes that this agent lacks. Omits a checkpoint if a restore would reject it, or if
+   * its extra transactions changed no row. For example, announcing a checkpoint is such a transaction.
    */
   async withMissingWrites(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
     const { objects, database } = this.#options;
@@ -70,7 +71,7 @@ export class CheckpointScan {
     // A restore rejects a checkpoint if its host was revoked, its CA was replaced, or its timestamps lie in the future.
     const revokedHosts = revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name);
     const replacedCas = (await authoritiesOf(objects, database.cluster.name)).ended;
-    // With these settings, a timestamp lies in the future exactly if it is later than `nowMs`.
+    // These settings make `rejectionCheck` compare each checkpoint's timestamps with `nowMs`.
     const noFutureTimestamps = { clock: { nowMs, behindMs: 0 }, hasMembers: false };
     const whyRejected = rejectionCheck({ ...noFutureTimestamps, revoked: revokedHosts, ended: replacedCas });
     const trusted = aheadOfAgent.filter((manifest) => whyRejected(manifest) === undefined);
@@ -78,12 +79,13 @@ export class CheckpointScan {
   }
 
   /**
-   * Leaves out each checkpoint that has the same rows as this agent, along with its predecessors. For example, if A
-   * inserted a row and its successor B deleted the row again, then B equals this agent's data, and neither is needed.
+   * Leaves out each checkpoint that has the same rows as this agent, along with its predecessors. Suppose that
+   * checkpoint A has an extra row, which is deleted again in its successor B. B then has the same rows as this agent,
+   * so nothing needs to be restored from A or B.
    */
   #withDifferentRows(manifests: readonly Manifest[]): Manifest[] {
     const ownDigests = [this.#options.database.digest()];
-    // The first scan also accepts the digest from startup, because the agent may have changed rows since then.
+    // The agent may have changed rows between startup and the first scan, so that scan compares with both states.
     if (!this.hasScanned) ownDigests.push(this.#atStart.digest);
     const withSameRows = manifests.filter(({ digest }) => ownDigests.includes(digest));
     // `includes(a, b)` means that `a` has every transaction of `b`, so each checkpoint also includes itself.
@@ -96,10 +98,11 @@ export class CheckpointScan {
   }
 
   /**
-   * Is called every few seconds, between scans. After the first scan, it saves requests by skipping the checkpoints
-   * that members have announced. An announcement's `manifest` is the checkpoint's id.
+   * Makes later scans skip the checkpoints that members have announced, which saves requests. Call it every few
+   * seconds. It does nothing before the first scan.
    */
   skipAnnounced(): void {
+    // An announcement's `manifest` field holds the checkpoint's id.
     if (this.hasScanned) this.#addSkippedIds(this.#options.database.checkpoints.list().map(({ manifest }) => manifest));
   }
 

@@ -1,20 +1,21 @@
 /**
- * Avoids false alarms about lost writes. A partitioned host takes its own series of checkpoints, called a branch, and
- * announces each of them with a write to its database. The branch therefore has transactions that this agent lacks,
- * even if no client wrote anything there. This file detects such an idle branch, whose loss needs no restore.
+ * Avoids false alarms about lost writes. A partitioned host takes its own series of checkpoints, called a branch. The
+ * host announces each checkpoint with a transaction that changes none of the clients' rows. The branch therefore has
+ * transactions that this agent lacks, even if no client wrote to the host. This file detects such an "idle" branch,
+ * whose loss needs no restore.
  */
 import { Ranges } from "@patina/base";
 import { includes, type Manifest, type ObjectStore, readNewestManifests } from "@patina/checkpoint";
 
 /**
- * A set of transactions. Each writer numbers its own, and `holdings` maps each writer's id to ranges of those numbers.
- * `includes(a, b)` means that `a` has every transaction of `b`.
+ * A set of transactions. Each writer numbers its transactions, and `holdings` maps the writer's id to ranges of those
+ * numbers. `includes(a, b)` means that `a` has every transaction of `b`.
  */
 type TransactionSet = Pick<Manifest, "holdings">;
 
 /**
- * Each step goes back by up to 64 checkpoints (ten minutes in a busy region) or an hour. A longer branch is assumed to
- * have changed rows.
+ * The most steps of one search. Each step goes back by up to 64 checkpoints (ten minutes in a busy region) or an hour.
+ * If a branch reaches back further than all steps together, it is assumed to have changed rows.
  */
 const STEPS_MAX = 36;
 
@@ -22,9 +23,9 @@ const STEPS_MAX = 36;
  * Whether the branch whose last checkpoint is `tip` has changed no row since it diverged from this agent. `idleIds` has
  * the checkpoints that were already found to be idle.
  *
- * Suppose that A was taken before the partition, and the partitioned host then took B and C. The search goes back from
- * C to B to A, and stops there, because this agent has all of A's transactions. The branch is idle if all three have
- * the same rows. If B is already known to be idle, the search stops at B.
+ * Suppose that checkpoint A was taken before the partition, and the partitioned host then took B and C. The search goes
+ * back from C, and stops at A, because this agent has all of A's transactions. The branch is idle if A, B and C have
+ * the same rows. If B is in `idleIds`, the search already stops at B.
  */
 export async function isIdleBranch(
   objects: ObjectStore,
@@ -50,9 +51,9 @@ export async function isIdleBranch(
       if (!hasSameRows) return false;
       const endsSearch = idleIds.has(manifest.id) || includes(localTransactions, manifest);
       if (!endsSearch) continue;
-      // One case remains. After A, but before the partition, both sides received a new row, which the branch later
-      // deleted. C then equals A, although this agent lacks a real deletion. To rule that out, A must already contain
-      // every transaction that both sides have.
+      // Equal rows can still hide a change. Suppose that both sides received a new row after A, but before the
+      // partition, and the partitioned host deleted the row before B. A, B and C then have the same rows, but this
+      // agent lacks the deletion. That cannot have happened if A contains every transaction that both sides have.
       const hasEverySharedTransaction = includes(manifest, sharedTransactions);
       return hasEverySharedTransaction;
     }

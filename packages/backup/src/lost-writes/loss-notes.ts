@@ -1,8 +1,8 @@
 /**
- * Suppose that a partitioned host backs up its writes in a checkpoint, and then dies. No running member has those
- * writes, so only a restore can bring them back. The agent that notices leaves a note in the object store, under
- * `lost/`. The note warns the other members, and makes a restore consider that checkpoint however many newer ones
- * follow. This class reads and writes those notes.
+ * Reads and writes the notes with which members tell each other of lost writes. Suppose that a partitioned host backs
+ * up its writes in a checkpoint, and then dies. No running member has those writes, so only a restore can bring them
+ * back. The agent that finds the checkpoint leaves a note in the object store, under `lost/`. The note warns the other
+ * members, and makes a restore consider the checkpoint however many newer checkpoints follow.
  */
 import { type LostWrites, noteLostWrites, readLostWrites } from "@patina/checkpoint";
 import { holdsWrites } from "./held-writes.js";
@@ -11,16 +11,17 @@ import type { MissingBranches } from "./missing-branches.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
 /**
- * Every member must learn of lost writes before it purges its tombstones, which are kept for two hours. In a large
- * cluster, its own turn to check the backup comes too seldom for that, so it reads the others' notes this often.
+ * How often a member reads the notes. The member must learn of lost writes within two hours, before it purges the
+ * tombstones that a restore would need. Members take turns at checking the backup, and in a large cluster a member's
+ * turns are too far apart, so its own checks are not enough.
  */
 const READ_NOTES_EVERY_MS = 3_600_000;
 
 export class LossNotes {
   readonly #options: LostWritesWatchOptions;
-  /** The result of this agent's own check of the backup. Its `tips` are the checkpoints with writes missing here. */
+  /** The result of this agent's own check of the backup. Its `tips` are checkpoints with writes that it lacks. */
   readonly #ownFindings: MissingBranches;
-  /** The notes in the store, from any member, whose writes are missing here. */
+  /** The notes, from any member, about writes that this agent lacks. */
   #notes: readonly LostWrites[] = [];
   #readAtMs = 0;
 
@@ -48,15 +49,15 @@ export class LossNotes {
     const notes = await readLostWrites(objects, database.cluster.name, database.cluster.generation);
     this.#notes = notes.filter((note) => !holdsWrites(database, note));
     this.#readAtMs = clock.estimateMs();
-    // Keep old tombstones while writes are missing. Those writes may update a row that was deleted here, and without
-    // its tombstone, a restore would bring the row back.
+    // Keep old tombstones while writes are missing. Suppose that a missing write updated a row, and the running members
+    // later deleted the row. Without the row's tombstone, restoring the write would bring the row back.
     database.deletions.keepsOldTombstones = this.areWritesMissing;
   }
 
   async writeNewNotes(): Promise<void> {
     if (!this.#options.hasSynced()) return; // The running members may still supply the writes.
-    // First rule out the "idle" checkpoints, whose missing writes changed no row. Any other checkpoint has the status
-    // `lost` if its host can no longer supply the writes.
+    // A checkpoint needs a note only if its missing writes changed a row, and its host can no longer supply them.
+    // `findIdleBranches` determines which checkpoints changed rows, and `withStatus("lost")` applies both conditions.
     await this.#ownFindings.findIdleBranches();
     for (const checkpoint of this.#ownFindings.withStatus("lost")) {
       if (this.#notes.some(({ id }) => id === checkpoint.id)) continue;

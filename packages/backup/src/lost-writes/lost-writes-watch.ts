@@ -1,7 +1,7 @@
 /**
- * Detects that the backup has writes which this agent lacks. That happens if a disk was restored from an old snapshot,
- * or if the only member with those writes has died. The watch changes no rows. It warns in `patina status`, and tells
- * the other members by leaving a note in the object store.
+ * Detects that the backup has writes which this agent lacks. That happens if the agent's disk was restored from an old
+ * snapshot, or if the only member with those writes has died. The watch does not restore the writes. It warns in
+ * `patina status`, and tells the other members by leaving a note in the object store.
  */
 import { SharedRuns } from "../shared-runs.js";
 import { CheckTiming } from "./check-timing.js";
@@ -17,11 +17,11 @@ export class LostWritesWatch {
   readonly #checks = new SharedRuns(async () => this.#check());
   /** Reads the descriptions (manifests) of new checkpoints, and compares them with this agent's database. */
   readonly #scan: CheckpointScan;
-  /** The checkpoints with missing writes. Of each series, only the last one (the tip, as in Git) is kept. */
+  /** The checkpoints with missing writes. Of each series, only the last checkpoint (the "tip") is kept. */
   readonly #missing: MissingBranches;
   /**
-   * Reads and writes the notes. While writes are missing, it also keeps the database from purging tombstones, without
-   * which a restore of those writes could bring deleted rows back.
+   * Reads and writes the notes. While writes are missing, `#notes` also keeps the database from purging tombstones.
+   * Without the tombstones, restoring the missing writes could bring back rows that were deleted since.
    */
   readonly #notes: LossNotes;
 
@@ -38,15 +38,16 @@ export class LostWritesWatch {
     const { isEntitled: mayUseStore, onFailed } = this.#options;
     try {
       this.#scan.skipAnnounced(); // Checkpoints that this agent has heard of through replication need no check.
-      // Stay out of the store if this host was excluded from its cluster, or if the store is another fleet's.
+      // `mayUseStore` is false if this host was revoked, its CA was replaced, or the store belongs to another fleet.
       if (!mayUseStore()) return;
 
-      // A check is due at startup, at this agent's turn among the members, and more often while something is wrong.
+      // A check is due at startup. After that, the members take turns, but an agent checks more often while something
+      // is wrong.
       if (this.#timing.takeDueCheck(this.#notes.areWritesMissing)) await this.#checks.run();
 
       // Notes are exchanged only after the latest check has succeeded.
       if (this.#timing.isPendingOrFailed) return;
-      // Every check reads the others' notes. Checks are rare in a large cluster, so the notes are also read hourly.
+      // `#check` reads the notes too, but this agent's turn is rare in a large cluster, so also read the notes hourly.
       if (this.#notes.isReadDue()) await this.#notes.readAndProtectTombstones();
       await this.#notes.writeNewNotes();
     } catch (thrown) {
@@ -62,7 +63,8 @@ export class LostWritesWatch {
     const nowMs = await clock.nowMs();
     const newCheckpoints = await this.#scan.readNewManifests(nowMs);
 
-    // Earlier findings are checked again, since their writes may have arrived. A local file keeps them over a restart.
+    // Also check the tips from earlier checks, because their writes may have arrived since. After a restart, those tips
+    // come from the local file that `saveTips` writes below.
     const candidates = [...newCheckpoints, ...this.#missing.tips];
     const isFirstCheck = !this.#scan.hasScanned;
     if (isFirstCheck) candidates.push(...(await this.#missing.readSavedTips()));
@@ -75,16 +77,17 @@ export class LostWritesWatch {
   }
 
   /**
-   * Runs the first check unless it is done, and throws store errors. Call it before taking a checkpoint, which would
-   * become the newest, and so hide the checkpoint with the missing writes from the scan.
+   * Runs the first check, unless it has already succeeded. Throws the store's errors. Call this method before taking a
+   * checkpoint. The scan looks only at the newest checkpoints, so a new checkpoint could hide an older checkpoint with
+   * missing writes.
    */
   async ensureChecked(): Promise<void> {
     if (!this.#scan.hasScanned) await this.#checks.run();
   }
 
   /**
-   * Starts over. Call it when a checkpoint has disappeared, because this may no longer be the store that was checked,
-   * as when a volume is mounted late.
+   * Makes the watch repeat its first check. Call this method when a checkpoint has disappeared. The store may then
+   * differ from the store that was checked, for example because a volume was mounted late.
    */
   reset(): void {
     this.#scan.reset();

@@ -3,8 +3,8 @@
  * checkpoints of writes that no other member has received. Such a series of checkpoints is a branch, and is represented
  * by its last checkpoint, the tip. A branch has one of three statuses:
  *
- * - `awaited`: a member took the tip recently, and may still supply its writes.
- * - `growing`: its host is no longer a member, but is still running and taking checkpoints.
+ * - `awaited`: the host is still a member and took the tip recently, so gossip may yet deliver the writes.
+ * - `growing`: the host is no longer a member, but is still running and taking checkpoints.
  * - `lost`: only a restore can bring the writes back.
  */
 import { tryReadManifest, type Manifest, tipsOf } from "@patina/checkpoint";
@@ -15,7 +15,7 @@ import { isIdleBranch } from "./idle-branch.js";
 import { classifyMissingWrites, type MissingWritesStatus } from "./missing-writes.js";
 import type { LostWritesWatchOptions } from "./watch-options.js";
 
-/** The most branches to track. Those with the fewest transactions are dropped first. */
+/** The most branches to track. The branches with the fewest transactions are dropped first. */
 const BRANCHES_MAX = 10;
 
 export class MissingBranches {
@@ -23,7 +23,10 @@ export class MissingBranches {
   /** Knows when this process first and last listed the checkpoints in the store. */
   readonly #scan: Pick<CheckpointScan, "times">;
   #tips: readonly Manifest[] = [];
-  /** An idle branch is no loss: its writes changed no row, for example because they only announced checkpoints. */
+  /**
+   * The results of `findIdleBranches`. A branch is idle if its writes changed no row, for example because they only
+   * announced checkpoints. An idle branch needs no restore, whatever its status.
+   */
   #activityByTipId = new Map<string, "idle" | "changed-rows">();
 
   constructor(options: LostWritesWatchOptions, scan: Pick<CheckpointScan, "times">) {
@@ -35,15 +38,16 @@ export class MissingBranches {
     return this.#tips;
   }
 
-  /** Replaces the branches with those that these checkpoints form, except for any that are known to be idle. */
+  /** Replaces the tracked tips with the tips among these checkpoints. Omits tips that are known to be idle. */
   update(withMissingWrites: readonly Manifest[]): void {
     const tips = tipsOf(withMissingWrites).filter(({ id }) => this.#activityByTipId.get(id) !== "idle");
     this.#tips = tips.slice(0, BRANCHES_MAX);
   }
 
   /**
-   * Records for each new tip whether its branch is idle, so that the next `update` can drop it. This can take many
-   * requests, so it skips branches whose writes may still arrive (`awaited`), which are not reported anyway.
+   * Records for each new tip whether its branch is idle, so that the next `update` can drop the idle branches.
+   * Examining a branch can take many requests, so `awaited` branches are skipped. Their writes may still arrive, and
+   * are not reported as a loss.
    */
   async findIdleBranches(): Promise<void> {
     const { objects, database } = this.#options;
@@ -68,13 +72,16 @@ export class MissingBranches {
     });
   }
 
-  /** Saves the ids of all tips, not only the awaited ones, in a local file, so that a restarted agent finds them. */
+  /** Saves the ids of all tips, whatever their status, in a local file, so that they survive a restart. */
   async saveTips(): Promise<void> {
     const ids = this.#tips.map(({ id }) => id);
     await writeAwaited(this.#options.nodeDir, ids);
   }
 
-  /** Leaves out tips that are unreadable, or that date from before an operator's restore (another generation). */
+  /**
+   * Returns the saved tips. Omits a tip that is unreadable, or that is from another generation, which means that an
+   * operator has restored the cluster since.
+   */
   async readSavedTips(): Promise<Manifest[]> {
     const { objects, database, nodeDir } = this.#options;
     const ids = readAwaited(nodeDir).slice(0, BRANCHES_MAX);
@@ -87,12 +94,12 @@ export class MissingBranches {
     return classifyMissingWrites({ takenAtMs, lookedAtMs: this.#scan.times.lastMs, takerEndedAtMs });
   }
 
-  /** When the process that took a tip on this node left the cluster, or undefined if it is still a member. */
+  /** Returns when the agent that took a tip on `node` left the cluster, or undefined if it is still a member. */
   #leftClusterAtMs(node: Manifest["by"]["node"]): number | undefined {
     const { database, self } = this.#options;
     if (node !== self) return database.members.evictedAtMs(node);
-    // This process has all writes of its own checkpoints, so a previous process on this host took the tip. That
-    // process had exited, at the latest, when this one started and first scanned the backup.
+    // This host took the tip. The current process has all writes of its own checkpoints, so a tip with missing writes
+    // must come from a previous process. The previous process had exited by the time of the current one's first scan.
     return this.#scan.times.firstMs;
   }
 }

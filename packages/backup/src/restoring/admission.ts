@@ -16,7 +16,7 @@ export interface RevokedHost {
 
 /** The facts against which checkpoints are checked. */
 export interface Admission {
-  /** The object store's time, and how far it is behind this host's clock. */
+  /** The time by the object store's clock, and how far that clock is behind this host's clock. */
   readonly clock: { readonly nowMs: number; readonly behindMs: number };
   /** Whether other members of the cluster are running. */
   readonly hasMembers: boolean;
@@ -41,9 +41,11 @@ export function isAhead(hlc: Hlc, nowMs: number): boolean {
 
 /** Returns the latest timestamp that a checkpoint may contain. */
 export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: number): number {
-  // Suppose that a checkpoint from 12:00 has a row that a fast clock dated 13:00. Restoring that row would undo a
-  // deletion that the running members made at 12:30, so the limit is 12:00. Any such write that the members did accept
-  // can still come from them. Without running members, the limit is simply the present.
+  // Without running members, the limit is the present. With running members, it is the time of the checkpoint.
+  //
+  // Suppose that a checkpoint from 12:00 has a row that a fast clock dated 13:00, and the members deleted the row at
+  // 12:30. In a restore at 14:00, the row would look newer than its deletion, and would come back. The limit of 12:00
+  // prevents that. Any write that the members did accept is safe, because they can still supply it.
   const limitByStoreClockMs = hasMembers ? Math.min(takenAtMs, clock.nowMs) : clock.nowMs;
   // Convert the limit to this host's clock, so that a slow store clock does not reject correct timestamps.
   return limitByStoreClockMs + clock.behindMs;
@@ -60,14 +62,12 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
   return revokedAtMs;
 }
 
-/**
- * Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept it. The checkpoint that
- * an operator's restore has prepared is always accepted. It is marked by a reserved generation number.
- */
+/** Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept the checkpoint. */
 export function rejectionCheck(admission: Admission): (manifest: Manifest) => string | undefined {
   const { revoked, ended: replacedAtMs } = admission;
   const revokedAtMs = revokedSince(revoked);
   return ({ generation, by, takenAtMs, hlc }) => {
+    // This reserved number marks a checkpoint that an operator's restore has prepared, which is always accepted.
     if (generation === INITIAL_CHECKPOINT_GENERATION) return undefined;
     const hostRevokedAtMs = revokedAtMs.get(by.node) ?? Infinity;
     if (takenAtMs > hostRevokedAtMs) return `node ${by.node} took it after its revocation`;

@@ -1,6 +1,7 @@
 /**
- * Turns downloaded checkpoints (backups) into the database from which a restored agent starts. Some checkpoints may
- * have been refused as untrusted, such as those of a revoked host. They are not restored, but their rows are rescued.
+ * Turns downloaded checkpoints (backups) into the database from which a restored agent starts. The restore may have
+ * refused some checkpoints as untrusted, such as those of a revoked host. From a refused checkpoint, the writes of
+ * trusted hosts are merged into the database, and the other rows are saved to files.
  */
 import type { Branches, FetchedDelta, GenerationRecord, ObjectStore } from "@patina/checkpoint";
 import { adoptChain } from "./adopt-chain.js";
@@ -13,18 +14,18 @@ export interface ChosenCheckpoints extends Pick<StartOptions, "say"> {
   readonly objects: ObjectStore;
   /** A branch is a full checkpoint with its deltas. A network partition can leave one branch for each side. */
   readonly branches: Branches;
-  /** Set if an operator has ordered the restore. The database then gets this generation instead of the checkpoint's. */
+  /** The record of an operator's restore, if any. The database gets the record's generation, not the checkpoint's. */
   readonly opened?: GenerationRecord;
   /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
   readonly guard?: GuardedSearch;
   /**
-   * The ids of the checkpoints that this agent has refused. They normally come from `guard`, and are given here only
-   * if the agent has found no trusted branch, and is falling back on the checkpoint that the operator chose.
+   * The ids of the checkpoints that this agent has refused, for use without `guard`. That is the case if the agent has
+   * found no trusted branch, and restores the checkpoint that the operator chose instead.
    */
   readonly refused?: readonly string[];
 }
 
-/** `image` is the file with the first branch's full checkpoint, which is changed in place. */
+/** Builds the database in the file `image`, which initially holds the first branch's full checkpoint. */
 export async function buildDatabase(
   chosen: ChosenCheckpoints,
   image: string,
@@ -36,7 +37,8 @@ export async function buildDatabase(
   // 2. Restore the other branches to temporary files, and merge them.
   const temporaryRestore = { objects, prefix: `${image}.branch-` };
   await mergeBranches(image, branches, temporaryRestore, search);
-  // 3. If iad-1 is revoked, its checkpoint may still have the only copy of iad-2's last writes. Merge only such writes.
+  // 3. Merge trusted hosts' writes from the refused checkpoints. For example, a checkpoint of the revoked host iad-1
+  //    may have the only copy of iad-2's last writes.
   if (search !== undefined) await mergeRelayed(image, search, temporaryRestore);
   // 4. Save the remaining rows of all refused checkpoints to files beside the database. The operator's restore command
   // has made its own search, and may have refused other checkpoints than this agent.

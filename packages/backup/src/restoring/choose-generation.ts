@@ -1,7 +1,7 @@
 /**
- * Finds out which generation a starting agent must join. A cluster begins in generation 1, and each restore by an
- * operator opens a later one by writing a record to the object store. For example, an agent with data of generation 2
- * that finds the record of generation 3 must replace its data. In the results, `opened` is that record.
+ * Finds out which generation a starting agent must join. A cluster begins in generation 1. Each restore by an operator
+ * opens a later generation, by writing a record (`opened`) to the object store. For example, an agent that has data of
+ * generation 2, and finds the record of generation 3, must replace its data.
  */
 import {
   isDamage,
@@ -17,8 +17,8 @@ import type { StartOptions } from "./start-options.js";
 export const FIRST_GENERATION = 1;
 
 /**
- * Returns the generation to restore, or undefined if the node keeps its data. It only reads, so it can be abandoned
- * after a timeout. `localGeneration` is undefined for a node without data.
+ * Returns the generation to restore, or undefined if the agent keeps its data. `localGeneration` is undefined for an
+ * agent without data. This function writes nothing, so the caller can safely abandon it after a timeout.
  */
 export async function generationToBegin(
   { cluster, claimant: fleetIdentity }: StartOptions,
@@ -29,7 +29,7 @@ export async function generationToBegin(
   const hasData = localGeneration !== undefined;
   if (hasData && newerGeneration === undefined) return undefined;
 
-  // Never restore another fleet's backup. The caller omits the identity if the store is known to be this fleet's.
+  // Never restore another fleet's backup. `fleetIdentity` is undefined if the store is known to be this fleet's.
   if (fleetIdentity && (await checkOwnership(objects, cluster, fleetIdentity)) === "foreign") {
     if (hasData) return undefined;
     throw foreignStore(objects, cluster);
@@ -44,8 +44,9 @@ export function unlessDamage(thrown: unknown): undefined {
 }
 
 /**
- * A store that was emptied looks like a new region's until the members refill it. If the store has no checkpoint, this
- * therefore asks the seeds (the peers to join), and returns their generation if it is later than the first.
+ * Returns the generation of the seeds (the peers to join), if the store has no checkpoint and the seeds are past
+ * generation 1. Suppose that the store was emptied while the cluster was in generation 3. Until the members refill the
+ * store, it looks like a new cluster's store, and a new agent would wrongly start in generation 1.
  */
 export async function seedGenerationIfStoreEmpty(
   start: StartOptions,

@@ -1,11 +1,10 @@
 /**
- * Detects that an operator has restored or rolled back this agent's cluster, which starts a new generation. The agent
- * then exits, and its next start replaces its data. Only the object store is believed, so an API client cannot make an
- * agent discard its data.
+ * Detects that an operator has restored this agent's cluster. A restore starts a new numbered generation, and writes a
+ * record of that generation to the object store. The agent then exits, and replaces its data at its next start. The
+ * watch believes only the store, so an API client cannot make an agent discard its data.
  *
- * The watch checks the store on request and periodically. It checks more often while no other member responds, because
- * that is what an agent sees once its peers are in a newer generation. If the agent started without reaching the store,
- * the watch retries until it succeeds.
+ * The watch polls periodically. A cheap poll just requests the next generation's record. A full check (`check`) lists
+ * the store, and can also be run on request.
  */
 import { AppError } from "@patina/base";
 import {
@@ -39,12 +38,11 @@ export interface GenerationWatchOptions {
 
 const TICK_MS = 30_000;
 /**
- * While other members respond, most polls just request the next generation's record. Every fortieth poll calls `check`,
- * which lists the store. That costs twelve times as much, but also finds a generation whose record is lost, or for
- * which `region readmit` skipped numbers.
+ * One poll in this many is a full check. A full check costs twelve times as much as a cheap poll. In return, it also
+ * finds a generation whose record is lost, or whose number is not the next because `region readmit` skipped numbers.
  */
 const LISTING_EVERY = 40;
-/** With more members than this, each one skips ticks, so that the store gets about one request a second. */
+/** The most polls per tick in the whole cluster, which is about one a second. In larger clusters, agents skip ticks. */
 const CHECKS_PER_TICK_MAX = 30;
 
 /** Stands in for a generation's record (`opened`) that is missing or damaged. */
@@ -57,7 +55,7 @@ export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #ticks = 0;
-  /** If the agent started without reading the store, this retries `check` until it succeeds. */
+  /** Retries `check` until it succeeds, if the agent could not read the store at startup. */
   readonly #firstRead: FirstStoreRead;
   #pendingRequest: Promise<PendingRestore> | undefined;
 
@@ -84,6 +82,7 @@ export class GenerationWatch {
     if (newerGeneration === undefined) return cluster.generation;
     const { generation, opened } = newerGeneration;
     const { by, reason } = opened ?? MISSING_RECORD;
+    // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
     try {
       writeGenerationOverMarker(this.#options.nodeDir);
     } catch (thrown) {
@@ -134,6 +133,7 @@ export class GenerationWatch {
     if (tick % ticksPerPoll !== 0) return; // With 90 other members, this agent polls at every third tick.
     const pollNumber = tick / ticksPerPoll;
     try {
+      // If no other member responds, they may all be in a newer generation already, so every poll is a full check.
       const isFullCheckDue = pollNumber % LISTING_EVERY === 0 || others === 0;
       const nextRecordKey = generationKey(cluster.name, cluster.generation + 1);
       if (isFullCheckDue || (await objects.get(nextRecordKey)) !== undefined) await this.check();

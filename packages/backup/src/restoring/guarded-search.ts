@@ -1,9 +1,10 @@
 /**
- * Chooses the checkpoints for a restore, and refuses untrusted ones, such as those that a revoked host kept taking.
- * A chain is a full checkpoint and its deltas. `Branches` has several chains if the backup has forked, as in Git.
+ * Chooses the checkpoints for a restore, and refuses untrusted checkpoints, such as those that a revoked host kept
+ * taking. A chain is a full checkpoint and its deltas. `Branches` has several chains if, for example, both sides of a
+ * network partition took checkpoints.
  *
- * Revocations are rows inside the checkpoints, so some become known only during the restore. The caller therefore
- * repeats the four numbered steps below until a restore succeeds.
+ * Revocations are rows inside the checkpoints, so a chain may turn out to be untrusted only after it was restored. The
+ * caller therefore repeats the four numbered steps below until a restore succeeds.
  */
 import { AppError, type Hlc, must } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
@@ -44,8 +45,9 @@ export class GuardedSearch {
   async next(): Promise<Branches | undefined> {
     const { findMembers } = this.#options;
     const proposed = await this.#search.next();
-    // A checkpoint from 12:00 may have a row that a fast clock dated 13:00. It is refused if members are running,
-    // because it would undo their deletion of 12:30. Finding them can take seconds, so it is done only if it matters.
+    // The rule for timestamps is stricter if other members are running. Suppose that a checkpoint from 12:00 has a row
+    // that a fast clock dated 13:00, and the members deleted the row at 12:30. Restoring the checkpoint would bring the
+    // row back. `findMembers` can take seconds, so call it only if the stricter rules would refuse a chain.
     if (findMembers !== undefined && this.#trust.wouldRefuseIfMembersRun(proposed?.map(tipOf) ?? []))
       this.#trust.hasMembers = await findMembers();
     this.#leftOut = [];
@@ -59,7 +61,7 @@ export class GuardedSearch {
     if (untrusted.length === 0) return proposed;
 
     const tips = untrusted.map(tipOf);
-    // If this search finds nothing, it also tells `#trust` to let the untrusted chains pass step 3.
+    // If there are no alternatives, this call exempts `tips` from step 3, so that they can serve as a last resort.
     const alternatives = await findTrustedAlternatives(this.#search, this.#trust, tips);
     const hasOtherSourceOfData = alternatives !== undefined || this.hasMembers || hasInitialCheckpoint;
     if (hasOtherSourceOfData) {
@@ -73,28 +75,29 @@ export class GuardedSearch {
   }
 
   /**
-   * Step 2: reads the revocations in each restored chain's database. Call it before merging the databases, because a
-   * host that learns of its revocation late records a later time, which would win the merge.
+   * Step 2: reads the revocations in one restored chain's database. Call it for each chain before merging the chains. A
+   * host that learns of its revocation late records a later revocation time. A merge would keep only that later time,
+   * so the checkpoints that the host took in between would look trusted.
    */
   learn(databasePath: string): void {
     this.#trust.readRevocations(databasePath);
   }
 
-  /** Step 3: throws if those revocations rule out one of the restored chains. */
+  /** Step 3: throws if the revocations from step 2 make one of the restored chains untrusted. */
   confirm(branches: Branches): void {
     if (!this.#trust.allowsAll(branches.map(tipOf)))
       throw new TakenByRevokedHost("checkpoint-conflict", "a revoked host took this checkpoint");
   }
 
-  /** Step 4, if the restore or step 3 threw: records damage for the next attempt, and rethrows unexpected errors. */
+  /** Step 4, after a failed attempt: records any damage, so that step 1 avoids it. Rethrows unexpected errors. */
   reject([chain]: Branches, thrown: unknown): void {
     if (thrown instanceof TakenByRevokedHost) return; // Step 2 has already recorded the revocation.
     this.#search.reject(tipOf(chain).id, thrown);
   }
 
-  // The rest lets the caller rescue trusted members' writes from the chains that step 1 left out.
+  // The remaining methods let the caller rescue trusted members' writes from the refused chains.
 
-  /** The chains that were left out. Empty if step 1 returned the untrusted chains for lack of any others. */
+  /** The chains that step 1 refused. Untrusted chains that step 1 returned as a last resort are not included. */
   get refused(): readonly Chain[] {
     return this.#leftOut;
   }
@@ -103,7 +106,7 @@ export class GuardedSearch {
     return this.#leftOut.map((chain) => tipOf(chain).id);
   }
 
-  /** Whether other members are running. The value is reliable only once a chain has been refused. */
+  /** Whether other members are running. Step 1 finds out only when needed, so rely on this only after a refusal. */
   get hasMembers(): boolean {
     return this.#trust.hasMembers;
   }

@@ -1,9 +1,9 @@
 /**
  * Combines diverged backups into one database during a restore. A branch is a full checkpoint with its deltas. There
- * are several if, for example, both sides of a network partition took checkpoints. The caller restores the first
- * branch, and this file restores each other branch into a temporary directory and merges its rows.
+ * are several branches if, for example, both sides of a network partition took checkpoints.
  *
- * `guard` has chosen the branches. It refuses those of untrusted hosts, such as a host that an operator has revoked.
+ * `guard` has divided the branches into trusted and refused ones. It refuses a branch if, for example, an operator has
+ * revoked the branch's host. `mergeBranches` merges the trusted branches, and `mergeRelayed` parts of the refused ones.
  */
 import type { Branches } from "@patina/checkpoint";
 import { copyTokens, mergeImages, mergeOrigins } from "@patina/database";
@@ -12,8 +12,8 @@ import { type GuardedSearch, tipOf } from "./guarded-search.js";
 import { type RestoreAside, restoreAside } from "./restore-aside.js";
 
 /**
- * Merges the other branches into the file that was restored from the first. Throws like `restoreAside` and
- * `guard.confirm`.
+ * Merges all branches into `databasePath`, which must already hold the first branch. `restoreAside` restores each
+ * further branch to a temporary file. Throws the errors of `restoreAside` and `guard.confirm`.
  */
 export async function mergeBranches(
   databasePath: string,
@@ -41,8 +41,8 @@ export async function mergeRelayed(
   guard: GuardedSearch,
   restore: Omit<RestoreAside, "chain">,
 ): Promise<void> {
-  // If other members are running (`hasMembers`), gossip will deliver their writes. That is better than the branch, in
-  // which iad-1 may have overwritten parts of their transactions.
+  // If other members are running, gossip will deliver iad-2's writes. Gossip is the better source, because in the
+  // refused branch, iad-1 may have overwritten parts of iad-2's transactions.
   if (guard.hasMembers) return;
   const refusedBranches = guard.refused;
   for (const chain of refusedBranches) {
@@ -51,8 +51,8 @@ export async function mergeRelayed(
       // Merge the rows that iad-2 wrote, but not those that iad-1 wrote. The tip is the branch's latest checkpoint.
       const isTrustedWriter = guard.admitsFrom(tipOf(chain));
       mergeOrigins(databasePath, branchPath, isTrustedWriter);
-      // Revocations, which are rows of the token table, must survive even if iad-1 wrote them. The merge has skipped
-      // those, so add them as new writes, under a fresh node id.
+      // The merge has also skipped any revocation that iad-1 wrote, but a revocation must never be lost. Revocations
+      // are rows of the token table, so `copyTokens` adds them as new writes, under a fresh node id.
       copyTokens(databasePath, branchPath, guard.revocations, newWriter);
     });
   }

@@ -24,15 +24,15 @@ export interface NamedFile {
 
 /** The agent's user must be able to enter the swap directories, whatever the umask. The files have their own modes. */
 const DIRECTORY_MODE = 0o755;
-/** The relative path from `old` back to the directory that has the files. */
+/** The relative path from `.iad.swap/old` to the directory that has `member.key`. */
 const UP = "../../";
 /** The error codes which mean that the file system does not support links, or that this user may not create them. */
 const CANNOT_LINK = ["EPERM", "EACCES", "EROFS", "ENOTSUP", "ENOSYS", "EXDEV"];
 
 /**
- * Replaces the files atomically. Like `writeSecret`, it preserves owners, modes and any symbolic links that the
- * operator has set up. `set` is a name for this group of files, because a directory may have several groups. Where
- * links cannot be created, the files are replaced one by one, in the given order.
+ * Replaces the files atomically, and preserves their owners, their modes, and the operator's own symbolic links. `set`
+ * names this group of files, such as `iad`, because a directory may have several groups. If links cannot be created,
+ * the files are replaced one by one, in the given order.
  */
 export function writeTogether(dir: string, set: string, files: readonly NamedFile[]): void {
   makeDirectoryDurably(dir);
@@ -42,7 +42,7 @@ export function writeTogether(dir: string, set: string, files: readonly NamedFil
   const changed = files.filter(({ name, text }) => !hasText(join(dir, name), text));
   // A single changed file needs no swap, because an ordinary replacement is already atomic.
   const hasSwapped = changed.length > 1 && swap.replace(changed);
-  // Write all other files one by one. An unchanged file is written too, which corrects its mode.
+  // Write the files that were not swapped. This includes unchanged files, because writing a file corrects its mode.
   for (const file of files) {
     if (hasSwapped && changed.includes(file)) continue;
     const write = file.secret ? writeSecret : writePublic;
@@ -60,7 +60,7 @@ class Swap {
     this.#swapName = name;
   }
 
-  /** Returns false, and has changed nothing, if links cannot be made here. */
+  /** Performs steps 1 to 5. Returns false, and changes nothing, if links cannot be created. */
   replace(files: readonly NamedFile[]): boolean {
     try {
       if (!this.#keepOld(files)) return false;
@@ -87,8 +87,9 @@ class Swap {
         const path = join(this.#dir, name);
         const old = this.#swapPath("old", name);
         const operatorLink = linkTextOf(path);
-        // The operator may have made the file a symbolic link, such as `member.key → vault/key`. Its copy lies two
-        // levels deeper, so it points to `../../vault/key`. A plain file is kept as a hard link.
+        // A plain file is kept as a hard link. If the operator has made the file a symbolic link, such as
+        // `member.key → vault/key`, the link is copied. `old` is two levels deeper, so the copy points to
+        // `../../vault/key`.
         if (operatorLink !== undefined) symlinkSync(isAbsolute(operatorLink) ? operatorLink : UP + operatorLink, old);
         else if (existsSync(path)) linkSync(path, old);
       }
@@ -109,6 +110,7 @@ class Swap {
     removeDurably(this.#swapPath());
   }
 
+  /** Replaces one link from step 3 with the file that the link now leads to. */
   #restoreFile(name: string): void {
     const operatorLink = linkTextOf(this.#swapPath("old", name));
     if (operatorLink !== undefined) return this.#restoreOperatorLink(name, operatorLink);
@@ -121,7 +123,8 @@ class Swap {
   /** Puts back the operator's own link, `member.key → vault/key`. `savedTarget` is `../../vault/key`, from step 1. */
   #restoreOperatorLink(name: string, savedTarget: string): void {
     const hasSwitched = linkTextOf(this.#swapPath("current")) === "new";
-    // `vault/key` still needs the new content. `old/member.key` is a link to it, so copying there updates it.
+    // After step 4, the new content exists only in the swap directory, and must be copied to `vault/key`. Writing to
+    // `old/member.key` does that, because `old/member.key` is a link to `vault/key`.
     if (hasSwitched) copyWithOwnerAndMode(this.#swapPath("current", name), this.#swapPath("old", name));
     const originalTarget = isAbsolute(savedTarget) ? savedTarget : savedTarget.slice(UP.length);
     this.#replaceWithLink(originalTarget, join(this.#dir, name));
@@ -145,9 +148,9 @@ class Swap {
   }
 }
 
-/** If `to` is a link, this writes the file that it leads to. */
+/** Copies a file with its owner and mode. If `to` is a symbolic link, the link's target is written. */
 function copyWithOwnerAndMode(from: string, to: string): void {
-  writeInPlaceOf(from, to, readFileSync(from, "utf8"), { secret: false }); // True could tighten the mode.
+  writeInPlaceOf(from, to, readFileSync(from, "utf8"), { secret: false }); // `secret: true` could change the mode.
 }
 
 function hasText(path: string, text: string): boolean {

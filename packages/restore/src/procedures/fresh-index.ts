@@ -11,38 +11,41 @@ import type { RestoreCluster } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
 
 const LIST_WITHIN_MS = 120_000;
-/** The most agent URLs that are recorded for a region. They only have to last until its next heartbeat. */
+/** The most agent URLs to record for a region. A few are enough, because the region's next heartbeat replaces them. */
 const APIS_MAX = 8;
-/** The timestamp of all generated rows. It is so low that anything the region publishes itself wins. */
+/** The timestamp of all generated rows. It is so low that the region's own writes always overwrite these rows. */
 const EARLIEST = 1n;
 
 /**
- * Returns the rows of all regions. An unreachable region stays listed without apps, and publishes them when it returns.
+ * Returns the index rows: a heartbeat row for each region, and a placement row for each of the region's apps. An
+ * unreachable region gets only its heartbeat row, and publishes its apps when it is back.
  */
 export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number): Promise<RowWrite[]> {
   const regionsInOldIndex = await regionsAt(await findRouter(fleet));
   const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
-    rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
+    fetchRegionRows(fleet, region, wallMs).catch((thrown: unknown) => {
       say(`the index lacks the apps of ${region} until it publishes again: ${messageOf(thrown)}`);
-      const last = regionsInOldIndex.find((it) => it.region === region); // A fleet file may still list a retired region.
-      return last === undefined ? [] : [unreachableRegionRow(fleet, last, wallMs)];
+      // The fleet file may still list a retired region. Such a region is not in the old index, and gets no row.
+      const oldEntry = regionsInOldIndex.find((it) => it.region === region);
+      return oldEntry === undefined ? [] : [unreachableRegionRow(fleet, oldEntry, wallMs)];
     }),
   );
   return rows.flat();
 }
 
 /**
- * A heartbeat row for an unreachable region, which commands need in order to find it. Its generation, a number that
- * rises with each restore of the region, is reset to 1. If the old index had it too high, routers would otherwise
- * reject the region's publications.
+ * Returns the heartbeat row of an unreachable region, so that commands can still find the region.
+ *
+ * The row includes the region's generation, a number that each restore increases. The old index may wrongly say 5 for a
+ * region that is at 3, and routers would then reject the region's updates. This row therefore says 1.
  */
 function unreachableRegionRow(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs: number): RowWrite {
   return heartbeatRow(fleet, region, { generation: 1, apps: 0 }, Math.min(heartbeatMs, wallMs));
 }
 
-async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
+async function fetchRegionRows(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
   const client = await findRegionAgent(fleet, region);
-  const { generation } = await client.call(API.getBorder); // The status of the region's publishing to the index.
+  const { generation } = await client.call(API.getBorder); // The "border" publishes the region's apps.
   const { apps } = await client.call(API.listRegionApps, { timeoutMs: LIST_WITHIN_MS });
   const rows = apps
     .filter(({ app }) => appNameProblem(app) === undefined)
@@ -63,6 +66,6 @@ function heartbeatRow(
   const agents = agentsOf(fleet, region);
   const apis = agents.slice(0, APIS_MAX).map(({ api }) => api);
   const beat = { ...facts, highWater: EARLIEST, apis, agents: agents.length, location: undefined };
-  // The row has two times: `EARLIEST` decides conflicts between writes, and the other gives the heartbeat's age.
+  // `EARLIEST` becomes the row's timestamp. `lastHeardMs` is stored in a column, and shows how old the heartbeat is.
   return heartbeatWrite(region, beat, Number(EARLIEST), lastHeardMs);
 }

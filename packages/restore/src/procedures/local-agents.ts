@@ -1,11 +1,7 @@
 /**
- * The steps of a restore for agents whose data directories are on the operator's own host, as in the sample fleet. The
- * fleet file gives their directories, and may give the URL of a supervisor (`control`) that can start them. Before the
- * restore, these steps check that no data would be replaced by accident. Afterwards, they start the agents or restore
- * their directories.
- *
- * The mode `restore` requires empty directories, `replace` moves existing data aside, and `rollback` leaves stopped
- * agents alone.
+ * Handles the agents whose data directories are on the operator's own host, as in the sample fleet. Before a restore,
+ * it checks that no data would be replaced by accident. After the restore, it asks the fleet's supervisor process to
+ * start the stopped agents. If there is no supervisor, it fills their directories with the restored data instead.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
@@ -19,26 +15,28 @@ import type { RestoreCluster, RestorePlan } from "./request.js";
 const CONTROL_WITHIN_MS = 3000;
 
 /**
- * Checks the directories of stopped agents, and throws `data-dir-not-empty` or `data-dir-in-use`. `running` has the
- * URLs of the agents that respond.
+ * Throws `data-dir-not-empty` or `data-dir-in-use` if a stopped agent's directory must not be replaced. `running` has
+ * the URLs of the agents that respond, which are not checked.
  */
 export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, running: ReadonlySet<string>): void {
   for (const { api, node_dir: dir } of agentsOfCluster(fleet, cluster)) {
     if (dir === undefined || !existsSync(dir) || running.has(api)) continue;
+    // The mode `restore` requires an empty directory, whereas `replace` allows existing data to be moved aside.
     if (mode === "restore" && readdirSync(dir).some((name) => name !== "lock")) {
       throw new AppError("data-dir-not-empty", `${dir} holds data`, {
         hint: "Add --replace to move it aside (under another name) and restore in its place.",
       });
     }
-    // Without a supervisor, `startLocalAgents` writes to the directory itself, so no process may be using it.
+    // Without a supervisor, this command writes to the directory itself, so no other process may be using the
+    // directory.
     const hasSupervisor = fleet.control !== undefined;
     if (!hasSupervisor) DataDir.assertUnused(dir);
   }
 }
 
 /**
- * Starts a local fleet's stopped agents, and returns their URLs. If the supervisor is not running, it only restores
- * their directories, as a starting agent would, and returns no URLs.
+ * Starts the stopped agents through the supervisor, and returns their URLs. Without a running supervisor, it only
+ * restores their directories, and returns no URLs. A rollback leaves stopped agents alone.
  */
 export async function startLocalAgents(
   restore: RestoreCluster,
@@ -68,8 +66,8 @@ export async function startLocalAgents(
 }
 
 /**
- * Where a restore has moved the agent's old data directory, or null if there is no such directory on this host. Its
- * name includes `generation`, a number that each restore of the cluster increases.
+ * Returns the path to which a restore has moved the agent's old data, or null if this host has no such directory.
+ * `generation` is the restore's sequence number.
  */
 export function quarantineOf({ node_dir: dir }: FleetAgent, generation: number): string | null {
   const path = dir === undefined ? undefined : `${dir}.${quarantineName(generation)}`;

@@ -1,12 +1,12 @@
 /**
- * Builds the initial checkpoint, or "opening", from which a cluster's agents start after an operator's restore:
+ * Builds the "opening": the data with which all agents of a cluster start after an operator's restore.
  *
  *   1. Restore the chosen checkpoint into a temporary database, or rebuild the global index from the regions.
- *   2. Put in the current tokens, drains ("orders") and events, so that a token revoked today stays revoked.
+ *   2. Copy today's tokens, orders (such as drains) and events into the database, so that the restore does not revert
+ *      them. A token that was revoked today must stay revoked.
  *   3. Remove the members that are not running, and add the restore to the event log.
  *
- * The opening is built once on the operator's workstation, and later uploaded like any other checkpoint, so all agents
- * get the same state whatever their release. It begins a new generation, the numbered period until the next restore.
+ * The opening is built once, on the operator's workstation, so agents of different releases get the same data.
  */
 import { keyOfGeneration, tipOf } from "@patina/backup";
 import type { RowWrite } from "@patina/base";
@@ -30,8 +30,8 @@ export interface Opening extends RestoredData {
 }
 
 /**
- * Builds the opening in a temporary directory, passes it to `use`, and returns the result. It changes nothing in the
- * cluster.
+ * Builds the opening in a temporary directory, passes the opening to `use`, and returns the result. The cluster is not
+ * changed. `generation` is the sequence number of this restore.
  */
 export async function withOpening<T>(
   restore: RestoreCluster,
@@ -41,12 +41,12 @@ export async function withOpening<T>(
 ): Promise<T> {
   const completeAndUse = async (data: RestoredData): Promise<T> =>
     use(await completeOpening(restore, objects, running, generation, data));
-  // Step 1. `from` selects the checkpoint. Only a rebuild of the global index has none.
+  // Both functions perform step 1, and then call `completeAndUse`. Only a rebuild names no checkpoint (`from`).
   if (restore.from === undefined) return withRebuiltIndex(restore, objects, running, completeAndUse);
   return withCheckpointData(restore, restore.from, objects, running, completeAndUse);
 }
 
-/** Steps 2 and 3: writes the current tokens, drains, events and members into the restored database. */
+/** Performs steps 2 and 3 on the temporary database. */
 async function completeOpening(
   restore: RestoreCluster,
   objects: ObjectStore,
@@ -55,9 +55,10 @@ async function completeOpening(
   data: RestoredData,
 ): Promise<Opening> {
   const isFromOtherFleet = restore.source !== undefined;
-  // The tokens, drains and events of each running agent or latest checkpoint that could be read.
+  // Read today's tokens, orders and events from the running agents and the latest checkpoints. `current` has one entry
+  // for each source that could be read.
   const current = await currentRecords(restore, objects, running, data.database);
-  // If none could be read, the restored tokens and drains stay, unless they are another fleet's.
+  // If no source could be read, the database keeps its old tokens and orders, unless they are another fleet's.
   const keepsRestoredRecords = current.length === 0 && !isFromOtherFleet;
   const tokens = keepsRestoredRecords ? undefined : validTokens(current);
   const orders = keepsRestoredRecords ? undefined : mergeOrders(current, await presentMs(objects));
@@ -73,14 +74,14 @@ async function completeOpening(
     node: newNodeId(),
     wallMs: atMs,
   });
-  // Each branch is a chain of checkpoints: a full backup, followed by its increments.
+  // A branch is a full checkpoint followed by incremental checkpoints, so its last entry is the restored state.
   const restoredCheckpoint = data.branches[0]?.at(-1);
   return { ...data, parent: isFromOtherFleet ? undefined : restoredCheckpoint, origin, atMs };
 }
 
 /**
- * The restore's own entry in the event log. It is part of the opening, so an agent has it if and only if it has
- * switched to the restored data.
+ * Returns the rows that record this restore in the event log. They are part of the opening, so an agent shows the event
+ * exactly when it has switched to the restored data.
  */
 function eventRows(
   { asked: requester, from, source }: RestoreCluster,

@@ -1,7 +1,7 @@
 /**
- * Preserves the user's own global tables, such as a table of feature flags, when an operator rebuilds the global index
- * of apps. The regions can publish the index again, but not those rows. They are therefore merged into the new database
- * from two sources: the latest backup (checkpoint), and the running routers, which hold the global tables.
+ * Preserves the user's global tables, such as feature flags, when an operator rebuilds the global index of apps. The
+ * regions can supply the index again, but they do not have the user's tables. This file therefore copies those tables
+ * from two sources: the latest backup (checkpoint), and the running global agents (routers).
  */
 import { PatinaClient } from "@patina/api/client";
 import { revokedSince } from "@patina/backup";
@@ -25,16 +25,16 @@ export async function createWithOwnTables(
 ): Promise<OwnTables> {
   const { cluster } = restore;
   const usable = await findUsableRouters(running, cluster);
-  // A generation is a number that every restore increases, so a source with a lower one has missed a restore.
+  // Each restore increases the generation. If the store is at 4 and the routers are at 3, they have missed a restore.
   const storeGeneration = await newestGeneration(objects, cluster);
-  const target = new NewDatabase(path, cluster); // Its file exists only once a source has been copied into it.
+  const target = new NewDatabase(path, cluster); // The file is not created yet.
 
-  // 1. Copy the checkpoint, unless its generation is lower than the routers', or they have all its writes. Damage is
-  // reported, but does not prevent the rebuild.
+  // 1. Copy the checkpoint's rows, if it has writes that the routers lack. A damaged checkpoint does not stop the
+  //    rebuild, and is only reported.
   const { checkpointTables, damage } = await addLatestCheckpoint(target, restore, objects, storeGeneration, usable);
 
-  // 2. Copy the routers. If they have missed a restore, they still have the rows that it reverted, so they are then
-  // used only if the checkpoint was unusable.
+  // 2. Copy the routers' rows. Routers that have missed a restore would bring back the writes that the restore
+  //    reverted. Such routers are used only if step 1 copied nothing.
   const haveMissedRestore = usable.routerGeneration < storeGeneration;
   const wasCheckpointCopied = target.exists;
   const skipsRouters = haveMissedRestore && wasCheckpointCopied;
@@ -58,7 +58,9 @@ function summarize(path: string, checkpointTables: ReadonlySet<string>, damage: 
   return damage === undefined ? { kept, lost } : { kept, lost, damage };
 }
 
-/** Leaves out the routers whose certificate was revoked, and those in a lower generation than the others. */
+/**
+ * Returns the routers to copy from: among those whose certificate is not revoked, all that have the highest generation.
+ */
 async function findUsableRouters(running: readonly RunningAgent[], cluster: string): Promise<UsableRouters> {
   const revoked = await revokedHostsOf(running, cluster);
   const revokedNodes = revokedSince(revoked);
@@ -69,8 +71,8 @@ async function findUsableRouters(running: readonly RunningAgent[], cluster: stri
 }
 
 /**
- * Any router's schema, because the index needs its tables even if there is no usable source of rows. It is empty in a
- * dry run while no router is running.
+ * Returns the first router's schema, because the new database needs its tables even if there are no rows to copy.
+ * Returns an empty schema if no router is running, which a dry run allows.
  */
 async function schemaOfFirst([router]: readonly RunningAgent[]): Promise<string> {
   return router === undefined ? "" : schemaAt(sqlReaderFor(router));
@@ -95,8 +97,8 @@ async function addRouter(target: NewDatabase, router: RunningAgent): Promise<voi
 }
 
 /**
- * The new database file, which is created on first use with that source's schema. Applied schema changes are rows too,
- * and are copied like the others, so a later source can still update the schema.
+ * The database into which the sources are merged. The first `add` creates the file with its source's schema. A later
+ * source can still update that schema, because schema changes are stored as rows, and are copied too.
  */
 class NewDatabase {
   exists = false;

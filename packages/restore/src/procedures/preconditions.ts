@@ -1,6 +1,6 @@
 /**
- * Two checks that stop an operator's restore before it changes anything, if it seems to be aimed at the wrong target.
- * The object store must belong to this fleet, and the cluster must be up or down, as the request expects.
+ * Two checks that keep an operator from restoring the wrong target. The object store must belong to this fleet, and the
+ * cluster must be up or down, as the request expects.
  */
 import { type ObjectStore, checkOwnership, claimStore, foreignStore } from "@patina/checkpoint";
 import { haveAgentCheckStore } from "./agent-store-check.js";
@@ -10,8 +10,8 @@ import type { RestoreCluster } from "./request.js";
 import type { RunningAgent } from "./running-agents.js";
 
 /**
- * Throws `store-foreign` if the store's backups seem to be another fleet's. A store recognises its fleet by a CA or by
- * node ids. `claimant` holds those that were found in the operator's files.
+ * Throws `store-foreign` if the store's backups seem to be another fleet's. A store identifies its owner by CAs and
+ * node ids. `claimant` has the CAs (`authorities`) and node ids from the operator's files.
  */
 export async function refuseForeignStore(
   { cluster, claimant, isDryRun }: Pick<RestoreCluster, "cluster" | "claimant" | "isDryRun">,
@@ -19,17 +19,18 @@ export async function refuseForeignStore(
   running: readonly RunningAgent[],
 ): Promise<void> {
   const evidence = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
-  // `claimStore` makes the same check, and on success also records the owner in the store.
+  // Both functions return `own`, `unproven` or `foreign`. On success, `claimStore` also records the owner in the store.
   const check = isDryRun === true ? checkOwnership : claimStore;
   const verdict = await check(objects, cluster, evidence);
   if (verdict === "own") return;
   // The store has no record of its owner, and its backups contain no writes of this fleet's nodes.
   if (verdict === "unproven") throw foreignStore(objects, cluster);
 
-  // The store's owner does not match. That is conclusive only if the operator had a CA to compare.
+  // The verdict is `foreign`: the evidence does not match the recorded owner. If it included a CA, that is conclusive.
   const operatorHasCa = claimant.authorities.length > 0;
   if (operatorHasCa) throw foreignStore(objects, cluster);
-  // An operator with only an API token has none, so a running agent repeats the check. This throws if it fails.
+  // An operator who has only an API token has no CA, and can get `foreign` for the right store. A running agent
+  // therefore repeats the check. This call throws if the agent rejects the store too.
   await haveAgentCheckStore(objects, cluster, running, isDryRun === true);
 }
 
@@ -49,6 +50,6 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
   }
   if (restore.isDryRun === true) return;
   if (restore.mode === "restore") await assertClusterIsDown(restore, running);
-  // Checks the stopped agents' directories on this host. With `replace`, they may hold data, but must not be in use.
+  // Check the stopped agents' data directories on this host.
   refuseLocalData(restore, new Set(running.map(({ api }) => api)));
 }

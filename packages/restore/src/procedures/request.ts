@@ -1,8 +1,6 @@
 /**
- * The input and output types of `restoreCluster`, which restores or rolls back a whole cluster from a checkpoint.
- * `RestoreCluster` is the operator's request, `RestorePlan` describes the state that the cluster will get, and
- * `RestoredCluster` adds the outcome. The plan has a schema because it is saved in the object store, and read back when
- * an interrupted restore is resumed.
+ * The types for restoring or rolling back a whole cluster from a backup (checkpoint). `RestoreCluster` is the
+ * operator's request, `RestorePlan` describes the data that the cluster will get, and `RestoredCluster` is the outcome.
  */
 import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
@@ -15,7 +13,7 @@ export interface RestoreCluster {
   readonly cluster: string;
   /** A checkpoint id, a time, or `latest`; undefined to rebuild the global index from the regions. */
   readonly from: string | undefined;
-  /** Another fleet's store, from which the data is copied. */
+  /** Set to read the checkpoint from another fleet's store, instead of this fleet's. */
   readonly source?: ObjectStore | undefined;
   /**
    * - `restore` rejects a cluster that is running or has data.
@@ -24,16 +22,16 @@ export interface RestoreCluster {
    *   a damaged one.
    */
   readonly mode: "restore" | "replace" | "rollback";
-  /** The default reason to record in the object store. It also helps to recognise this request when it is resumed. */
+  /** The reason to record in the object store if `asked` gives none. It also identifies a request that is resumed. */
   readonly reason: string;
-  /** Who requested the restore, for the event log. If they gave a reason, it is recorded instead of the default. */
+  /** The details for the event log: who requested the restore, and any reason that they gave. */
   readonly asked?: Pick<EventStart, "action" | "by" | "user" | "reason">;
   readonly isDryRun?: boolean;
   /** Called with the plan before anything is changed. It can throw to cancel the restore. */
   readonly confirm?: (plan: RestorePlan) => Promise<void>;
   /**
-   * Called with `opening` just before the write that commits the restore, and with `open` after it. From `opening` on,
-   * interrupting the command may no longer cancel the restore.
+   * Reports the write that commits the restore: `opening` just before the write, and `open` after it. Once `opening`
+   * has been reported, interrupting the command may not stop the restore.
    */
   readonly onStage?: (stage: "opening" | "open", generation: number) => void;
   /** The CAs and nodes known from the operator's own files, which prove that the store belongs to this fleet. */
@@ -49,15 +47,15 @@ const counts = z.record(z.string(), z.number());
 const ownTablesSchema = z.object({
   /** The number of rows that each table keeps. */
   kept: counts,
-  /** Tables that only a damaged checkpoint has. */
+  /** The tables that are lost, because they exist only in a damaged checkpoint. */
   lost: z.array(z.string()),
-  /** Why a checkpoint with writes that the routers lack cannot be restored. */
+  /** The error from reading the checkpoint, if the rebuild needed its rows and could not read them. */
   damage: z.string().optional(),
 });
 
 export type OwnTables = z.infer<typeof ownTablesSchema>;
 
-/** How the schema files of some agents differ from the restored schema. `agents` names the first few. */
+/** A difference between some agents' schema files and the restored schema. `agents` names the first few agents. */
 const schemaNoteSchema = z.object({
   agents: z.string(),
   severity: z.enum(["problem", "warning", "note"]),
@@ -66,30 +64,27 @@ const schemaNoteSchema = z.object({
 
 export type SchemaNote = z.infer<typeof schemaNoteSchema>;
 
-/** The state that the cluster will have after the restore. */
+/** The plan is saved in the object store. This schema validates it when an interrupted restore is resumed. */
 export const planSchema = z.object({
   cluster: z.string(),
   /** The cluster's new generation, a number that each restore increases. */
   generation: z.number(),
   /** The id of the restored checkpoint, or null if the global index is rebuilt from the regions. */
   checkpoint: z.string().nullable(),
-  /**
-   * The last checkpoints of other branches, such as the other side of a network partition, whose writes are merged in.
-   */
+  /** Further checkpoints whose writes are merged in, such as the latest from the other side of a network partition. */
   merged: z.array(z.string()),
   /** Checkpoints that could not be restored. Their writes are missing. */
   damaged: z.array(z.object({ checkpoint: z.string(), reason: z.string() })),
-  /**
-   * The last checkpoints of hosts that were locked out, for example by a revocation. Their later writes are set aside.
-   */
+  /** Checkpoints that are not trusted, such as a revoked host's. Their extra writes are saved to files instead. */
   refused: z.array(z.string()).optional(),
   takenAt: z.string().nullable(),
   /** The checkpoint's age. Any writes made since it was taken are lost. */
   lostSeconds: z.number(),
   /** The number of full and incremental checkpoints to download. */
   checkpoints: z.number(),
-  /** Their total size, before and after compression. */
+  /** The uncompressed size of those checkpoints. */
   bytes: z.number(),
+  /** The compressed size of those checkpoints. */
   storedBytes: z.number(),
   /** A hash of all rows. */
   digest: z.string(),
@@ -97,7 +92,7 @@ export const planSchema = z.object({
   rows: counts,
   /** The number of tokens after the restore. Plans saved by an earlier release lack it. */
   tokens: z.number().optional(),
-  /** The number of rows that are reverted in each table, as a running agent sees it. */
+  /** For each table, the number of rows that the restore reverts, found by comparing with a running agent. */
   changed: counts,
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
@@ -113,7 +108,7 @@ export interface RestoredAgent {
   readonly agent: string;
   /** `begun anew` means that the agent has restarted with the restored data, and is ready. */
   readonly state: "begun anew" | "unreachable";
-  /** Where its old data directory went, if that is on this host. */
+  /** The path to which the agent's old data directory was moved. Null unless that path is on this host. */
   readonly quarantine: string | null;
 }
 
@@ -124,8 +119,9 @@ export interface RestoredCluster extends RestorePlan {
   /** The running routers that did not serve the restored data in time. */
   readonly routersBehind: readonly string[];
   /**
-   * Set if this run resumed an interrupted restore. With `opened`, the earlier run had only committed the restore. With
-   * `followed`, the agents had also switched to the restored data.
+   * How far an interrupted run had got, if this run resumed it:
+   * - `opened`: the restore was committed.
+   * - `followed`: the agents had also switched to the restored data.
    */
   readonly resumed?: "opened" | "followed";
 }

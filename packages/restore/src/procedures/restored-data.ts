@@ -1,6 +1,6 @@
 /**
- * The first step of an operator's restore: it puts a cluster's data into a temporary database, either from a checkpoint
- * (a backup), or by rebuilding the global index from the regions. The database exists only while `use` runs.
+ * Puts a cluster's data into a temporary database, as the first step of an operator's restore. The data comes from a
+ * backup (checkpoint), or from rebuilding the global index. Both functions delete the database when `use` has finished.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,14 +21,14 @@ export interface RestoredData {
   /** The path of the temporary SQLite file. */
   readonly database: string;
   /**
-   * The checkpoints that were restored. A chain is a full backup and its increments, and its tip is the last of them. A
-   * network partition can leave several chains, which are merged. Empty if the global index was rebuilt.
+   * The checkpoints that were restored, or none for a rebuilt index. Each chain is a full checkpoint followed by its
+   * increments. There is normally one chain, but each side of a network partition can leave its own.
    */
   readonly branches: readonly Chain[];
   readonly damaged: readonly Damaged[];
   /** The ids of checkpoints that were skipped, for example because their host was revoked. */
   readonly refused: readonly string[];
-  /** True if a checkpoint had future timestamps, which were lowered to the present. Never set for a rebuilt index. */
+  /** Whether the restored checkpoint had future timestamps, which were lowered. Always false for a rebuilt index. */
   readonly isRestamped: boolean;
   /** What happened to the user's global tables. It is set only for a rebuilt index. */
   readonly ownTables?: OwnTables;
@@ -44,7 +44,7 @@ export async function withCheckpointData<T>(
 ): Promise<T> {
   const tempDirPrefix = testRestorePrefix(); // Real restores use the same temporary location as test restores.
   const objects = otherFleet === undefined ? fleetStore : readOnly(otherFleet, cluster);
-  // A restore goes on with an older checkpoint, but a rollback never substitutes one.
+  // If this callback returns, an older checkpoint replaces the damaged one. A rollback forbids that, so it throws.
   const onDamaged = ({ checkpoint, reason }: Damaged): void => {
     const message = `${checkpoint} cannot be restored: ${reason}`;
     if (mode !== "rollback") return say(message);
@@ -72,7 +72,7 @@ export async function withRebuiltIndex<T>(
     const database = join(dir, DATABASE_FILE);
     const ownTables = await createWithOwnTables(database, restore, fleetStore, running);
     const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await fleetStore.now()));
-    // This call writes the index rows to the database. It first lowers any future timestamps in the user's tables.
+    // `restampImage` does two things: it lowers any future timestamps in the user's tables, and inserts the index rows.
     restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(fleetStore) });
     return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false, ownTables });
   } finally {

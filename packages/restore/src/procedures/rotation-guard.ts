@@ -1,7 +1,7 @@
 /**
- * Checks that `patina checkpoint rotate-key` is being run on the object store that the key file is used for. Rotating
- * any other store, for example after a typo in the URL, would remove the old key from the file while the fleet's real
- * store can still be opened only with that key.
+ * Stops `patina checkpoint rotate-key` from running on the wrong object store. Suppose that the operator mistypes the
+ * store's URL. The command would rotate the other store, and remove the old key from the key file. The fleet's real
+ * store still needs the old key, so its backups would become unreadable.
  */
 import { AppError } from "@patina/base";
 import { hasCheckpoints, type KeyRing, type ObjectStore, openObjectStore } from "@patina/checkpoint";
@@ -13,9 +13,7 @@ import { whyOtherStore } from "./same-store.js";
 /** The fleet to which the key file probably belongs. */
 export interface KeyOwner {
   readonly fleet: Fleet;
-  /**
-   * True if the key file is in this fleet's directory. Otherwise, only the agents can tell whether the key is theirs.
-   */
+  /** True if the key file is in this fleet's directory, which shows that the key is this fleet's. */
   readonly isCertain: boolean;
 }
 
@@ -28,10 +26,7 @@ export function storesOf(fleet: Fleet): string[] {
   return [...new Set(named.map((it) => openObjectStore(it).url))];
 }
 
-/**
- * Throws `store-differs` if the store is empty, or if the key's fleet does not use it. Nothing is checked if neither
- * the key nor the store is this fleet's.
- */
+/** Throws `store-differs` if `storeToRotate` is empty, or if the key is this fleet's and the store is not. */
 export async function refuseUnusedStore(
   storeToRotate: ObjectStore,
   ring: KeyRing,
@@ -46,17 +41,18 @@ export async function refuseUnusedStore(
 
   const keyHolders = await agentsWithKey(fleet, ring);
   const isThisFleetsKey = isCertain || keyHolders.length > 0;
+  // If neither the store nor the key is this fleet's, the rotation does not affect the fleet, and nothing is checked.
   if (!isThisFleetsKey) return;
   await refuseEmptyStore(storeToRotate, UNCHANGED);
 
-  // The URL is not one of the fleet's, but may be an alias for its store. Only an agent with the key can prove that, so
-  // pick one such agent for each store that is in use.
+  // The fleet's files do not list this URL, but it may be an alias for the fleet's store. `whyOtherStore` tests that
+  // with one agent for each store, and returns undefined if it finds a match. Without an agent, the URL is rejected.
   const holderByStore = new Map(keyHolders.map((it) => [it.store ?? "", it]));
   const objections =
     keyHolders.length === 0
       ? [`its directory names ${stores.join(", ") || "no store"}, and no agent shows that this is the same`]
       : await whyOtherStore(storeToRotate, holderByStore);
-  if (objections === undefined) return; // An agent does use this store.
+  if (objections === undefined) return;
   throw new AppError(
     "store-differs",
     `the fleet of this key file does not use ${storeToRotate.url}: ${objections.join("; ")}`,
@@ -72,8 +68,8 @@ async function refuseEmptyStore(store: ObjectStore, hint: string): Promise<void>
 }
 
 /**
- * The running agents that have one of these keys. Adding a key must work without agents, so a rejected credential is
- * treated like no response.
+ * Returns the running agents that have any key of the ring. If the agents cannot be asked, even because they reject the
+ * operator's credential, it returns none, because adding a key must work without agents.
  */
 async function agentsWithKey(fleet: Fleet, { keys }: KeyRing): Promise<RunningHost[]> {
   const survey = await surveyFleet(fleet).catch(() => undefined);
@@ -81,8 +77,8 @@ async function agentsWithKey(fleet: Fleet, { keys }: KeyRing): Promise<RunningHo
 }
 
 /**
- * Identifies a store regardless of its credentials. Retiring a key needs permission to delete, so operators often use a
- * URL with a different profile from the agents'.
+ * Returns the store's address without its credentials. Retiring a key needs permission to delete objects, so the
+ * operator's URL often names a different credential profile from the agents' URL.
  */
 function locationOf(store: string): string {
   const { protocol, host, pathname, searchParams } = new URL(store);

@@ -1,8 +1,9 @@
 /**
- * Checks that a command uses the same object store as the running agents, because agents never see a restore that is
- * written to another store. Comparing URLs is not enough, since one store can have several. Nor is comparing contents,
- * since a fresh copy has the same objects as its original. If the URLs differ, an agent therefore writes a new object,
- * and the command looks for it.
+ * Checks that a command uses the same object store as the running agents. The agents would never see a restore that was
+ * written to another store.
+ *
+ * Two different URLs can lead to one store, and two different stores can hold copies of the same objects. So if the
+ * URLs differ, an agent writes a new object (a probe) to its store, and the command looks for the probe in its own.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -16,25 +17,25 @@ import type { RunningAgent } from "./running-agents.js";
 const ANSWER_WITHIN_MS = 30_000;
 
 /**
- * Throws `store-differs` or `store-foreign` if all running agents use a store other than `objects`. It writes nothing
- * to `objects` in that case.
+ * Throws `store-differs` or `store-foreign` if all running agents use a store other than the command's (`ourStore`). In
+ * that case, nothing has been written to `ourStore`.
  */
 export async function refuseOtherStore(
   { cluster, claimant }: Pick<RestoreCluster, "cluster" | "claimant">,
-  objects: ObjectStore,
+  ourStore: ObjectStore,
   running: readonly RunningAgent[],
 ): Promise<void> {
   const pairs = (await mapLimited(running, askForStoreUrl)).flat();
   // The map keeps one agent for each distinct URL, so that each URL is tested only once.
-  const causes = await whyOtherStore(objects, new Map(pairs.map(([url, agent]) => [url, { ...agent, cluster }])));
+  const causes = await whyOtherStore(ourStore, new Map(pairs.map(([url, agent]) => [url, { ...agent, cluster }])));
   if (causes === undefined) return;
-  // The stores differ. `claimant` identifies the operator's fleet by its CAs (`authorities`). If those show that the
-  // command's store belongs to another fleet, report that more specific error.
-  if (claimant.authorities.length > 0 && (await checkOwnership(objects, cluster, claimant)) === "foreign")
-    throw foreignStore(objects, cluster);
+  // The stores differ. If the command's store even belongs to another fleet, report that instead. This test needs the
+  // operator's CAs (`claimant.authorities`).
+  if (claimant.authorities.length > 0 && (await checkOwnership(ourStore, cluster, claimant)) === "foreign")
+    throw foreignStore(ourStore, cluster);
   throw new AppError(
     "store-differs",
-    `the agents of ${cluster} would not follow a restore in ${objects.url}: ${causes.join("; ")}`,
+    `the agents of ${cluster} would not follow a restore in ${ourStore.url}: ${causes.join("; ")}`,
     {
       hint: "Nothing was changed. To read a region from a copy, name it with --source instead of --store. To move to it, first set checkpoint.store at the agents.",
     },
@@ -42,21 +43,21 @@ export async function refuseOtherStore(
 }
 
 /**
- * Returns a line of explanation for each store that the agents use. Undefined if one of those stores is `objects`, or
- * if there are none.
+ * Returns the reasons why the agents' stores are not `ourStore`, one for each store. Returns undefined if the check
+ * passes: some agent uses `ourStore`, or there is no agent to ask.
  */
 export async function whyOtherStore(
-  objects: ObjectStore,
+  ourStore: ObjectStore,
   agentByStoreUrl: ReadonlyMap<string, FleetAgent & { readonly cluster: string }>,
 ): Promise<string[] | undefined> {
-  if (agentByStoreUrl.size === 0 || agentByStoreUrl.has(objects.url)) return undefined;
+  if (agentByStoreUrl.size === 0 || agentByStoreUrl.has(ourStore.url)) return undefined;
   const causes: string[] = [];
   for (const [url, agent] of agentByStoreUrl) {
     const probeKey = await haveAgentWriteProbe(agent).catch(asAppError);
-    // If the agent's new object appears in `objects`, both URLs lead to one store, and the search is over.
+    // There are three outcomes: the write failed, the probe is in `ourStore` (same store), or the probe is missing.
     if (probeKey instanceof AppError)
       causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${probeKey.message})`);
-    else if ((await objects.head(probeKey)) !== undefined) return undefined;
+    else if ((await ourStore.head(probeKey)) !== undefined) return undefined;
     else causes.push(`${agent.name} uses ${url}`);
   }
   return causes;

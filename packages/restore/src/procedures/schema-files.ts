@@ -17,15 +17,13 @@ interface Restored {
   /** The path of the checkpoint's database file. */
   readonly database: string;
   readonly schema: Schema;
-  /**
-   * True if the schema was set with `patina schema apply`, in which case it takes precedence over the agents' files.
-   */
+  /** True if the schema was set with `patina schema apply`. Such a schema overrides the agents' files. */
   readonly isApplied: boolean;
 }
 
 /**
- * Returns one note for each distinct difference, naming the agents that have it. If an agent cannot be compared, that
- * is only a warning.
+ * Returns one note for each distinct difference, with the agents that it affects. `database` is the path of the
+ * restored database, and `sql` is its schema. An agent that cannot be asked gets a warning.
  */
 export async function schemaNotes(
   database: string,
@@ -49,7 +47,7 @@ export async function schemaNotes(
   return groupByVerdict(running, verdicts);
 }
 
-/** `running` and `verdicts` are in the same order. */
+/** Combines the agents that have equal verdicts into one note. `verdicts[i]` belongs to `running[i]`. */
 function groupByVerdict(running: readonly RunningAgent[], verdicts: readonly (Verdict | undefined)[]): SchemaNote[] {
   const groups = new Map<string, { verdict: Verdict; agents: RunningAgent[] }>();
   for (const [i, agent] of running.entries()) {
@@ -67,9 +65,9 @@ function groupByVerdict(running: readonly RunningAgent[], verdicts: readonly (Ve
 function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
   const { schema, isApplied, database: databasePath } = restored;
 
-  // There is nothing to compare if the agent is too old to report its files, or cannot read them.
+  // An agent of 0.4.0 or earlier does not report its files.
   if (files === undefined) return isApplied ? undefined : verdictForOldAgent(schema, parseSchema(inUse));
-  // An agent without configured paths uses the built-in files, which an applied schema is expected to differ from.
+  // An agent with no configured paths uses the built-in files. It is normal for an applied schema to differ from those.
   if (files.paths.length === 0 && isApplied) return undefined;
   if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);
 
@@ -78,12 +76,12 @@ function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored
   if (details === "") return undefined;
   const cause = `the ${files.paths.length === 0 ? "built-in " : ""}schema files ${details}`;
 
-  // The files differ. They replace the restored schema only if they pass three tests.
-  // 1. They do not contradict its definitions.
+  // The files differ from the restored schema. The agent uses the files only if three conditions hold.
+  // 1. No definition in the files conflicts with the restored schema.
   if (difference.conflicts.length > 0) return problem(cause);
-  // 2. No applied schema takes precedence, and they keep every table and column (`fits`).
+  // 2. No applied schema overrides the files, and the files have every restored table and column (`fits`).
   if (isApplied || !difference.fits) return warning(cause);
-  // 3. The restored rows satisfy their constraints.
+  // 3. The restored rows satisfy the files' constraints.
   const refusal = trySchema(databasePath, files.sql);
   if (refusal !== undefined) return problem(`${cause}, but ${refusal}`);
   return { severity: "note", text: `${cause}. The files replace the restored schema there, and no row is lost` };
@@ -98,7 +96,7 @@ function problem(cause: string): Verdict {
   return { severity: "problem", text };
 }
 
-/** Agents of 0.4.0 do not report their schema files, so the schema that they are using is compared instead. */
+/** Returns the verdict for an agent that reports no files. The agent's current schema stands in for its files. */
 function verdictForOldAgent(restored: Schema, inUse: Schema): Verdict | undefined {
   const difference = compareFiles(restored, inUse);
   if (difference.fits) return undefined;

@@ -1,17 +1,17 @@
 /**
- * Collects the records that a restore must not revert: tokens, administrative state, and the event log. Otherwise,
- * restoring yesterday's checkpoint would make a token that was revoked today valid again. The records are merged from
- * several replicas (running agents and the latest checkpoint), which may disagree.
+ * Merges the three kinds of record that a restore must not revert: tokens, orders (such as a worker's drain), and
+ * events. For example, restoring yesterday's checkpoint must not bring back a token that was revoked today. The records
+ * come from several replicas (running agents and the latest checkpoint), which may disagree.
  */
 import { type RowWrite, Ranges } from "@patina/base";
 import { recordKindOf, TOKENS, eventRow, queryImage, ACCESS_RECORDS } from "@patina/database";
 import type { ReplicaRecords, TokenRow } from "./replica-records.js";
 
 /**
- * Returns the newest version of each row that stays in the token table. The table has two kinds of row:
- * - A token is revoked by deleting its row, so it is left out if any replica has deleted it.
- * - A revocation record, which bans a host for example, stays if any replica still has it. The replica that has deleted
- *   it may be the banned host itself.
+ * Returns the rows to keep in the token table, each in its newest version. The table has two kinds of row:
+ * - A token is dropped if any replica has deleted it, because deleting a token revokes it.
+ * - A revocation record, such as a host's ban, is kept if any replica still has it. Otherwise, a banned host could lift
+ *   its ban by deleting the record from its own replica.
  */
 export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["values"][] {
   const kept: RowWrite["values"][] = [];
@@ -27,7 +27,7 @@ function newestRowsById(replicas: readonly ReplicaRecords[]): Map<string, TokenR
   for (const replica of replicas) {
     for (const [id, row] of replica.tokens) {
       const newestSoFar = newest.get(id);
-      // If this replica has received `newestSoFar`, its own row is either that same row or has replaced it.
+      // A replica that has received `newestSoFar` cannot hold an older version, so its row is at least as new.
       if (newestSoFar === undefined || hasReceived(replica, newestSoFar)) newest.set(id, row);
     }
   }
@@ -43,21 +43,21 @@ function hasReceived({ holdings }: ReplicaRecords, { origin, version }: TokenRow
 }
 
 /**
- * Suppose that transaction 7 created a token, and the replica lacks its row. If the replica has transactions 1-5, the
- * token has not arrived yet. If it has 1-9, the token has been deleted.
+ * Whether the replica has received the row, but no longer has it. Suppose that transaction 7 created the missing row. A
+ * replica with transactions 1-9 has deleted the row, whereas a replica with only 1-5 is still waiting for it.
  */
 function hasDeleted(replica: ReplicaRecords, id: string, row: TokenRow): boolean {
   return !replica.tokens.has(id) && hasReceived(replica, row);
 }
 
-/** A row's id shows its kind. Revocations are the kinds that a restore keeps if they are in any copy of the data. */
+/** Whether this id belongs to a revocation record. Those are the records with the restore policy `in-any-copy`. */
 function isRevocationRecord(id: string): boolean {
   return recordKindOf(TOKENS.table, id)?.restore === "in-any-copy";
 }
 
 /**
- * Returns the active "orders": administrative states, such as a worker's drain or removal. The latest write for each
- * worker and kind of order wins. An order that is dated in the future gets the time `nowMs`.
+ * Returns the orders that are still active. For each worker and kind of order, the latest write wins. A date in the
+ * future is lowered to `nowMs`.
  */
 export function mergeOrders(replicas: readonly ReplicaRecords[], nowMs: number): RowWrite["values"][] {
   const writes = replicas.flatMap(({ orders = [] }) => orders.map(parseOrder));
@@ -68,13 +68,13 @@ export function mergeOrders(replicas: readonly ReplicaRecords[], nowMs: number):
     .map(({ worker, kind, detail, atMs }) => ({ worker, kind, active: 1n, detail, at: BigInt(Math.min(atMs, nowMs)) }));
 }
 
-/** `timestamp` is the replication clock, which decides the latest write. `atMs` is the order's date. */
+/** Names the columns of an order's row. `timestamp` is used to sort the writes, and `atMs` is the order's date. */
 function parseOrder(row: readonly unknown[]) {
   const [worker = "", kind = "", active, detail = "", timestamp = "0", at = "0"] = row.map(String);
   return { worker, kind, isActive: active !== "0", detail, timestamp, atMs: Number(at) };
 }
 
-/** Returns each event that any replica has, once. */
+/** Returns the events of all replicas, without duplicates. */
 export function mergeEvents(replicas: readonly ReplicaRecords[]): RowWrite[] {
   const rows = new Map(replicas.flatMap(({ events = [] }) => events.map(([id, details]) => [id, details] as const)));
   return [...rows].map(([id, details]) => eventRow(String(id), String(details)));

@@ -1,7 +1,6 @@
 /**
- * Loads the rows that agents saved before a restore into a temporary database, as the first step of `patina salvage
- * replay`. Several agents' files may have the same row in different states, and only the latest state is kept. The
- * result is the table `rows`, in which `key` and `row` are JSON, and `at` is the write's time in Unix milliseconds.
+ * Reads the files in which agents saved their rows before a restore, so that `patina salvage replay` can write the rows
+ * back. The operator's filter selects the rows. If several files have the same row, only its latest state is kept.
  */
 import { AppError } from "@patina/base";
 import type { SalvagedRow } from "@patina/database";
@@ -18,7 +17,10 @@ export interface SavedRowSelection {
   readonly say: (message: string) => void;
 }
 
-/** Returns the files from which the filter excluded nothing. Throws if a row's table or key no longer exists. */
+/**
+ * Loads the selected rows into a new table `rows` of the temporary database `db`. Returns the files in which every row
+ * was selected. Throws if a row's table no longer exists, or if the row lacks a column of the table's primary key.
+ */
 export async function loadLatestRows(
   db: Database,
   cluster: LiveCluster,
@@ -27,9 +29,10 @@ export async function loadLatestRows(
   const { sources, filter, say } = selection;
   // The transaction needs no commit, because the caller reads through this connection, and then discards the database.
   db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
-  // A new state (`excluded`) replaces the stored one unless it is older. The first difference decides:
-  // 1. `epoch`, which counts the row's changes of owner. Earlier releases saved none, and `coalesce` makes that a tie.
-  // 2. `at`, the time of the write.
+  // The incoming row (`excluded`) replaces the stored row unless it is older. These columns are compared in order:
+  // 1. `epoch`, which counts the row's changes of owner. Earlier releases saved no epoch. The difference of the two
+  //    epochs is then NULL, and `coalesce` turns it into a tie.
+  // 2. `at`, the time of the write in Unix milliseconds.
   // 3. `version`, the number of the writer's transaction.
   const upsert = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
     SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, row = excluded.row
@@ -55,7 +58,7 @@ export async function loadLatestRows(
   return fullySelected;
 }
 
-/** Reports filters that may not have selected what the operator meant. The filter must have seen all rows. */
+/** Warns or throws if the filter may not have selected what the operator meant. Call it after reading all rows. */
 function checkFilter(cluster: LiveCluster, { sources, filter, say }: SavedRowSelection): void {
   const tables = new Set(cluster.schema.tables.map(({ name }) => name));
   for (const name of filter.tables)
@@ -65,7 +68,8 @@ function checkFilter(cluster: LiveCluster, { sources, filter, say }: SavedRowSel
       "left out: deletions so old that their writer and time are unknown. --dry-run without these filters shows them",
     );
   const [unknownWriter] = filter.unknownWriters;
-  // A writer that matches nothing is probably a typo, unless there were no files in which it could have appeared.
+  // The filter can name the workers whose writes to select. An unknown name is probably a typo, unless no file was
+  // read.
   if (unknownWriter === undefined || sources.length === 0) return;
   throw new AppError(
     "bad-request",
@@ -77,7 +81,8 @@ function checkFilter(cluster: LiveCluster, { sources, filter, say }: SavedRowSel
 }
 
 /**
- * Passes each matching row to `take`, reading identical files only once. Returns the files in which every row matched.
+ * Passes each selected row to `take`, and returns the files in which every row was selected. Identical files have the
+ * same id, and are read only once.
  */
 export async function forEachSelectedRow(
   sources: readonly Source[],

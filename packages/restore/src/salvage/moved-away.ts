@@ -1,20 +1,21 @@
 /**
- * `patina salvage replay` writes saved rows back into a region. It must skip the row of a machine that has since moved
- * to another region, or both regions would list the machine. The region's note about the machine reveals such a move.
+ * Tells `patina salvage replay` whether a saved row belongs to a machine that has since moved to another region.
+ * Writing such a row back would make both regions list the machine. The answer comes from the JSON note that a region
+ * keeps about each machine's move.
  */
 import type { MoveNote } from "@patina/endpoints";
 
-/** `readRowTimeMs` looks up the timestamp of the machine's saved row. */
+/** Returns true if the saved row must be skipped. `readRowTimeMs` returns the time at which that row was written. */
 export function hasMovedAway(noteJson: string, thisRegion: string, readRowTimeMs: () => number | undefined): boolean {
   const { state, region: regionInNote, life: firstMoveMs = 0 } = JSON.parse(noteJson) as MoveNote;
-  // After a move from iad (this region) to fra, the note is `{ state: "gone", region: "fra" }`.
+  // Say that this region is iad, and `m1` moves to fra at 10:00. The note is then `{ state: "gone", region: "fra" }`.
   if (state === "gone") return true;
 
-  // If the machine is then deleted in fra, a new machine may use its id. To show that, the note is rewritten with
-  // `region: "iad"`. No real move has such a note, because a region never moves a machine to itself.
+  // If fra later deletes `m1`, the id is free for a new machine. iad marks this with a note that names iad itself. The
+  // mark is unambiguous, because every other note names the region at the other end of the move.
   const wasMovedAndThenDeleted = regionInNote === thisRegion;
   if (!wasMovedAndThenDeleted) return false;
-  // A saved row from before the move belongs to the moved machine. A later row belongs to a new machine with its id.
+  // A row written before 10:00 belongs to the `m1` that moved away. A later row belongs to a new `m1`, and is replayed.
   const rowTimeMs = readRowTimeMs();
   return rowTimeMs !== undefined && rowTimeMs < firstMoveMs;
 }

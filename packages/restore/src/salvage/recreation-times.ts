@@ -1,14 +1,19 @@
 /**
- * Finds out when machines' rows were recreated. If a restore loses the row of a machine that has moved between regions,
- * the row is recreated from an old copy in the move's record (its note). It then has old values but a new timestamp.
- * `patina salvage replay` normally spares newer rows, and needs these times to know that it may overwrite this one.
+ * Finds the rows that look newer than they are, so that `patina salvage replay` may overwrite them with saved rows.
+ *
+ * Say that a machine moves to this region at 09:00, and its row is updated at 10:00. A restore then loses the row. At
+ * 11:00, Patina recreates the row from a copy made during the move, so it has the values of 09:00 but is dated 11:00. A
+ * replay normally keeps the newer row, but here the saved row of 10:00 must win.
  */
 import type { MoveNote } from "@patina/endpoints";
 
-/** A note's `copied` says when the recreation began. The row's write follows within this time. */
+/** The longest time from the start of a recreation until the row is written. */
 const COPIED_WITHIN_MS = 30_000;
 
-/** For each machine whose row was recreated, the latest time at which that can have happened. */
+/**
+ * Returns the latest timestamp that each recreated row can have, by machine id. `noteById` has the region's JSON note
+ * about each machine's move, and `noteTimeById` has the time of each note's last update.
+ */
 export function recreationTimes(
   noteById: ReadonlyMap<string, string>,
   noteTimeById: ReadonlyMap<string, number>,
@@ -18,7 +23,7 @@ export function recreationTimes(
     const { copied: beganMs } = JSON.parse(text) as MoveNote;
     if (beganMs === undefined) continue; // The row was never recreated.
     const writeDeadlineMs = beganMs + COPIED_WITHIN_MS;
-    // The note is updated once more after the row is written, so the row cannot be newer than the note either.
+    // A recreation first writes the row, and then updates the note. The note's time is therefore a second upper limit.
     const noteUpdatedMs = noteTimeById.get(id) ?? 0;
     times.set(id, Math.min(noteUpdatedMs, writeDeadlineMs));
   }

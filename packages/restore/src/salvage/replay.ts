@@ -1,10 +1,10 @@
 /**
  * Implements `patina salvage replay`. When a restore reverts writes, each agent saves ("salvages") the affected rows in
- * a file. A replay writes them to the running cluster again:
+ * a file. A replay writes these rows back to the running cluster:
  *
- *   1. Load each row's latest saved state from all the files into a temporary table, `rows`.
- *   2. Check that the region still knows which of the rows' machines have since moved to other regions.
- *   3. Have `rewrite` compare the rows with the cluster's, and write those that have no newer write.
+ *   1. Load each row's latest saved state from the files into a temporary table, `rows`.
+ *   2. Check that the rows are not too old to replay safely.
+ *   3. Write each saved row, unless the cluster has a newer version.
  */
 import { AppError } from "@patina/base";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
@@ -28,14 +28,11 @@ export interface Replay extends RewriteOptions, SavedRowSelection {
 export interface Replayed extends Difference {
   /** The number of distinct rows that matched the filter. */
   readonly rows: number;
-  /**
-   * The files that are no longer needed, because each of their rows is in the cluster or has been superseded by a newer
-   * write.
-   */
+  /** The files that are no longer needed, because the cluster has each of their rows, or a newer version of it. */
   readonly finished: readonly Source[];
 }
 
-/** Reads all files before it writes, and throws only before the first write. */
+/** Runs the replay, and reports what it has changed. If it throws, nothing has been written. */
 export async function replaySalvage(replay: Replay): Promise<Replayed> {
   const cluster = await openLiveCluster(replay.fleet, replay.cluster);
   const db = new Database("");
@@ -55,15 +52,17 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
 }
 
 /**
- * Rejects rows that are older than the region's notes about moves between regions. Without its note, a machine that has
- * since moved away would be written again, and so listed twice.
+ * Throws if a saved row is so old that the region may have forgotten a later move of its machine. A dry run only warns.
+ *
+ * When a machine moves from iad to fra, iad keeps a note of the move. The note makes a replay skip the machine's row.
+ * Once the note has expired, a replay would write the row back, and both iad and fra would list the machine.
  */
 async function checkMovesKnown(db: Database, { name, reader, schema }: LiveCluster, replay: Replay): Promise<void> {
   if (replay.ignoresOldMoves === true) return;
   // Move notes are kept for a limited time, counted back from the region's latest move.
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
   const findOlderRow = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
-  // Only a row that belongs to an app, and whose primary key is `id`, can be a moved machine.
+  // Only tables with an app column and the primary key `id` can hold machines that move.
   const movable = schema.tables.filter(({ key, appColumn }) => key.join() === "id" && appColumn !== undefined);
   if (movable.every((table) => findOlderRow.get(table.name, knownSinceMs) === undefined)) return;
   const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;

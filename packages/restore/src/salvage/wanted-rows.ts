@@ -1,7 +1,11 @@
 /**
- * Before a restore replaces an agent's data, the agent saves its rows. `patina salvage replay` writes them back, except
- * where the live row is newer. This file prepares one table's saved rows for that, with special care for machines (app
- * instances) that have moved between regions.
+ * Prepares one table's rows for `patina salvage replay`, which writes back the rows that agents saved before a restore.
+ * A saved row normally overwrites the live row unless the live row is newer. There are two exceptions for machines that
+ * have moved between regions:
+ *
+ * - If the machine has moved away, its saved row is skipped. Otherwise, two regions would list the machine.
+ * - If the machine has moved here and the restore lost its row, Patina has recreated the row from an old copy. That row
+ *   has old values but a new timestamp, so the saved row overwrites it.
  */
 import { toValues } from "@patina/api";
 import { ACTIONS, endOfMs } from "@patina/backup";
@@ -14,17 +18,16 @@ import { hasMovedAway } from "./moved-away.js";
 import { recreationTimes } from "./recreation-times.js";
 
 /**
- * Returns the rows as they should be after the replay, and the rules for writing them. `db` has a temporary table,
- * `rows`, with each saved row as JSON and the time of its last write (`at`).
+ * Returns the table's saved rows, and the rules for writing them. The rows come from the temporary table `rows` in
+ * `db`, whose column `at` is the time of each row's last write.
  */
 export async function wantedTable(
   db: Database,
   { name: thisRegion, reader }: LiveCluster,
   table: TableSchema,
 ): Promise<WantedTable> {
-  // The region keeps a JSON note about each machine's move. Read the notes, and when each was last updated.
+  // The region keeps a JSON note about each machine's move. These notes reveal both exceptions.
   const [noteById, noteTimeById] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
-  // If the restore lost a machine that had moved here, its row is recreated with old values but a new timestamp.
   const recreationTimeById = recreationTimes(noteById, noteTimeById);
   const selectRowTime = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
   const savedRowTimeOf = (id: string): number | undefined => selectRowTime.get(table.name, JSON.stringify([id]));
@@ -33,8 +36,7 @@ export async function wantedTable(
     rows: wantedRows(db, table, recreationTimeById),
     actions: ACTIONS, // A replay may insert, update and delete rows.
     mayHandOver: true, // It may also change a row's owner.
-    // Skip the saved row of a machine that has since moved away, or two regions would list it. The row's time is
-    // needed because a row from after the move may belong to a new machine with the same id.
+    // Returns true to skip a saved row. The row's time tells the moved machine from a new machine that reuses its id.
     isLaterMove: (id, noteJson) => hasMovedAway(noteJson, thisRegion, () => savedRowTimeOf(id)),
   };
 }
@@ -48,11 +50,11 @@ function* wantedRows(
     const { values: json, deleted, at: savedRowTime, epoch } = JSON.parse(text) as SalvagedRow;
     const values = toValues(json);
     const key = table.key.map((name) => values[name] ?? null);
-    // The saved row may overwrite a live row that is no newer than itself, or a recreated one, which only looks newer.
+    // Overwrite a live row that is dated up to the saved row's time, or up to its recreation if that was later.
     const machineId = String(key[0]);
     const recreatedAtMs = recreationTimeById.get(machineId) ?? 0;
     const overwriteUntilMs = Math.max(Date.parse(savedRowTime), recreatedAtMs);
-    // `epoch` grows when the row changes owner. A later owner's writes are kept, whatever their timestamps.
+    // `epoch` counts the row's changes of owner. A live row with a higher epoch is kept, whatever its timestamp.
     const overwriteLimits = { until: endOfMs(overwriteUntilMs), epoch };
     yield { key, values: deleted ? undefined : values, bounds: overwriteLimits };
   }

@@ -2,9 +2,8 @@
  * Implements `patina fleet move-store`, which moves a running fleet's checkpoints to another object store or key.
  * `fillNewStore` copies them, and `switchAgents` then points the agents at the new store.
  *
- * A single write commits the move: the move marker in the old store. Before it, the fleet is unchanged. After it,
- * nobody uses the old store, and repeating the command finishes the work. The command keeps no state of its own,
- * because the marker and the new store's record of the incoming move (`arrival`) show how far it has come:
+ * The command can be repeated after an interruption, because two objects show its progress: the arrival record in the
+ * new store, and the move marker in the old store. Writing the move marker commits the move.
  *
  *   arrival   move marker
  *   none      absent        nothing has happened yet
@@ -37,6 +36,7 @@ import { surveyFleet } from "./survey.js";
 
 const STORE_OPTIONS = { wallMs: () => systemNow().wallMs };
 
+/** An agent that could not be switched to the new store. */
 export interface LeftBehind {
   readonly name: string;
   readonly reason: string;
@@ -53,7 +53,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   const newStore = openObjectStore(to.url, STORE_OPTIONS);
   const moveMarker = await readMoveMarker(oldStore);
   if (moveMarker?.to !== undefined && moveMarker.to !== newStore.url) throw movedError(oldStore, moveMarker);
-  const isCommitted = moveMarker !== undefined; // By an earlier run, which has then passed all checks below.
+  const isCommitted = moveMarker !== undefined; // An earlier run has passed the checks and written the marker.
   const destination = {
     url: newStore.url,
     arrival: await readIncomingMove(newStore),
@@ -63,15 +63,16 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   if (unfit !== undefined) throw unfit;
   if (destination.arrival.state === "done") return undefined;
 
-  // Open both stores again with their encryption keys (`ring`), which checkpoints need and the records above do not.
-  // `mayBeFormer` allows access to a store that is already marked as moved.
+  // Checkpoints are encrypted, unlike the marker and the arrival record, so open both stores again with their keys.
+  // `mayBeFormer` allows opening a store that has a move marker.
   const oldWithKeys = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
   const newWithKeys = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
   const copy = new StoreCopy(oldWithKeys, newWithKeys); // Each `pass` copies what the new store still lacks.
   if (!isCommitted) {
     say("asking the agents");
-    const running = await readyAgents(move, oldWithKeys); // Throws unless all of them can switch.
-    await refuseForeign(move, oldWithKeys, running); // The move would stop another fleet's checkpoints in this store.
+    const running = await readyAgents(move, oldWithKeys); // Throws unless every agent can switch.
+    // If another fleet uses the old store, the move marker would stop that fleet's checkpoints.
+    await refuseForeign(move, oldWithKeys, running);
     await refuseSameStore(oldStore, newStore); // Two different URLs can lead to one store.
     await recordIncomingMove(newStore, "begun", oldStore.url);
     await checkAccess(running, to, newWithKeys); // Find wrong credentials before spending time on the copy.
@@ -86,8 +87,8 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   }
   say(`marking ${oldStore.url} as moved`);
   await markMoved(oldStore, newStore.url); // This commits the move.
-  // Errors are ignored here. If an agent fails to pause, its later checkpoints may not be copied, but the members still
-  // have their rows. `switchAgents` reports such an agent.
+  // Pause the agents' checkpoints, and ignore failures. If an agent does not pause, the last pass may miss its newest
+  // checkpoints. No data is lost, because the running agents still have the rows.
   await mapLimited((await surveyFleet(fleet)).running, async (host) =>
     requestStep(host, "pause", to).catch(asAppError),
   );
@@ -102,7 +103,8 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
   const { running, silent } = await surveyFleet(fleet);
   const hostsToSwitch = running.filter(({ store }) => store !== undefined && store !== to.url);
   const newStore = openObjectStore(to.url, STORE_OPTIONS);
-  // Agents switch only if the arrival record says `done`. An interrupted run or an expiry rule can leave it otherwise.
+  // Agents switch only if the arrival record says `done`. The record may still say `begun` after an interrupted run, or
+  // the bucket's expiry rule may have deleted it.
   const isMoveUnfinished = hostsToSwitch.length > 0 || (await readIncomingMove(newStore)).state === "begun";
   if (isMoveUnfinished) await ensureDoneRecord(newStore);
   const failed = await mapLimited(hostsToSwitch, async (host): Promise<LeftBehind[]> => {
@@ -113,13 +115,16 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
   return { switched: hostsToSwitch.length - failed.flat().length, left: [...failed.flat(), ...absent] };
 }
 
-/** Sets the new store's arrival record to `done`, which lets agents switch. Throws if they must not switch. */
+/**
+ * Sets the arrival record to `done`. Throws if the new store has itself moved, is empty, or has an uncommitted move.
+ */
 async function ensureDoneRecord(newStore: ObjectStore): Promise<void> {
   const arrival = await readIncomingMove(newStore);
   const onwardMove = await readMoveMarker(newStore);
   if (onwardMove !== undefined) throw movedError(newStore, onwardMove); // The fleet has moved on to a third store.
   if (arrival.state === "done") return;
-  // A bucket's expiry rule may delete the record before an absent host returns. That is fine if there are checkpoints.
+  // A missing record may merely have expired while a host was down. If the checkpoints are missing too, the store is
+  // wrong.
   if (arrival.state === "none" && !(await hasCheckpoints(newStore))) {
     throw new AppError(
       "store-differs",
@@ -134,6 +139,6 @@ async function ensureDoneRecord(newStore: ObjectStore): Promise<void> {
     const moveMarker = await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS));
     if (moveMarker === undefined) throw unfinishedMove(newStore, arrival);
   }
-  const oldStoreUrl = arrival.from ?? ""; // It is unknown if the arrival record has expired.
+  const oldStoreUrl = arrival.from ?? ""; // An expired record leaves the old URL unknown.
   await recordIncomingMove(newStore, "done", oldStoreUrl);
 }

@@ -1,7 +1,6 @@
 /**
- * Asks every agent of a fleet which object store and which encryption keys it uses. Moving to another store and
- * rotating a key both rely on this survey, so that no host is left behind. It includes agents that the operator's files
- * do not list, such as enrolled hosts, which it finds through their peers.
+ * Asks every agent of a fleet which object store and which encryption keys it uses, so that a store move or a key
+ * rotation leaves no host behind. Agents that are missing from the operator's files are found through their peers.
  */
 import { PatinaClient } from "@patina/api/client";
 import { isUpFor, messageOf } from "@patina/base";
@@ -39,7 +38,9 @@ export interface Survey {
   readonly silent: readonly UnreachableHost[];
 }
 
-/** Throws if an agent refuses the caller. */
+/**
+ * Returns the agents that responded (`running`) and those that did not (`silent`). Throws if an agent denies access.
+ */
 export async function surveyFleet(fleet: Fleet): Promise<Survey> {
   const surveys: Survey[] = [];
   for (const cluster of [GLOBAL_CLUSTER, ...Object.keys(fleet.regions)])
@@ -48,11 +49,11 @@ export async function surveyFleet(fleet: Fleet): Promise<Survey> {
 }
 
 async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Promise<Survey> {
-  /** The URLs of the members that agents have listed, each with whether any agent considers it alive. */
+  /** The members that the agents report, by URL. The value is true if any agent can reach the member. */
   const aliveByUrl = new Map<string, boolean>();
   const askAll = async (agents: readonly FleetAgent[]) =>
     mapLimited(agents, async (it) => ask(it, cluster, aliveByUrl));
-  // First ask the agents in the operator's files, which fills `aliveByUrl`. Then ask the further members found there.
+  // Asking the agents in the operator's files fills `aliveByUrl`. A second round asks the members that the files lack.
   const listedResults = await askAll(listed);
   const unlisted = [...aliveByUrl.keys()].filter((api) => listed.every((agent) => agent.api !== api));
   // Record each URL's cluster, so that requests to it use that cluster's credential.
@@ -70,7 +71,7 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   };
 }
 
-/** Surveys one agent, and adds the members that it knows to `aliveByUrl`. Only a running host's result has a `node`. */
+/** Returns one agent's store and keys, or the `reason` why it is unreachable. Also adds its peers to `aliveByUrl`. */
 async function ask(
   agent: FleetAgent,
   cluster: string,
@@ -80,8 +81,8 @@ async function ask(
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { self, members } = await client.call(API.listMembers);
     const { checkpoints: storeUrl, checkpoint_keys: keys, down: downButNotEvicted } = await client.call(API.getFleet);
-    // A member is "up for work" if it is responding, and one such report outweighs all others. Members that are not
-    // responding are recorded too, unless they have been evicted.
+    // `isUpFor("work")` means that this agent can reach the member, which overrides other agents' reports of a failure.
+    // A suspect or down member is recorded as not alive. An evicted member is ignored.
     for (const { nodeId, state, meta } of members) {
       if (isUpFor("work", state)) aliveByUrl.set(meta.api, true);
       else if ((state === "suspect" || downButNotEvicted.includes(nodeId)) && !aliveByUrl.has(meta.api))

@@ -1,11 +1,11 @@
 /**
- * Finds the rows that differ between a checkpoint and the running region, for `patina region undo`, without downloading
- * whole tables. Each row stores a hash of its key, timestamp and values. The agent first sends only these hashes, in
- * large pages, and they are compared with the restored checkpoint (`db`). It then sends the keys of the few rows whose
- * hashes the checkpoint lacks.
+ * Finds the rows that differ between a checkpoint and the running region, for `patina region undo`. To avoid
+ * downloading whole tables, it compares the hash that each row stores of its key, timestamp and values:
  *
- * A deleted row's hash is only in the checkpoint, and a new row's hash is only in the region. An updated row has a
- * different hash on each side, so its key is found twice.
+ * 1. Download the region's hashes from an agent, page by page.
+ * 2. Find the hashes that only the checkpoint has. Their rows have since been deleted or updated.
+ * 3. Find the hashes that only the region has. Their rows have since been inserted or updated.
+ * 4. Look up the keys from steps 2 and 3 in the checkpoint.
  */
 import type { PatinaClient } from "@patina/api/client";
 import type { Bounds } from "@patina/backup";
@@ -19,14 +19,14 @@ import { boundsForRow } from "./row-bounds.js";
 import type { SelectedTable } from "./selection.js";
 
 /**
- * A row that was written directly to the SQLite file has no hash. It gets 1 here and 0 at the agent, so that it always
- * counts as different.
+ * The SQL for a row's hash in the checkpoint. A row that was written directly to the SQLite file has no hash. The
+ * checkpoint then uses 1 and the agent uses 0, so the row always counts as different.
  */
 const CHECKPOINT_HASH = "coalesce(_patina_hash, 1)";
 
 /**
- * Returns the checkpoint's state of each selected row that differs. Consume the result before the next call, which
- * reuses the temporary tables. `bounds` says which writes the undo must keep, and is passed on with each row.
+ * Returns each differing row as it is in the restored checkpoint `db`. Each row carries `bounds`, the timestamps that
+ * the undo must not revert. Consume the result before the next call, which reuses the temporary tables.
  */
 export async function differingRows(
   reader: PatinaClient,
@@ -37,13 +37,13 @@ export async function differingRows(
   // `where` selects the rows to undo: `where.past` in the checkpoint, and `where.present` in the running region.
   const { table, where } = selected;
   const key = table.key.map(quoteName);
-  // `_patina_now` holds each of the region's hashes (`_patina_has`) with its page, which is an index into `ranges`.
-  // `_patina_differing` collects the keys of the rows that differ.
+  // The table `_patina_now` has the region's hashes. Its columns are the hash and the number of the hash's page.
+  // The table `_patina_differing` collects the keys from steps 2 and 3. An updated row's key appears twice.
   db.exec(`DROP TABLE IF EXISTS temp._patina_now; DROP TABLE IF EXISTS temp._patina_differing;
     CREATE TEMP TABLE _patina_now (_patina_has, _patina_page, PRIMARY KEY (_patina_has, _patina_page)) WITHOUT ROWID;
     CREATE TEMP TABLE _patina_differing (${key.join()})`);
 
-  // Download the region's hashes, and remember the range of keys that each page covers.
+  // Step 1. `ranges[page]` is the range of keys that the page covers.
   const ranges: KeyRange[] = [];
   const addHashes = db.prepare("INSERT OR IGNORE INTO _patina_now SELECT value, ? FROM json_each(?) ORDER BY value");
   for await (const { range, hashes } of hashPages(reader, table, where.present)) {
@@ -54,7 +54,7 @@ export async function differingRows(
 
   const addKey = db.prepare(`INSERT INTO _patina_differing VALUES (${key.map(() => "?").join()})`);
   addKeysOnlyInCheckpoint(db, selected);
-  // Only the agent knows the keys behind the hashes that the checkpoint lacks.
+  // Step 3. The pages contain no keys, so ask the agent for the keys of these rows.
   for (const [page, hashes] of hashesOnlyInRegion(db, selected)) {
     const keys = await keysWithHashes(reader, table, ranges[page] ?? {}, hashes);
     db.transaction(() => keys.forEach((values) => addKey.run(...values)))();
@@ -67,7 +67,7 @@ function fromCheckpoint({ table, where }: SelectedTable): string {
   return `FROM ${tableWithTimestamps(table)} WHERE ${where.past}`;
 }
 
-/** Adds the keys of the rows that were deleted or updated since the checkpoint to `_patina_differing`. */
+/** Step 2: adds the keys of deleted and updated rows to `_patina_differing`. */
 function addKeysOnlyInCheckpoint(db: Database, selected: SelectedTable): void {
   try {
     const past = fromCheckpoint(selected);
@@ -90,7 +90,9 @@ function hashesOnlyInRegion(db: Database, selected: SelectedTable): [page: numbe
   }
 }
 
-/** Yields the checkpoint's row for each differing key. `values` is undefined if the row did not exist then. */
+/**
+ * Step 4: yields the checkpoint's row for each differing key. `values` is undefined if the checkpoint lacks the row.
+ */
 function* checkpointRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
   const key = table.key.map(quoteName);
   const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);

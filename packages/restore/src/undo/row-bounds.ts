@@ -1,16 +1,16 @@
 /**
- * Lets `patina region undo` bring back a row's value in a column that was dropped.
+ * Lets `patina region undo` bring back the values that were erased by dropping a column.
  *
- * An undo to 10:00 resets rows to their state in a checkpoint (a backup). It normally skips every row that was last
- * written before 10:00, because such a row needs no undoing. However, dropping a column erases values without changing
- * the rows' timestamps, so those rows would wrongly be skipped too.
+ * Say that a row is written at 09:00 and saved in a backup (checkpoint). At 10:15, an operator drops a column, which
+ * erases a value but leaves the row dated 09:00. An undo to 10:00 normally skips all rows dated before 10:00, so it
+ * would skip this row, and the value would stay lost.
  */
 import type { Bounds } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
 
 /**
- * Narrows the range of timestamps for which the undo skips one row. If the checkpoint has the row as written at 09:00,
- * "before 10:00" becomes "after 09:00 and before 10:00". If the row is still dated 09:00, it now gets its value back.
+ * Returns `bounds` adjusted for one row, so that the undo skips the row only if it is newer than the checkpoint's copy.
+ * In the example, the skipped range shrinks from "before 10:00" to "after 09:00 and before 10:00".
  */
 export function boundsForRow(timestampInCheckpoint: SqlValue | undefined, bounds: Bounds): Bounds {
   const { earlier: skippedRange } = bounds;

@@ -37,7 +37,7 @@ export interface Undone extends Difference {
   readonly written: boolean;
 }
 
-/** Throws only before the first write. */
+/** Runs the undo, and reports what it has changed. If it throws, no row has been written. */
 export async function undoRegion(undo: Undo): Promise<Undone> {
   const { fleet, region, to, untilMs, mayWrite, say } = undo;
   // Throws unless this is a region. The global tier's rows are derived, so they cannot be undone.
@@ -47,8 +47,8 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   await refuseFutureTime(objects, to);
   const { id } = await readManifest(objects, region, to);
 
-  // The first attempt saves its start time on the workstation. If it is interrupted, a second attempt with the same
-  // arguments finds that time, and so also keeps the writes made after 10:30.
+  // Say that the first attempt starts at 10:30 and is interrupted. A second attempt at 10:40 must not revert the writes
+  // made in between. The first attempt therefore saves its start time on the workstation, keyed by its arguments.
   const undoArguments = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
   const unfinished = new UnfinishedUndo(undo.notesDir, undoArguments, say);
   const isFirstAttempt = unfinished.began === undefined;
@@ -59,7 +59,8 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
     say(`continuing an unfinished undo: writes after ${formatTime(until)} stay, unless you give another --until`);
 
   let past: Past | undefined;
-  // If a first attempt throws, it has written nothing, so there is nothing to resume.
+  // This initial value applies if the code below throws, which it does only before writing. A first attempt then leaves
+  // nothing to resume, but a later attempt must keep the saved start time.
   let needsResuming = !isFirstAttempt;
   try {
     say(`reading checkpoint ${id}`);
@@ -76,7 +77,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   }
 }
 
-/** Writes are reverted up to the start of the first attempt, or up to `--until` if that is earlier. */
+/** Returns the start of the first attempt, or the time given with `--until` if that is earlier. */
 function lastTimestampToRevert(firstAttemptStart: Hlc, untilMs: number | undefined): Hlc {
   if (untilMs === undefined) return firstAttemptStart;
   const requested = endOfMs(untilMs);
@@ -95,15 +96,16 @@ function formatTime(hlc: Hlc): string {
 }
 
 /**
- * An undo to 10:00 may use a checkpoint from 09:58, but must not revert a write from 09:59. This returns the range of
- * timestamps to keep, which is normally everything before 10:00. None is needed if `to` names a checkpoint.
+ * Returns the range of timestamps before `to` that the undo must keep. An undo to 10:00 may use a checkpoint from
+ * 09:58. That checkpoint lacks a write from 09:59, but the write must stay. Undefined if `to` is not a time.
  */
 function writesToKeepBefore(to: string, { id, generation, hlc }: Manifest, cluster: LiveCluster): Bounds["earlier"] {
   if (to === id || to === "latest") return undefined;
   const upTo = endOfMs(Date.parse(to) - 1);
   const wasRestoredSince = generation !== cluster.generation;
   if (!wasRestoredSince) return { after: 0n, upTo };
-  // A rollback at 10:15 may have brought back a row from 09:00, which had other values at 10:00. Such a row must be
-  // reverted too, so only writes after the checkpoint's highest timestamp (`hlc`) are kept.
+  // After a restore, an old timestamp does not show that a row is unchanged: a rollback at 10:15 may have reset the row
+  // to its version of 09:00. The undo must revert that too, so it keeps only the rows dated between the checkpoint's
+  // highest timestamp (`hlc`, 09:58) and 10:00.
   return { after: BigInt(hlc), upTo };
 }

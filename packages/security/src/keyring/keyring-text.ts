@@ -1,7 +1,6 @@
 /**
- * Parses and formats the keyring file, which holds the keys that encrypt a cluster's datagrams. The file is JSON. Each
- * key has a number (its epoch) and is written in base64, and `primary` is the epoch of the key in use. `keyring.ts`
- * explains how keys are rotated.
+ * Parses and formats the keyring file, a JSON file with the keys that encrypt a cluster's datagrams. Each key has a
+ * sequence number, called its epoch. `primary` is the epoch of the key that is used for encrypting.
  */
 import { AppError } from "@patina/base";
 import { parseJsonText } from "@patina/system";
@@ -23,7 +22,7 @@ const document = z
   .refine(({ keys }) => new Set(keys.map((key) => key.epoch)).size === keys.length, "two keys have the same epoch")
   .refine(({ primary, keys }) => keys.some((key) => key.epoch === primary), "the primary key is missing");
 
-/** Throws `config-invalid` for invalid text. `source` is the file name to use in the message. */
+/** Parses a keyring file's text, or throws `config-invalid`. `source` is the file name for the error message. */
 export function parseKeyring(text: string, source: string): Keyring {
   const parsed = document.safeParse(parseJsonText(text, source, "config-invalid"));
   if (!parsed.success) {
@@ -34,7 +33,8 @@ export function parseKeyring(text: string, source: string): Keyring {
   }
   const { primary, last } = parsed.data;
   const keys = parsed.data.keys.map((it) => ({ epoch: it.epoch, key: new Uint8Array(Buffer.from(it.key, "base64")) }));
-  // An operator cancels a rotation by deleting the new key. `last` then keeps that key's epoch from being reused.
+  // Say that an operator installs key 3, and then cancels the rotation by deleting that key. `last` stays 3, so the
+  // next key gets epoch 4 instead of reusing 3. In all other cases, `last` follows from the keys, and is dropped.
   const wasCancelled = last !== undefined && last > newestEpoch({ primary, keys });
   return { primary, keys, ...(wasCancelled ? { last } : {}) };
 }
@@ -43,7 +43,7 @@ export function formatKeyring(ring: Keyring): string {
   const { primary, keys } = ring;
   const last = lastEpoch(ring);
   const readable = keys.map((it) => ({ epoch: it.epoch, key: Buffer.from(it.key).toString("base64") }));
-  // `last` is written only if a key after the primary one has been installed, because older releases reject the field.
+  // Older releases reject the field `last`, so it is written only if it is higher than `primary`.
   return `${JSON.stringify({ primary, ...(last > primary ? { last } : {}), keys: readable }, undefined, 2)}\n`;
 }
 

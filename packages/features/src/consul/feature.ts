@@ -37,7 +37,7 @@ const sections = {
 export const consul: Feature<RegionalContext | GlobalContext, typeof sections> = {
   sections,
   async start(context, config) {
-    // Both are created on first use, so that an agent without Consul clients does not load them.
+    // The API and the relay are created on first use, so an agent without Consul clients never loads them.
     const getApi = lazy(async () => openApi(context));
     const getRelay = lazy(async () => {
       const { relayTo } = await import("./relay.js");
@@ -45,8 +45,8 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
     });
     serve(context.routes, API.relayConsul, async (c) => {
       const isRouter = "rib" in context; // Only a router has a `rib`, its index of apps.
-      // A worker already has its region's machines. A router would have to fetch those of every region, so its operator
-      // has to opt in.
+      // A worker already has its region's machines. A router would have to fetch the machines of every region, so a
+      // router answers only if its operator has opted in.
       if (isRouter && config.consul === undefined)
         throw new AppError("switched-off", "this router does not answer Consul's clients", {
           hint: "Add the section [consul] to its configuration, or ask a regional agent.",
@@ -64,26 +64,27 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
   },
 };
 
-/** Assembles everything that the Consul routes need. A router's context also has all fields of `RegionalContext`. */
+/** Assembles everything that the Consul routes need. Routers call this too: their context has the same fields. */
 function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   // `catalog` is the in-memory list of machines, and `source` supplies its data.
   const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, gossip, worker = daemon.nodeId } = daemon.config;
   const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
-  // How the agent describes itself to Consul's clients, with the host of its HTTP API.
+  // The agent's description in `/v1/agent/self`.
   const self = { datacenter: cluster.name, node: worker, host };
   // Caches responses, and runs blocking queries.
   const answers = new Answers(catalog, () => systemNow().monotonicMs);
   const registrations = new OwnRegistrations(catalog, answers, self);
+  // Track the services that this agent registers, so that `follow` can wait until the catalog has them.
   daemon.onEvent((event) => {
     if (event.kind === "changed" && event.source === "local") registrations.note(event.rows);
   });
   return {
     catalog,
     untilLoaded,
-    // Returns a promise that a lookup must wait for, or undefined if it can be answered at once.
+    // Runs before each lookup. Returns a promise if the lookup must wait for newer data, and otherwise undefined.
     follow: ({ service }) => {
-      // If this worker's replica is stale, the app is fetched from a router.
+      // If this worker's database is stale, the worker fetches the app from a router.
       const pendingFetch = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
       // A service that was just registered on this worker may not have reached the catalog yet.
       const pendingRegistration = registrations.pending(service);
@@ -92,7 +93,7 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     },
     answers,
     self,
-    // The agent's entry in the list of nodes. Clients look it up, so it is listed even if it has no services.
+    // The agent's entry in the list of nodes. It has the host of the gossip address, whereas `self` has the API's host.
     ownNode: {
       region: cluster.name,
       worker,

@@ -1,7 +1,8 @@
 /**
- * Sets up the HTTP listener for Consul's clients, and authenticates their requests. Plain lookups by callers that are
- * known to be allowed take the fast path in `direct-answers.ts`. All other requests go through `admit` and the routes
- * in `catalog-routes.ts`.
+ * Sets up the HTTP listener for Consul's clients, and authenticates their requests. A request takes one of two paths:
+ *
+ * - The fast path (`DirectAnswers`) serves a plain lookup if the caller is already known to have read permission.
+ * - The normal routes (`catalogRoutes`) serve all other requests, after `admit` has authenticated the caller.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { apiRequestOf, httpProtocol, type Lease, type Protocol, quickRequestOf } from "@patina/api";
@@ -29,7 +30,7 @@ export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
   );
 }
 
-/** The fast path's permission check. If it fails, `admit` checks the request in full and explains any rejection. */
+/** Whether the caller may use the fast path. False rejects nobody: `admit` then checks the request in full. */
 function isReader(auth: ListenerAuth, incoming: IncomingMessage): boolean {
   const request = quickRequestOf(incoming, auth.anonymous);
   const token = headerOf(incoming, TOKEN_HEADER);
@@ -50,8 +51,8 @@ function headerOf({ rawHeaders }: IncomingMessage, lowerCaseName: string): strin
 }
 
 /**
- * Authenticates a request, and returns the caller's access for its duration (a `Lease`). Consul's clients may also
- * send their token as `X-Consul-Token` or `?token=`.
+ * Authenticates a request, and returns a `Lease`, which grants access for the duration of the request. The token may be
+ * in the `Authorization` header, in `X-Consul-Token` or in `?token=`.
  */
 async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<Lease> {
   const { incoming, outgoing } = c.env as { incoming: IncomingMessage; outgoing: ServerResponse };
@@ -62,7 +63,8 @@ async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): P
     route: "Consul's API",
     // A token that is limited to some apps must cover this app.
     app: appInPath(catalog, c.req.path),
-    // True means "the route itself checks the apps that it touches", so `auth` does not. These paths touch none.
+    // `checksApps: true` tells `auth` to skip its check of the token's apps, and leave that check to the route. These
+    // routes reveal no app, so they have nothing to check.
     checksApps: APP_INDEPENDENT_PATHS.test(c.req.path),
   } as const;
   return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, requiredAccess);

@@ -8,8 +8,9 @@ import type { Instance } from "./documents.js";
 import type { Query } from "./query.js";
 
 export function matchingMachines(catalog: Catalog, query: Query, apps: readonly string[]): Instance[] {
-  // The catalog reports a doubtful machine as healthy if the client has no alternative. These two arguments tell it
-  // what counts as an alternative. The filters below do the actual selecting.
+  // The catalog fails open: a machine whose worker is unreachable, or whose row may be outdated, still gets traffic if
+  // no other machine can replace it. The next two values say which machines count as replacements. They affect only the
+  // reported health. The two filters below select the machines.
   const healthScope = scopeForJudgingHealth(query);
   const canReplace = replacementTest(query);
   return apps.flatMap((app) =>
@@ -23,17 +24,18 @@ export function matchingMachines(catalog: Catalog, query: Query, apps: readonly 
 
 const ALL_REGIONS = undefined;
 
-/** Returns where to look for a healthy machine before falling back to unreachable ones: in one region, or in all. */
+/** Returns the region in which the catalog looks for a healthy replacement, or `ALL_REGIONS`. */
 function scopeForJudgingHealth({ dc, tags }: Query): string | undefined {
-  // `?tag=primary&dc=iad` must not fall back to iad's unreachable former primary while fra has the new one.
+  // A tag can move between regions. Suppose that iad's primary is unreachable, and fra has the new primary. If the
+  // catalog looked only in iad, `?tag=primary&dc=iad` would fail open to the former primary.
   return tags.length > 0 ? ALL_REGIONS : dc;
 }
 
 const ANY_MACHINE = undefined;
 
 /**
- * Returns a test of whether a machine can take over the traffic of one whose row may be outdated. The client must
- * actually receive that replacement: with `?tag=primary`, a machine tagged `replica` is of no use.
+ * Returns a test of which machines can replace a machine whose row may be outdated. A replacement must match the query,
+ * or the client would never receive it. With `?tag=primary`, a machine tagged `replica` is therefore no replacement.
  */
 function replacementTest({ tags, filter }: Query): ((row: MachineRow) => boolean) | undefined {
   if (filter !== undefined) return () => false; // The filter might drop any replacement.
@@ -41,7 +43,7 @@ function replacementTest({ tags, filter }: Query): ((row: MachineRow) => boolean
   return ANY_MACHINE;
 }
 
-/** `?node-meta=` can select only a region, because `region` is a node's only metadata key. */
+/** Whether `?dc=` and `?node-meta=` both allow this region. A node's only metadata key is `region`. */
 export function selectsRegion({ dc, nodeMeta }: Query, region: string): boolean {
   return (dc ?? region) === region && nodeMeta.every((pair) => pair === `region:${region}`);
 }

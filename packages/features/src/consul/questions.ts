@@ -1,6 +1,6 @@
 /**
- * The steps that the routes of Consul's catalog and health APIs share: finding the app to authorise, describing how to
- * compute the response (a `Question`, whose result `answers.ts` caches), and adding Consul's headers.
+ * The steps that the routes of Consul's catalog and health APIs share: finding the app to authorise, building a
+ * `Question`, and adding Consul's headers. A `Question` holds a cache key and the functions that compute the response.
  *
  * The data comes from the catalog, the agent's in-memory list of machines. A Consul service is a Patina app, and a
  * datacenter (`dc`) is a region. A worker's catalog has its own region, and a router's catalog has every region.
@@ -18,7 +18,7 @@ import { onNode, type View } from "./views.js";
 export interface CatalogApi {
   readonly catalog: Catalog;
   readonly untilLoaded: () => Promise<void>;
-  /** Must be called for each request. Returns a promise to await if newer data for the app is about to arrive. */
+  /** Returns a promise to await if newer data for the app is about to arrive. Call this for each request. */
   readonly follow: (question: Question) => Promise<unknown> | undefined;
   readonly answers: Answers;
   readonly self: Self;
@@ -32,8 +32,8 @@ export interface CatalogApi {
 }
 
 /**
- * Returns the app for which a caller needs permission to look up `name`. Consul's names ignore case, so `web` may mean
- * the app `Web`. If that app has no machines, the name is used as given.
+ * Returns the app for which a caller needs permission to look up `name`. Consul's names ignore case, so a lookup of
+ * `web` needs permission for the app `Web` if the catalog resolves `web` to `Web`, and `Web` has machines.
  */
 export function appToAuthorise(catalog: Catalog, name: string): string {
   const nameInCatalog = catalog.appNamed(name);
@@ -41,8 +41,8 @@ export function appToAuthorise(catalog: Catalog, name: string): string {
 }
 
 /**
- * `nameInPath` is the name at the end of the URL, such as `iad-1` in `/v1/health/node/iad-1`. `service` is given only
- * if the request is about a single service.
+ * Builds the `Question` for a request. `nameInPath` is the last segment of the path, such as `iad-1` in
+ * `/v1/health/node/iad-1`. `service` is given only if the request is about a single service.
  */
 export function questionOf(
   api: CatalogApi,
@@ -51,7 +51,8 @@ export function questionOf(
   nameInPath: string,
   service?: string,
 ): Question {
-  // The agent's own datacenter, such as `iad` on a worker or `global` on a router, stands for its whole catalog.
+  // A query for the agent's own datacenter (`iad` on a worker in iad, `global` on a router) means the agent's whole
+  // catalog, so the region filter is removed.
   const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
   return {
     key: query.key,
@@ -65,7 +66,7 @@ export function questionOf(
   };
 }
 
-/** Lists the machines of one app, or of all, that match the query's region and tags. */
+/** Lists the machines that match the query's region and tags. An undefined `app` selects all apps. */
 export function select(catalog: Catalog, query: Query, app: string | undefined): Instance[] {
   const apps = app === undefined ? catalog.apps() : [app];
   return matchingMachines(catalog, query, apps);
@@ -75,7 +76,7 @@ export function select(catalog: Catalog, query: Query, app: string | undefined):
 function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, nameInPath: string): NodeFacts[] {
   if (!selectsRegion(query, ownNode.region)) return [];
   if (catalog.regions().includes(ownNode.region)) return [ownNode];
-  // A router's "region" is `global`, which is not in the catalog. Its node is listed only if the request names it.
+  // A router's node has the region `global`, which is not in the catalog. List the node only if the path names it.
   return onNode([ownNode], nameInPath);
 }
 

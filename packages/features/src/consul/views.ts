@@ -1,7 +1,7 @@
 /**
- * Formats the response body of each of Consul's catalog and health routes. `questions.ts` selects the machines
- * (instances) that match a request's region and tags. The route's `View` converts them into Consul's JSON documents, in
- * which an app is a service and a worker is a node, and applies the request's `?filter=`.
+ * Formats the response body of each of Consul's catalog and health routes. Each route has a `View`, a function that
+ * receives the instances (machines) that match the request's region and tags. The view converts the instances into
+ * Consul's JSON documents, and applies `?filter=`. In these documents, an app is a service and a worker is a node.
  */
 import { ConsulError } from "@patina/consul-protocol";
 import { tagsOf } from "@patina/endpoints";
@@ -30,6 +30,7 @@ export type View = (
   ownNodes: readonly NodeFacts[],
 ) => unknown;
 
+/** The views of the routes about one app, by path prefix. The app's name follows the prefix. */
 export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/service/": (instances, query) => filtered(instances.map(catalogEntryOf), query),
   "/v1/health/service/": (instances, query) =>
@@ -37,6 +38,7 @@ export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
   "/v1/health/checks/": (instances, query) => filtered(instances.map(stateCheck), query),
 };
 
+/** The views of the routes that read all apps, by route pattern. */
 export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/services": tagsByService,
   "/v1/catalog/nodes": allNodes,
@@ -46,7 +48,7 @@ export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
   "/v1/health/state/:name": checksInState,
 };
 
-/** Keeps the machines that lookups return, which includes those that Patina fails open to. */
+/** Applies `?passing`: keeps the instances that get traffic, because they are healthy or because Patina fails open. */
 function passing(instances: readonly Instance[]): Instance[] {
   return instances.filter(({ isUsed }) => isUsed);
 }
@@ -68,7 +70,7 @@ function tagsByService(instances: readonly Instance[], { filter }: Query): Recor
   return Object.fromEntries([...services].map(([name, tags]) => [name, [...tags].sort()]));
 }
 
-/** Each instance also describes its node. The agent's own node is listed even if it has no instances. */
+/** Lists the nodes of all instances, and the agent's own node. An `Instance` includes the `NodeFacts` of its node. */
 function allNodes(instances: readonly Instance[], query: Query, _name: string, ownNodes: readonly NodeFacts[]) {
   return filtered(onePerNode([...instances, ...ownNodes]).map(nodeOf), query);
 }
@@ -101,6 +103,7 @@ function nodeAndServiceChecks(
   return [...onePerNode([...instances, ...ownNodes]).map(workerCheck), ...instances.map(stateCheck)];
 }
 
+/** Keeps the entries that belong to the node `name`, ignoring case. */
 export function onNode<T extends NodeFacts>(instances: readonly T[], name: string): T[] {
   return instances.filter((it) => nodeName(it).toLowerCase() === name.toLowerCase());
 }

@@ -17,8 +17,8 @@ import { ApplyLag } from "./apply-lag.js";
 
 const ADMIN_CONNECTIONS_MAX = 64;
 /**
- * How long requests may finish at shutdown. Streams are then cut off without a final line, because Corrosion's Rust
- * client resumes a stream only after a broken connection.
+ * How long running requests get to finish at shutdown. The listener then cuts off each stream without a final line,
+ * because Corrosion's Rust client resumes a stream only after a broken connection.
  */
 const LAST_ANSWERS_MS = 200;
 
@@ -49,12 +49,14 @@ export async function startListeners(daemon: Daemon, { address, adminSocket, tok
     name: "corrosion.address",
     address,
     token: { key: "corrosion.token", text: token },
-    // This listener inherits `api.anonymous`, even if it has a different IP address from the API.
+    // Callers without a credential get the permission `api.anonymous`, even if this listener and the agent's own API
+    // have different IP addresses.
     inheritsAnywhere: true,
     protocol: (auth) => httpApi(daemon, agentOf(daemon, auth, readers, lag), lag),
   });
 }
 
+/** Builds the HTTP protocol, and reports database changes to its update streams and to the lag measurement. */
 function httpApi(daemon: Daemon, agent: CorrosionAgent, lag: ApplyLag): Protocol {
   const updates = new TableUpdates(agent);
   daemon.onEvent((event) => {
@@ -98,6 +100,7 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
   };
 }
 
+/** Applies the configured schema files, and returns what they have added to the schema. */
 async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly string[]> {
   if (config.schema === undefined) {
     throw new AppError("config-invalid", "this agent has no schema files", {
@@ -105,7 +108,7 @@ async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly st
     });
   }
   const { plan, write, version } = await agent.planSchema(readSchema(config.schema.paths), []);
-  // `write` is the row that records the new schema version. There is none if nothing has to change.
+  // `write` is the row that records the new schema version. It is undefined if the schema is unchanged.
   if (write === undefined) return [];
   const outcome = await agent.write({ kind: "rows", rows: [write] });
   if (!outcome.ok) throw outcome.error;

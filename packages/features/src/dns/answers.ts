@@ -42,13 +42,13 @@ export class Answers {
   /** Builds a response of A or AAAA records. */
   addresses({ byRegion, seats: regionWeights, count }: AddressSet, layout: ReplyLayout): Reply {
     if (regionWeights === undefined) return this.#addressesFrom(byRegion, count, layout);
-    // The regions split the traffic by weight. Address records cannot express that, and resolvers reorder them, so each
-    // response contains a single region, drawn at random.
+    // The regions split the traffic by weight, but address records have no weights, and resolvers may reorder them.
+    // Each response therefore contains a single region, which is drawn at random in proportion to its weight.
     const region = must(byRegion[this.#drawIndex(regionWeights)], "a region");
     return this.#addressesFrom([region], region.size, layout);
   }
 
-  /** With the weights `[3, 1]`, returns 0 three times out of four, and otherwise 1. */
+  /** Draws a random index by weight. `[3, 1]` gives 0 three times out of four, and otherwise 1. */
   #drawIndex(weights: readonly number[]): number {
     let remaining = this.#rng.below(weights.reduce((sum, weight) => sum + weight, 0));
     return weights.findIndex((weight) => {
@@ -57,6 +57,7 @@ export class Answers {
     });
   }
 
+  /** Builds a response from these regions' addresses. `eligibleCount` is the number of addresses to choose from. */
   #addressesFrom(regions: AddressSet["byRegion"], eligibleCount: number, { turn, room }: ReplyLayout): Reply {
     const rotated = regions.map((records) => records.take(this.#recordsMax, turn, this.#rng));
     const selected = interleave(rotated, this.#recordsMax);
@@ -69,7 +70,7 @@ export class Answers {
   services(set: ServiceSet, client: string, layout: ReplyLayout): Reply {
     const subset = this.#srvSubsets.forClient(set, client);
     if (subset.length < set.count) this.#onLeftOut(set.count - subset.length);
-    // Truncate before shuffling, so that even a small datagram always has the same machines.
+    // Cut the subset to size before rotating it. Otherwise a small datagram would hold different machines each time.
     const sent = fitting(subset, layout.room, ({ record }) => record.length);
     const ordered = new Rotation(sent).take(sent.length, layout.turn, this.#rng);
     if (set.byRegion.length > 1) ordered.sort((a, b) => a.priority - b.priority);

@@ -1,7 +1,7 @@
 /**
- * Finds the machines of the app that a DNS name refers to, in the view, which is the agent's cache of subscribed apps.
- * One resolver serves one DNS name, which may be tried as several apps. It records the data that it has consulted, so
- * that the name can be resolved again when that data changes.
+ * Finds the machines of the app that a DNS name refers to. The data comes from the view, the agent's cache, which has a
+ * snapshot of each subscribed app. One `AppResolver` serves one DNS name, but may try several apps: `web.fra` can mean
+ * the app `web.fra`, or the app `web` in fra.
  */
 import { appNameProblem } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
@@ -16,10 +16,10 @@ export type AppMeaning =
   | { readonly kind: "absent" }
   /** A region that might have the app is unreachable. */
   | { readonly kind: "unknown" }
-  /** The app's data has not arrived yet. Resolve the name again once the view has it. */
+  /** The app's data has not arrived yet. Resolve the name again once the view has the data that `need` names. */
   | { readonly kind: "pending"; readonly app: string; readonly need: Need };
 
-/** A name that is no app, but has other names below it, such as `shop` above the app `api.shop`. */
+/** A name that is not an app, but has an app below it, such as `shop` above the app `api.shop`. */
 export interface ParentName {
   readonly kind: "parent";
 }
@@ -28,6 +28,7 @@ export class AppResolver {
   readonly view: View;
   /** Undefined on a global index server, which is in no region. */
   readonly ownRegion: string | undefined;
+  /** The snapshots that `resolve` has read. If any of them changes, the DNS name must be resolved again. */
   readonly consulted: AppSnapshot[] = [];
   /** Whether a different capitalisation of the name might refer to a different app. */
   dependsOnCase = false;
@@ -43,7 +44,7 @@ export class AppResolver {
     return name === this.ownRegion || this.view.regions.has(name);
   }
 
-  /** `scope` selects the regions: either one, as in `{ region: "iad" }`, or by a keyword such as "everywhere". */
+  /** Looks up the app `name` in the regions that `scope` selects, such as `{ region: "iad" }` or "everywhere". */
   resolve(name: string, scope: Scope, tags: readonly string[] = []): AppMeaning | ParentName {
     const lowerName = name.toLowerCase();
     if (appNameProblem(lowerName) !== undefined) return { kind: "absent" };
@@ -52,7 +53,7 @@ export class AppResolver {
     const found = findAppIgnoringCase(this.view, name, need);
     // DNS ignores case, so `shop` may mean the app `Shop`. Wait until the view knows which spelling exists.
     if (found === undefined) return { kind: "pending", app: lowerName, need };
-    // The snapshot of `Shop` has the machines, and that of `shop` lists the spellings. The result depends on both.
+    // The result depends on two snapshots: `Shop`'s snapshot has the machines, and `shop`'s lists the spellings.
     const { app, snapshot, lowerCaseSnapshot } = found;
     this.consulted.push(...new Set([lowerCaseSnapshot, snapshot]));
     if (found.dependsOnCase) this.dependsOnCase = true;
@@ -64,7 +65,10 @@ export class AppResolver {
     return places.length > 0 ? { kind: "exists", places } : explainEmptyList(endpointList, lowerCaseSnapshot);
   }
 
-  /** From cheapest to costliest: the `own` region's endpoints, all regions' `endpoints`, or their whole `rows`. */
+  /**
+   * Returns how much of the app the view must subscribe to. From cheapest to costliest, the choices are "own" (this
+   * region's endpoints), "endpoints" (all regions' endpoints) and "rows" (all regions' whole rows).
+   */
   #dataToSubscribeTo(scope: Scope, tags: readonly string[]): Need {
     // This is "endpoints", unless the configured rules read further columns.
     const usualNeed = this.view.needFor(this.#rules);
@@ -78,14 +82,18 @@ export class AppResolver {
     return callerList(snapshot, { tags, regions: regionFilter(scope) }, viewpoint);
   }
 
-  /** No region is nearer than the agent's own, so if it has machines, there is no need to wait for the others. */
+  /**
+   * Whether the machines in the agent's own region are enough for an answer. No other region can be nearer, so the
+   * query then need not wait for other regions.
+   */
   #canAnswerLocally([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
     if (scope === "everywhere" || first === undefined) return false;
-    // With tags, an unhealthy local machine is not enough, because another region may have a healthy one.
+    // With tags, a local machine must also be healthy. Otherwise another region may have a better match.
     return first.region === this.ownRegion && (first.isPassing || tags.length === 0);
   }
 }
 
+/** Returns the result for a name for which no machines were found. */
 function explainEmptyList(endpointList: CallerList, snapshot: AppSnapshot): AppMeaning | ParentName {
   const { isTold: haveAllRegionsReported, regions: regionsWithApp } = endpointList;
   if (!haveAllRegionsReported) return { kind: "unknown" }; // DNS cannot mark a response as incomplete.

@@ -25,13 +25,13 @@ export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
 }
 
 /**
- * Limits the number of held queries. A query is evicted, and gets SERVFAIL, once this many later ones have been held.
- * Evicting the oldest instead of the newest means that a flood of queries for one slow name cannot lock out others.
+ * The most queries that may be held at once. Beyond this limit, the oldest query is evicted, and gets SERVFAIL. If the
+ * newest query were rejected instead, a flood of queries for one slow name could lock out all other names.
  */
 const WAITING_MAX = 10_000;
 /**
- * How often one query may wait before it gets SERVFAIL. It waits for its name's data and for host name lookups, and
- * waits again if either changes in the meantime.
+ * How many times one query may be held for data before it gets SERVFAIL. A query can wait for its app's machines, then
+ * for their host names to be resolved, and again if either result changes in the meantime.
  */
 const WAITS_MAX = 6;
 const CONNECTIONS_MAX = 256;
@@ -105,31 +105,32 @@ export class DnsServer {
   }
 
   /**
-   * Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or `WAIT_FAILED` to give up with
-   * SERVFAIL. The responder returns either the reply, or a function with which to wait for the missing data.
+   * Replies to a query, or holds the query if data is missing. `awaited` is given only on a retry. It is the main
+   * thread's result, or `WAIT_FAILED` to give up with SERVFAIL.
    */
   #replyOrHold(pending: PendingQuery, awaited?: NameAnswer): void {
     const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
-      // Hold the query until the stall ends. A failed query is dropped instead: it may just have been evicted because
-      // of `WAITING_MAX`, and holding it again would evict the next one, and so on.
+      // Hold the query until the stall ends, but drop a failed query. `#hold` fails the oldest query to make room. If
+      // that query were held again, it would evict the next oldest query, and so on without end.
       if (awaited !== WAIT_FAILED) this.#hold(pending);
       return;
     }
     const hasWaitedTooOften = waits > WAITS_MAX;
     const outcome = this.#responder.respond(query, caller, hasWaitedTooOften ? WAIT_FAILED : awaited);
     if (typeof outcome !== "function") return caller.send(encodeReply(query, outcome));
+    // Data is missing, so the responder has returned a function that registers a callback.
     const whenDataArrives = outcome;
     const ticket = this.#hold({ query, caller, waits: waits + 1 });
     whenDataArrives(this.#retry.bind(this, ticket));
   }
 
-  /** Holds a query and returns its ticket. Fails the query that is `WAITING_MAX` tickets older, if it is still held. */
+  /** Holds a query and returns its ticket. Evicts the query that is `WAITING_MAX` tickets older, if still held. */
   #hold(pending: PendingQuery): number {
     const ticket = ++this.#lastTicket;
     this.#heldQueries.set(ticket, pending);
-    pending.caller.countWaiting?.(1); // A TCP connection counts its held queries.
+    pending.caller.countWaiting?.(1); // A TCP connection stays open while it has held queries.
     const evictedTicket = ticket - WAITING_MAX;
     this.#retry(evictedTicket, WAIT_FAILED);
     return ticket;

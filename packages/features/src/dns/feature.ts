@@ -54,7 +54,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
   sections,
   async start({ daemon, view, ownRegion, endpointRules, isSwitchedOff, onSwitched }, config) {
     let thread: DnsThread | undefined = undefined;
-    // The metric exists even without a DNS server, and then stays at 0.
+    // Register the metric first, so that an agent without a DNS server reports it too, as 0.
     new Counter({
       name: "patina_dns_left_out_total",
       help: "Machines for which DNS answers had no room.",
@@ -65,7 +65,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     });
     if (config.dns === undefined) return;
     const { address, domain, ttl_seconds: configuredTtl } = config.dns;
-    // The server reads an undefined `consulTtlSeconds` as 0, which is Consul's default.
+    // Without a configured TTL, `consulTtlSeconds` stays undefined. The server then uses 0, which is Consul's default.
     const lifetimes = { ttlSeconds: configuredTtl ?? TTL_SECONDS, consulTtlSeconds: configuredTtl };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
@@ -82,12 +82,13 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       view, // Supplies the apps' machines.
       nowMs: monotonicMs,
       ownRegion,
-      // This host's own name may resolve to a loopback address, which is replaced with one that others can reach.
+      // Rewrites addresses for other hosts: this host's name may resolve to a loopback address, which they cannot use.
       forOthers: addressesForOthers(daemon),
       isOff: () => isSwitchedOff("dns"),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
     });
-    // An operator can turn a router's DNS off or on with `patina switch`. The thread then needs the new `isOff`.
+    // When an operator turns a router's DNS off or on with `patina switch`, pass the new value of `isOff` to the
+    // thread.
     onSwitched?.(() => thread.followSwitch());
     daemon.onStop(async () => thread.close());
   },

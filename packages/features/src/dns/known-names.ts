@@ -21,8 +21,8 @@ import { type ReportedName, UseReports } from "./use-reports.js";
 import type { Bytes } from "./wire.js";
 
 /**
- * The main thread counts as stalled after this long without a heartbeat. That is longer than the pause caused by a disk
- * snapshot. Beyond it, a resolver is better served by its second DNS server.
+ * The main thread counts as stalled after this long without a heartbeat. A disk snapshot causes a shorter pause than
+ * this limit. During a longer pause, a resolver is better served by its second DNS server.
  */
 const STALLED_AFTER_MS = 8000;
 /** The most distinct names that may be waiting for the main thread. Queries for further names get SERVFAIL. */
@@ -31,11 +31,11 @@ const QUESTIONS_MAX = 10_000;
 export interface KnownName<Prepared> extends ReportedName {
   /** The round-robin positions, which put each machine first in turn. They survive changes to the app. */
   readonly rotationCounters: number[];
-  /** The JSON that the main thread sent. It is kept to detect whether an update changes anything. */
+  /** The meaning as the JSON that the main thread sent. `#update` compares it to detect an unchanged meaning. */
   readonly meaning: string;
   /** The meaning in the form that the responder uses. */
   readonly prepared: Prepared;
-  /** False if the name's app has changed since, so that the next query has to ask the main thread. */
+  /** False if the name's app has changed since the meaning was sent. The next query must then ask the main thread. */
   isCurrent: boolean;
 }
 
@@ -47,10 +47,10 @@ export interface KnownNamesOptions<Prepared> {
   readonly onResumed: () => void;
 }
 
-/** The main thread's lookup has failed, or too many questions are already waiting for it. */
+/** The result of `ask` if the main thread's lookup has failed, or if `QUESTIONS_MAX` is reached. */
 export const WAIT_FAILED = null;
 
-/** The result of `ask`. Undefined if the name has already been evicted, and must be asked again. */
+/** The result of `ask`. Undefined means that the entry has already been evicted, so the caller must ask again. */
 export type Answered<Prepared> = KnownName<Prepared> | typeof WAIT_FAILED | undefined;
 
 export class KnownNames<Prepared> {
@@ -58,13 +58,14 @@ export class KnownNames<Prepared> {
   readonly hostLookups = new MainThreadLookups((message) => this.#send(message));
   readonly #options: KnownNamesOptions<Prepared>;
   /**
-   * The cache. The main thread chooses its keys, and says which to evict. DNS ignores case, so a key is normally the
-   * lower-case name. But while `Web` and `web` may be different apps, each is stored under its own `exactKey(name)`.
+   * The cache. The main thread chooses the keys, and says which entries to evict. DNS ignores case, so a key is
+   * normally the lower-case name. If `Web` and `web` may be different apps, each spelling has its own case-sensitive
+   * key, `exactKey(name)`.
    */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
   readonly #waitersByName = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
-  /** Reports cache hits to the main thread, which would otherwise take a busy name for idle, and evict it. */
+  /** Reports cache hits to the main thread. Without the reports, that thread would evict a busy name as idle. */
   readonly #useReports = new UseReports((message) => this.#send(message));
   #heartbeatMs: number;
   /** True from the detection of a stall until the next heartbeat. */
@@ -88,7 +89,7 @@ export class KnownNames<Prepared> {
     }
   }
 
-  /** Whether the heartbeat is overdue. The first call that finds it so also asks the main thread for a heartbeat. */
+  /** Whether the heartbeat is overdue. At the start of a stall, this also asks the main thread for a heartbeat. */
   isStalled(): boolean {
     if (this.#options.nowMs() - this.#heartbeatMs < STALLED_AFTER_MS) return false;
     // The whole process may merely have been paused. In that case, the main thread answers this request at once.
@@ -106,8 +107,8 @@ export class KnownNames<Prepared> {
   }
 
   /**
-   * Asks the main thread about a name. Concurrent queries for the name share one question. The result is fresh for all
-   * of them, because it is sent after the last of them arrived.
+   * Asks the main thread about a name. Concurrent queries for the name share one question. The result is fresh even for
+   * the last of these queries: `catchUp` ran before that query and found no result, so the result is sent later.
    */
   ask(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
     const waiting = this.#waitersByName.get(question.name);
@@ -138,7 +139,8 @@ export class KnownNames<Prepared> {
   /** Applies the main thread's cache updates, and then calls back the queries whose questions it has answered. */
   #onNames({ states, answers }: Extract<ToDnsThread, { kind: "names" }>): void {
     for (const [key, state] of states) if (state !== null) this.#update(key, state);
-    // Null evicts a name. Evictions come second, because a new entry may inherit an evicted entry's counters.
+    // A null state evicts an entry. Evict only now, because `#update` may copy the counters of an entry that it
+    // replaces.
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
     // Each answer gives the cache key under which its result is now stored, or null if the lookup has failed.
     for (const [name, key] of answers) {
@@ -157,7 +159,7 @@ export class KnownNames<Prepared> {
     const predecessor = before ?? this.#names.get(exactKey(key));
     const rotationCounters = predecessor?.rotationCounters ?? [];
     const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-    const reportedIn = before?.reportedIn; // `#useReports` keeps this, so as to list a key only once per report.
+    const reportedIn = before?.reportedIn; // `#useReports` uses this field to list a key only once per report.
     this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn });
   }
 }

@@ -21,8 +21,9 @@ export function serveNames(port: MessagePort, options: MainThreadChannelOptions)
   const { lookup = lookUpInTurn, forOthers } = options;
   const send = (message: ToDnsThread): void => port.postMessage(message);
   const names = new NamePublisher({ ...options, send });
-  // The DNS thread stops serving its cached names during a stall, and resumes at the next heartbeat. It must first
-  // learn which names have become invalid, so `setImmediate` lets the overdue timers that invalidate them run first.
+  // Sends the pending updates, and then a heartbeat. The order matters after a stall, because the DNS thread resumes
+  // serving its cache at the heartbeat. The timers that invalidate names are overdue by then. `setImmediate` lets those
+  // timers run first, so that the DNS thread does not serve invalid names.
   const beat = (): void =>
     void setImmediate(() => {
       names.flush();
@@ -36,7 +37,7 @@ export function serveNames(port: MessagePort, options: MainThreadChannelOptions)
     if (message.kind === "question") names.answer(message.question);
     // Clients are still querying these names, so they should stay cached.
     else if (message.kind === "in-use") names.noteInUse(message.keys);
-    // The DNS thread suspects a stall. `setTimeout` puts this extra heartbeat behind the overdue timers too.
+    // The DNS thread suspects a stall. Call `beat` from a timer, as usual, so that it follows the overdue timers.
     else if (message.kind === "heartbeat-wanted") setTimeout(beat);
     else {
       // The remaining kind is `lookup`, a request to resolve a host name.

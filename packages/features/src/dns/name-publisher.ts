@@ -1,9 +1,10 @@
 /**
  * Resolves DNS names on the main thread for the DNS thread, which caches the results and answers the clients.
  *
- * For example, when a client first queries `web.internal`, the DNS thread asks this class. It takes a snapshot of the
- * app `web` from the view (the agent's cache of apps), and sends back the name's "meaning", such as a list of machines.
- * That snapshot is then one of the name's `dependencies`: whenever it changes, the name is resolved and sent again.
+ * 1. A client first queries `web.internal`, so the DNS thread sends a question. `answer` reads a snapshot of the app
+ *    `web` from the view (the agent's cache of apps), and sends back the name's "meaning", such as a list of machines.
+ * 2. The snapshot becomes one of the name's `dependencies`. When `web` changes, `#onAppChanged` invalidates the name.
+ * 3. `#refresh` resolves the name again in the background, and sends the new meaning.
  */
 import { AppError } from "@patina/base";
 import { type AppChangeKind, type AppSnapshot, defaultViewConfig } from "@patina/view";
@@ -17,11 +18,11 @@ export interface PublisherOptions extends NameOptions, NameSyncOptions {
   readonly onFault: (thrown: unknown) => void;
 }
 
-/** The most names that may be waiting for data from a region or a router. Further such names get SERVFAIL. */
+/** The most questions that may be waiting for an app's data at once. Further such questions get SERVFAIL. */
 const WAITING_MAX = 1024;
 /**
- * How often one question may wait for an app before it gets SERVFAIL. It may have to try several apps: `web.fra` can
- * mean the app `web.fra`, or `web` in fra, and each may need two spellings.
+ * How many times one question may wait before it gets SERVFAIL. A question may wait for several apps in turn: `web.fra`
+ * can mean the app `web.fra` or the app `web` in fra, and each app may be tried in two spellings.
  */
 const WAITS_MAX = 5;
 const PENDING_RETRY_MS = 250;
@@ -33,8 +34,8 @@ export class NamePublisher {
   readonly #options: PublisherOptions;
   readonly #names = new PublishedNames((name) => this.#onRemoved(name));
   /**
-   * Controls the DNS thread's cache. `invalidate` stops it from serving a name, and schedules `#refresh` for that name.
-   * `confirm` lets it serve the name again.
+   * Controls the DNS thread's cache. `invalidate` stops the thread from serving a name, and schedules `#refresh` for
+   * that name. `confirm` lets the thread serve the name again.
    */
   readonly #dnsThread: NameSync;
   #waitingQuestions = 0;
@@ -110,7 +111,8 @@ export class NamePublisher {
     if (meaning.kind === "pending") return meaning;
     const sent = forDnsThread(meaning, question, dependencies);
     const hasRecords = meaning.kind === "exists" && meaning.places.length > 0;
-    // Cache an unknown name case-sensitively: while routers are down, `web` may be unknown although `Web` is known.
+    // While routers are down, `web` may be unknown although `Web` is known. A lower-case key would apply the result
+    // "unknown" to both spellings, so an unknown name gets a case-sensitive key.
     const isCaseSensitive = dependsOnCase || meaning.kind === "unknown";
     const name: PublishedName = {
       key: isCaseSensitive ? exactKey(question.name) : question.lowerName,
@@ -131,21 +133,22 @@ export class NamePublisher {
 
   #onAppChanged(name: PublishedName, change: AppChangeKind | "dropped", hasRecords: boolean): void {
     if (change === "dropped") return this.#names.delete(name.key); // The view no longer caches the app.
-    // With `age`, the machines are the same, and only the data's staleness has changed. The DNS thread keeps serving
-    // their records, or queries would constantly wait for the busy main thread during a bulk load. An empty answer must
-    // still be invalidated, because a stale agent must not claim that there are no machines.
+    // An `age` change leaves the machines as they are, and changes only how stale the data is. The DNS thread keeps
+    // serving the records. Otherwise, during a bulk load, queries would constantly wait for the busy main thread. A
+    // name without records is still invalidated, because a stale agent must not claim that an app has no machines.
     const areRecordsStillValid = change === "age" && hasRecords;
     if (areRecordsStillValid) this.#dnsThread.refreshWhileServing(name);
     else this.#dnsThread.invalidate(name);
   }
 
-  /** Brings an outdated name up to date in the background, without counting that as a use of its apps. */
+  /** Resolves an outdated name again in the background. A refresh does not keep the name's apps subscribed. */
   #refresh(name: PublishedName): void {
     const { view, nowMs } = this.#options;
-    // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
+    // Drop a name that clients no longer query. The change "dropped" may never come, because clients of other protocols
+    // may keep the app in the view.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#names.delete(name.key);
     try {
-      // Unlike `isCurrent`, `recheck` reads a changed app again, and is true if only irrelevant columns have changed.
+      // `recheck` reads the app again. It returns true if the snapshot is still valid in all columns that callers need.
       const isUnaffected =
         name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs()));
       if (isUnaffected) return this.#dnsThread.confirm(name);
@@ -183,7 +186,7 @@ function isPending(result: PublishedName | Pending): result is Pending {
   return !("key" in result);
 }
 
-/** A name may have been tried as several apps, such as `web` and `web.fra`. Returns the last one that runs anywhere. */
+/** Returns the app that a name has matched: of the apps that were tried, the last app that runs in any region. */
 function matchedApp(dependencies: readonly AppSnapshot[]): string {
   return dependencies.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
 }

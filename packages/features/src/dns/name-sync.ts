@@ -1,10 +1,11 @@
 /**
- * Tells the DNS thread which of its cached names it may serve. This runs on the main thread, where `name-publisher.ts`
- * resolves the names and reports changes of their apps. A name is in one of two states:
+ * Tells the DNS thread which of its cached names it may serve. This class runs on the main thread. It collects updates,
+ * and `flush` sends them. A name is in one of two states:
  *
- * - Current (`confirm`): the DNS thread serves it from its cache, until it expires or its app changes.
- * - Outdated (`invalidate`): a query has to ask the main thread. The name is also queued for a background refresh, so
- *   that the DNS thread can soon serve it again, even while the main thread waits for the disk.
+ * - Current (after `confirm`): the DNS thread serves the name from its cache, until the name expires or its app
+ *   changes.
+ * - Outdated (after `invalidate`): each query has to ask the main thread, which may be waiting for the disk. A
+ *   background refresh therefore makes the name current again as soon as possible.
  */
 import type { View } from "@patina/view";
 import { NameExpiry } from "./name-expiry.js";
@@ -41,7 +42,7 @@ export class NameSync {
     this.#refreshes = new RefreshScheduler(options.nowMs, refresh, () => this.#flushSoon());
   }
 
-  /** Sends a newly resolved name with its meaning, which is what it resolves to. */
+  /** Sends a newly resolved name with its meaning, such as a list of machines. */
   add(name: PublishedName, meaning: SentMeaning): void {
     this.#unsent.setMeaning(name.key, meaning);
     this.confirm(name);
@@ -50,15 +51,16 @@ export class NameSync {
   /** Marks a name as current, provided that it was resolved from the latest snapshots of its apps (`dependencies`). */
   confirm(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
-    // For a moment after a very large app changes, the view still returns the previous snapshot. Such a result may
-    // answer the queries that are already waiting, but later queries must ask again.
+    // For a moment after a very large app changes, the view still returns the previous snapshot. A name that was
+    // resolved from that snapshot stays outdated. The waiting queries get its meaning, but later queries must ask
+    // again.
     if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.invalidate(name);
     this.#refreshes.delete(name);
     this.#expiry.set(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
     this.#setState(name, "current");
   }
 
-  /** Marks a name as outdated. It is not resolved right now, because the app's change may be only half applied. */
+  /** Marks a name as outdated. The refresh is only queued, because the app's change may still be half applied. */
   invalidate(name: PublishedName): void {
     this.#refreshes.add(name);
     this.#expiry.delete(name);
@@ -84,7 +86,7 @@ export class NameSync {
     this.#flushSoon();
   }
 
-  /** Replies to the DNS thread's question about a name. Without `resolved`, its queries get SERVFAIL. */
+  /** Replies to the DNS thread's question. If `resolved` is undefined, the waiting queries get SERVFAIL. */
   reply(queriedName: Bytes, resolved: PublishedName | undefined): void {
     if (resolved === undefined) this.#unsent.failQuestion(queriedName);
     else this.#unsent.answerQuestion(queriedName, resolved.key);
@@ -97,7 +99,7 @@ export class NameSync {
     this.#isFlushDue = true;
     const { regions } = this.#options.view;
     const nowMs = this.#options.nowMs();
-    // A new region can change any name: once `fra` exists, `web.fra` may mean the app `web` there.
+    // A new region can change any name: once fra exists, `web.fra` may mean the app `web` in fra.
     if (regions !== this.#regionsAtLastFlush) for (const name of this.#names.all()) this.invalidate(name);
     this.#regionsAtLastFlush = regions;
     this.#expiry.forEachExpired(nowMs, (name) => this.invalidate(name));
@@ -120,8 +122,9 @@ export class NameSync {
   }
 
   /**
-   * Uses a microtask, so that a change is sent before the write that caused it is acknowledged. The DNS thread reads
-   * its messages before each query, so a client that writes and then queries never gets the old records.
+   * Schedules a flush in a microtask, so that a client that writes and then queries never gets the old records. The
+   * microtask sends the update before the agent acknowledges the write, and the DNS thread reads all updates before it
+   * answers the query.
    */
   #flushSoon(): void {
     if (!this.#isFlushDue) queueMicrotask(() => this.flush());

@@ -10,15 +10,19 @@ import { type AppMeaning, AppResolver, type ParentName } from "./app-resolver.js
 import { resolveInConsulDomain, UNSUPPORTED } from "./consul-domain.js";
 
 /**
- * The labels in front of the agent's domain (`own`) and of `consul`, as spelt in the query. In the domain `internal`,
- * `web.iad.internal` gives `{ own: ["web", "iad"], consul: undefined }`.
+ * A name's labels in front of each domain, as spelt in the query. A field is undefined if the name is outside that
+ * domain. If the agent's own domain is `internal`, `web.iad.internal` gives
+ * `{ own: ["web", "iad"], consul: undefined }`.
  */
 export interface Labels {
   readonly own: readonly string[] | undefined;
   readonly consul: readonly string[] | undefined;
 }
 
-/** An app `exists`, or is `absent`, `unknown` or `pending`. A name that only Consul can resolve is `unsupported`. */
+/**
+ * What a name resolves to. Its app `exists`, is `absent`, is `unknown` because a region is unreachable, or is `pending`
+ * until data arrives. A name that only Consul can resolve is `unsupported`.
+ */
 export type Meaning = AppMeaning | typeof UNSUPPORTED;
 
 export interface NameOptions {
@@ -32,7 +36,7 @@ export interface NameOptions {
 /** Resolves one name, and records what the result depends on. The constructor throws `too-many` if the view is full. */
 export class NameResolution {
   readonly meaning: Meaning;
-  /** The app states that were consulted. The meaning is valid while they are current and the regions stay the same. */
+  /** The app snapshots that were read. The meaning is valid until a snapshot or the set of regions changes. */
   readonly dependencies: AppSnapshot[];
   /** Whether a different capitalisation of the name might refer to a different app. */
   readonly dependsOnCase: boolean;
@@ -40,8 +44,8 @@ export class NameResolution {
   constructor(labels: Labels, { view, rules, ownRegion }: NameOptions) {
     const apps = new AppResolver(view, rules, ownRegion);
     const result = resolveName(labels, apps);
-    // A parent name, such as `iad` above `web.iad`, exists without records. It must not be absent, because resolvers
-    // apply NXDOMAIN to all names below it as well (RFC 8020).
+    // A parent name, such as `iad` above `web.iad`, exists without records. If `iad` got NXDOMAIN, resolvers would
+    // conclude that `web.iad` does not exist either (RFC 8020).
     this.meaning = result.kind === "parent" ? { kind: "exists", places: [] } : result;
     this.dependencies = apps.consulted;
     this.dependsOnCase = apps.dependsOnCase;
@@ -53,7 +57,8 @@ function resolveName({ own, consul }: Labels, apps: AppResolver): Meaning | Pare
   const agentResult = resolveInAgentDomain(own, apps);
   if (consul === undefined) return agentResult;
 
-  // Both schemes apply, because the agent's domain is itself under `consul`, such as `service.consul`.
+  // The name is in both domains, because the agent's domain is under `consul`, such as `service.consul`. The agent's
+  // scheme has priority, and Consul's scheme is the fallback.
   if (!hasFoundNothing(agentResult, apps.consulted)) return agentResult;
   const consulResult = resolveInConsulDomain(consul, apps);
   return consulResult.kind === "absent" || consulResult.kind === "unsupported" ? agentResult : consulResult;
@@ -61,8 +66,9 @@ function resolveName({ own, consul }: Labels, apps: AppResolver): Meaning | Pare
 
 function hasFoundNothing({ kind }: AppMeaning | ParentName, consulted: readonly AppSnapshot[]): boolean {
   if (kind === "absent") return true;
-  // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
-  // interpretation of the same name, as the app `db` with the tag `primary`.
+  // Consul's scheme reads `primary.db` as the app `db` with the tag `primary`. The agent's scheme looks for an app
+  // `primary.db`, and reports `unknown` while a region is unreachable. Unless that app is known to run somewhere, treat
+  // it as not found, so that Consul's scheme keeps working during the outage.
   return kind === "unknown" && !consulted.some(runsAnywhere);
 }
 

@@ -1,24 +1,26 @@
 /**
- * Decides when outdated DNS names are resolved again, so that this work does not hold up the main thread's writes.
+ * Decides when outdated DNS names are resolved again (refreshed), so that this work does not hold up the main thread's
+ * writes. The names wait in two queues, which both work in short steps:
  *
- * `name-sync.ts` flushes its updates to the DNS thread after each change, and at least once a second. Names of
- * small apps are refreshed as part of a flush. Names of large apps are refreshed from a timer, which then requests a
- * flush. Both queues work in short steps, and each may use only a `share` of the thread's time.
+ * - Names of small apps are refreshed during a flush, in which the main thread sends its updates to the DNS thread. A
+ *   flush follows each change, and happens at least once a second.
+ * - Names of large apps are refreshed from a timer, which then requests a flush.
  */
 import type { PublishedName } from "./published-names.js";
 import { RefreshQueue } from "./refresh-queue.js";
 
-/** Larger apps have their own queue, so that refreshing them delays neither a write nor a small app. */
+/** The most machines of a small app. Large apps have their own queue, so that they delay no write or small app. */
 const SMALL_MACHINES_MAX = 100;
+/** A queue may use this `share` of the thread's time, and may save up `burstMs` of unused time. */
 const SMALL_BUDGET = { share: 0.15, burstMs: 500 };
 const LARGE_BUDGET = { share: 0.05, burstMs: 100 };
 /**
- * The duration of one refresh step. A very slow disk can block the main thread for seconds at a time, which leaves few
- * chances for a step. After such a stall, each step therefore does more work.
+ * The duration of one refresh step. A very slow disk can stall the main thread for seconds at a time, so steps can run
+ * only rarely. After a stall, each step is therefore longer.
  */
 const STEP_MS = { usual: 10, afterStall: 250 };
 const FLUSH_EVERY_MS = 1000;
-/** A gap this long between flushes means that the main thread has stalled, for example on the disk. */
+/** More than `gapMs` between two flushes counts as a stall. Steps then stay longer for `rememberedMs`. */
 const STALL = { gapMs: 1500, rememberedMs: 30_000 };
 
 export class RefreshScheduler {
@@ -58,8 +60,8 @@ export class RefreshScheduler {
   }
 
   /**
-   * Call this after each flush. It sets the timer for when a queue's time budget allows more work, or for when the next
-   * cached name expires, whichever is sooner.
+   * Sets the timer for when a queue's budget allows another step, or for when the next cached name expires, whichever
+   * is sooner. Call this after each flush.
    */
   planNextStep(nextExpiryMs: number): void {
     const dueMs = Math.min(this.#smallAppQueue.dueMs, this.#largeAppQueue.dueMs, nextExpiryMs);

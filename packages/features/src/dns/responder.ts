@@ -1,7 +1,7 @@
 /**
- * Decides the reply to each DNS query, for `dns-server.ts`. It runs on the DNS thread, and answers from a cache of
- * names that the main thread keeps up to date. If a name is not cached, the query waits while the main thread resolves
- * it, and the server then calls `respond` again with the result.
+ * Decides the reply to each DNS query. The responder runs on the DNS thread, and answers from a cache of names that the
+ * main thread keeps up to date. If a name is not cached, the query waits while the main thread resolves the name. The
+ * DNS server then calls `respond` again with the result.
  */
 import { HostNames } from "../host-names.js";
 import { type Answered, KnownNames, type KnownNamesOptions, WAIT_FAILED } from "./known-names.js";
@@ -36,7 +36,7 @@ type CachedName = ExistingName | NotFound;
 /** The main thread's result for a name that a query has waited for: a cache entry, or `WAIT_FAILED`. */
 export type NameAnswer = Answered<CachedName>;
 
-/** Returned instead of a reply if the query has to wait. The server passes it a callback that repeats `respond`. */
+/** A function that `respond` returns if data is missing. It calls the server's `retry` once the data has arrived. */
 type Wait = (retry: (fromMainThread?: NameAnswer) => void) => void;
 
 export class Responder {
@@ -67,7 +67,9 @@ export class Responder {
     this.#machineHostNames.close();
   }
 
-  /** `fromMainThread` is passed only when a query that has waited for its name is retried. */
+  /**
+   * Returns the reply, or a `Wait`. When the server retries a query, it passes the awaited result as `fromMainThread`.
+   */
   respond(query: Query, arrival: Arrival, fromMainThread?: NameAnswer): Reply | Wait {
     if (query.edns !== undefined && query.edns.version > 0) return { code: CODE.BADVERS };
     const isInternetClass = query.class === CLASS.IN || query.class === CLASS.ANY;
@@ -99,7 +101,7 @@ export class Responder {
     return name.zone.negative(query, CODE.NXDOMAIN);
   }
 
-  /** Converts what the main thread has sent for a name into its cache entry's `prepared` field. */
+  /** Converts the main thread's result into the form that replies are built from. The cache stores it as `prepared`. */
   #prepare(meaning: SentMeaning): CachedName {
     if (meaning.kind !== "exists") return meaning;
     const zone = meaning.isConsulName ? this.#zones.consul : this.#zones.own;

@@ -1,9 +1,9 @@
 /**
- * Expresses a traffic split as SRV records for `answers.ts`, in a way that different proxies all follow. The split
- * gives each region a number of `seats`, each of which is one machine's worth of traffic.
+ * Expresses a traffic split as SRV records, in a way that different proxies all follow. The split gives each region a
+ * number of `seats`. One seat is one machine's worth of traffic.
  *
- * Caddy counts records and ignores their weights, so each region gets records in proportion to its seats. HAProxy does
- * read the weights, in steps of 256, so the weights are set to correct the rounding of the record counts.
+ * Caddy counts records and ignores SRV weights, so each region gets records in proportion to its seats. Whole records
+ * can only approximate the split. HAProxy does read SRV weights, so the weights correct the remaining error.
  */
 
 export interface Weighted {
@@ -11,12 +11,13 @@ export interface Weighted {
   readonly weight: number;
 }
 
+/** HAProxy reads SRV weights in steps of this size. */
 const STEP = 256;
 const STEPS_MAX = 255;
 /**
- * The SRV weight of the heaviest record, even if all records are equal. HAProxy briefly keeps a machine that has
- * disappeared from the response, at its last weight. If the remaining records switched to a smaller scale, that machine
- * would get most of the traffic.
+ * The SRV weight of the heaviest record in every response. The scale is fixed because HAProxy briefly keeps a removed
+ * machine at its last weight. If the next response gave equal machines the weight 1, the removed machine would outweigh
+ * them, and get most of the traffic.
  */
 export const FULL_SRV_WEIGHT = STEP * STEPS_MAX;
 
@@ -27,12 +28,12 @@ export const FULL_SRV_WEIGHT = STEP * STEPS_MAX;
 export function recordsBySeats(
   seats: readonly number[],
   recordsMax: number,
-  /** A region needs one record for each different weight of its machines, for example 2 if it has a canary. */
+  /** The fewest records that each region should get: one per distinct machine weight, so 2 if it has a canary. */
   wantedMinimums: readonly number[] = [],
 ): number[] {
   // If the wanted minimums do not all fit, they are ignored, and every minimum defaults to 1.
   const minimums = sumOf(wantedMinimums) <= recordsMax ? wantedMinimums : [];
-  // Start each region that has seats at its minimum. With more regions than records, only the nearest get one.
+  // Start each region that has seats at its minimum. With more regions than records, the farthest regions get none.
   const counts = seats.map((regionSeats, at) => (regionSeats > 0 && at < recordsMax ? (minimums[at] ?? 1) : 0));
   const countsIfAllFit = seats.map((regionSeats, at) => Math.max(regionSeats, counts[at] ?? 0));
   const total = Math.min(recordsMax, sumOf(countsIfAllFit));
@@ -49,9 +50,9 @@ export function recordsBySeats(
 }
 
 /**
- * Picks `count` of a region's machines, and returns each with its fraction of the region's traffic. The picked machines
- * of one weight represent all machines of that weight, and every weight is represented if there is room. A canary with
- * a low weight therefore keeps its share even in an app that is too large for one response.
+ * Picks `count` of a region's machines, and returns each machine with its fraction of the region's traffic. Machines of
+ * equal weight form a group, and the picked machines take the traffic of their whole group. A canary with a low weight
+ * therefore keeps its share even in an app that is too large for one response.
  *
  * For example, picking 3 from 99 machines of weight 1 and a canary of weight 0.5 gives the canary 0.5 / 99.5 of the
  * traffic, and two other machines 49.5 / 99.5 each.
@@ -68,18 +69,18 @@ export function pickRepresentatives<T extends Weighted>(
     group.sum += it.weight;
     groupsByWeight.set(it.weight, group);
   }
-  const everyWeightFits = groupsByWeight.size <= count;
-  // Guarantee each group a record. If they do not all fit, guarantee only one, because filling the response by weight
-  // would send every client to the same heaviest machines.
+  const everyGroupFits = groupsByWeight.size <= count;
+  // Guarantee each group a record. With more groups than records, guarantee a record only to the heaviest group.
+  // Filling the whole response with the heaviest groups would send every client to the same machines.
   const heaviestFirst = [...groupsByWeight.values()].sort((a, b) => b.sum - a.sum);
-  const guaranteedGroups = everyWeightFits ? heaviestFirst : heaviestFirst.slice(0, 1);
+  const guaranteedGroups = everyGroupFits ? heaviestFirst : heaviestFirst.slice(0, 1);
   // Fill the remaining records in the client's order.
   const candidates = new Set([...guaranteedGroups.map(({ first }) => first), ...ordered.slice(0, count)]);
   const chosen = [...candidates].slice(0, count);
-  // If every group is represented, its total weight is divided between its chosen machines. Otherwise, each machine
-  // counts only for itself.
+  // If every group has a record, a group's chosen machines share the group's total weight. Otherwise, each machine has
+  // only its own weight.
   const representedWeights = chosen.map(({ weight }) => {
-    if (!everyWeightFits) return weight;
+    if (!everyGroupFits) return weight;
     const groupWeight = groupsByWeight.get(weight)?.sum ?? 0;
     return groupWeight / chosen.filter((it) => it.weight === weight).length;
   });

@@ -76,10 +76,12 @@ export class Signer {
     this.#acceptToken(token, from, trust);
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
-    // The applicant is at its connection's IP, and also at the requested address if it is entitled to that address.
+    // Collect the IPs that count as the applicant's own: the IP of its connection, and the IPs of the requested address
+    // if the applicant may claim that address.
     const applicantIps = mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from];
-    // If its node id is running anywhere else, the applicant was cloned from that host's disk. This check comes first,
-    // because a clone also has the original's --address, for which `checkAddress` would give a less helpful error.
+    // If a host at any other IP runs with the same node id, the applicant is a clone of that host's disk. A clone also
+    // requests the original's address, so `checkAddress` would reject it with a less helpful error. Check for a clone
+    // first.
     await this.#claims.checkNoCopy(node, applicantIps);
     checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await readSignerFiles(this.#daemon, this.#paths);
@@ -92,8 +94,8 @@ export class Signer {
   }
 
   /**
-   * Returns the current keys, with a new certificate if one is due. The caller is identified by its TLS certificate
-   * regardless of `api.access`, because only that proves that it has the private key.
+   * Returns the region's current keys, with a new certificate if a renewal is due. The caller must present its TLS
+   * certificate regardless of `api.access`, because only the TLS handshake proves that the caller has the private key.
    */
   async renew(c: Context): Promise<Issued> {
     const leaf = secureSocketOf(c).getPeerX509Certificate();
@@ -121,7 +123,10 @@ export class Signer {
     refuseExpired({ ...token, expiresMs }, trust.nowMs);
   }
 
-  /** Throws `not-ready` until this agent has caught up, because it might otherwise miss revocations and members. */
+  /**
+   * Returns the facts against which credentials are checked. Throws `not-ready` until this agent has caught up with its
+   * region, because the agent might not know all revocations and members yet.
+   */
   #trust(): Trust {
     if (!this.#daemon.hasSynced)
       throw new AppError("not-ready", "this signer has not caught up with its region", { hint: "Try again." });
@@ -129,8 +134,8 @@ export class Signer {
   }
 
   /**
-   * Adds a token to the region's list in the background, in case it was created while no signer was reachable. Expired
-   * tokens are added too, because an operator can extend only a listed token.
+   * Adds a token to the region's list in the background. The list lacks a token that was created while no signer was
+   * reachable. Expired tokens are added too, because an operator can extend only a listed token.
    */
   #recordToken({ id, expiresMs, networks, authorityKey }: JoinToken): void {
     const { access, log } = this.#daemon;
@@ -140,23 +145,24 @@ export class Signer {
   }
 
   /**
-   * Throws unless a host may renew an expired certificate. Its disk may have changed hands, so it must call from its
-   * own address, or from a network in which a join token could enrol that address.
+   * Throws unless a host may renew an expired certificate. Someone else may have the host's disk by now. The request
+   * must therefore come from the certificate's address, or from a network in which a join token could enrol that
+   * address.
    */
   async #checkExpiredRenewal(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
     const { database, access } = this.#daemon;
     const address = canonicalHost(hostNamesOf(leaf)[0] ?? "") ?? "";
     const ips = await ipsOf(address);
     const isRemoved = [...database.orders.all().values()].some((orders) => removedNodes(orders).includes(node));
-    // The networks of expired tokens count too. A `defect` is any other reason for invalidity, such as a revocation.
+    // Leave out the tokens that have a `defect`, such as a revocation. Expiry is not a defect, so expired tokens count.
     const networks = access.joinTokens.list().flatMap((it) => (it.defect === undefined ? [it.networks] : []));
     checkReturn({ node, isRemoved, address, ips, from }, networks, this.#claims.holders(fleet));
   }
 }
 
 /**
- * Lists the running signers for an enrolled host that has sent its renewal to an agent that is not a signer. The host's
- * certificate may have expired. Returns undefined for any other caller.
+ * Lists the running signers, so that an agent that is not a signer can tell a host where to renew. Returns undefined
+ * unless the caller has an enrolled host's certificate. An expired certificate is enough.
  */
 export function signersFor(daemon: Daemon, c: Context): string[] | undefined {
   try {
@@ -191,7 +197,9 @@ async function certify(
   return certifyKey(authority, { role: "regional", node, hosts, publicKey }, validity, randomSerial);
 }
 
-/** Requires TLS, because a signer's responses contain the secret key for gossip datagrams. */
+/**
+ * Returns the request's TLS socket, or throws. A signer's responses contain the secret gossip key, so they need TLS.
+ */
 function secureSocketOf(c: Context): TLSSocket {
   const { socket } = (c.env as { readonly incoming: IncomingMessage }).incoming;
   if (socket instanceof TLSSocket) return socket;

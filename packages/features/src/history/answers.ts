@@ -11,19 +11,20 @@ import type { HistoryRange } from "./routes.js";
 /** A response with more machines is truncated, and has `more` set. */
 const MACHINES_MAX = 10_000;
 const UNDONE_PER_STEP = 2000;
-/** Changes are ordered by their time, and then by their sequence number. */
+/** A position beyond the newest change. The journal orders changes by time (`at`), then by sequence number (`seq`). */
 const AFTER_ALL_CHANGES = { at: Infinity, seq: Infinity };
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
+/** Lists an app's changes from `sinceMs` to `untilMs`, newest first. */
 export function changesIn(
   journal: HistoryJournal,
   region: string,
   app: string,
   { sinceMs, untilMs, limit }: HistoryRange,
 ): History {
-  // `journal.changes` returns the newest first, and excludes its upper bound. With `seq: Infinity`, the changes at
-  // `untilMs` itself are included. One extra change is read to find out whether there are more.
+  // The upper bound is exclusive, so `seq: Infinity` is needed to include the changes at `untilMs` itself. One extra
+  // change is read to find out whether there are more than `limit`.
   const entries = journal.changes(app, sinceMs, { at: untilMs, seq: Infinity }, limit + 1);
   const changes = entries
     .slice(0, limit)
@@ -36,7 +37,7 @@ export function changesIn(
   };
 }
 
-/** Reconstructs an app's machines at `atMs`, by starting from the current ones and undoing every later change. */
+/** Reconstructs an app's machines at `atMs`, by starting from the current machines and undoing every later change. */
 export async function machinesAt(
   journal: HistoryJournal,
   region: string,
@@ -44,11 +45,11 @@ export async function machinesAt(
   atMs: number,
 ): Promise<PastMachines> {
   const slices = new Slices();
-  // A journal entry has a machine's state before (`from`) and after (`to`) a change. Here, `to` is its current state.
+  // `present` lists the current machines, with each machine's state in `to`.
   const present = journal.present(app, MACHINES_MAX + 1);
   const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
-  // Page backwards through the changes, letting other work run between pages. A state of null means that the machine
-  // did not exist.
+  // Undo the changes, newest first, by restoring the state before each change (`from`). A state of null means that the
+  // machine did not exist. Other work can run between two pages of changes.
   let end = AFTER_ALL_CHANGES;
   for (;;) {
     const entries = journal.changes(app, atMs + 1, end, UNDONE_PER_STEP);

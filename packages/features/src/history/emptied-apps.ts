@@ -1,7 +1,7 @@
 /**
- * Finds this region's "emptied" apps, which have recently lost their last endpoint, for `patina status`. It reads the
- * journal, the agent's numbered history of machine changes, and continues where the previous read stopped. It does so
- * on request or in the background, so writes never wait for it.
+ * Finds this region's "emptied" apps, which have recently lost their last endpoint, for `patina status`. The finder
+ * reads the journal, the agent's numbered history of machine changes. Each read continues where the previous read
+ * stopped. Reads happen on request or in the background, so they are never part of a write.
  */
 import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
 import { isEndpoint } from "@patina/endpoints";
@@ -20,7 +20,7 @@ export interface EmptiedOptions {
 const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 200, apps: EMPTIED_APPS_MAX };
 /** A request can read this many changes without a noticeable delay. */
 const UNREAD_CHANGES_MAX = 1000;
-/** A shorter gap in the journal is harmless, because the agent still learns the true time of each missed deletion. */
+/** A shorter gap in the journal is ignored: after such a gap, the agent still learns when each deletion happened. */
 const HARMLESS_GAP_MS = 180_000;
 
 export class EmptiedAppFinder {
@@ -31,7 +31,7 @@ export class EmptiedAppFinder {
   readonly #losses: EndpointLosses;
   /** The sequence number of the last journal change that has been read. */
   #readUpTo = 0;
-  /** The change with the number `#readUpTo`, as JSON. It shows whether the journal has since reused that number. */
+  /** The last change that was read, as JSON. If change number `#readUpTo` now differs, its number was reused. */
   #lastReadJson: string | undefined;
   /** The read in progress, which concurrent callers share. */
   #reading: Promise<void> | undefined;
@@ -43,7 +43,10 @@ export class EmptiedAppFinder {
     this.#losses = new EndpointLosses(options.startedState, limits.apps);
   }
 
-  /** Call this regularly. Otherwise the first `patina status` after 10,000 apps have stopped would time out. */
+  /**
+   * Reads the journal if many changes are unread. Call this regularly. Otherwise, after 10,000 apps have stopped, the
+   * next `patina status` would have to read all those changes, and would time out.
+   */
   async readAhead(nowMs: number): Promise<void> {
     if (this.#journal.sequence.last - this.#readUpTo > UNREAD_CHANGES_MAX)
       await this.#startOrJoinRead(nowMs - EMPTIED_SHOWN_MS);
@@ -51,7 +54,7 @@ export class EmptiedAppFinder {
 
   async find(nowMs: number): Promise<Answer<Api["listEmptiedApps"]>> {
     const sinceMs = nowMs - EMPTIED_SHOWN_MS;
-    await this.#reading; // A read that is under way does not include the latest changes.
+    await this.#reading; // A read in progress may miss the latest changes, so let it finish, and then read again.
     await this.#startOrJoinRead(sinceMs);
     const apps = [];
     for (const [app, { machines, atMs, endpointsLeft }] of this.#losses.byApp) {
@@ -61,7 +64,7 @@ export class EmptiedAppFinder {
     // `coveredMs` says how far back the journal is complete, so that a router can prefer the agent that knows most.
     const gap = this.#journal.gaps().findLast(({ from, to }) => to - from > HARMLESS_GAP_MS);
     const coveredMs = nowMs - Math.max(sinceMs, this.#journal.completeSinceMs, gap?.to ?? 0);
-    // `isWhole` is about this class instead of the journal: it is false if `LIMITS` made it skip changes or apps.
+    // `isWhole` is false if the finder has skipped changes or dropped apps because of `LIMITS`.
     return { apps, isWhole: this.#losses.isCompleteSince(sinceMs), coveredMs };
   }
 
@@ -89,7 +92,7 @@ export class EmptiedAppFinder {
       await slices.next();
     }
 
-    // 3. Forget old candidates, and check whether the new ones have any endpoint left. Pause regularly here too.
+    // 3. Forget expired candidates, and check whether each unchecked candidate has an endpoint left.
     let rowsSincePause = 0;
     for (const [app, loss] of this.#losses.byApp) {
       const isExpired = loss.atMs < sinceMs;
@@ -103,23 +106,25 @@ export class EmptiedAppFinder {
     }
   }
 
-  /** The journal reuses sequence numbers after it has dropped unsaved changes, or pruned all changes. */
+  /**
+   * Starts over if the journal has reused sequence numbers, as it does after a rollback or after pruning everything.
+   */
   #restartIfNumbersWereReused(): void {
     if (this.#changeAsJson(this.#readUpTo) === this.#lastReadJson) return;
     this.#losses.byApp.clear();
     this.#readUpTo = 0;
   }
 
-  /** Skipped changes may have emptied further apps, or given tracked apps an endpoint again. */
+  /** Records that changes were skipped. They may have emptied further apps, or given a candidate an endpoint again. */
   #noteSkippedChanges(lastSkippedSeq: number, sinceMs: number): void {
     const [lastSkipped] = this.#journal.changesOfAll(sinceMs, lastSkippedSeq, lastSkippedSeq);
-    // The result counts as incomplete only if the journal has that change, and it is no older than `sinceMs`.
+    // `lastSkipped` is undefined if the change was pruned or precedes `sinceMs`. The result then counts as complete.
     if (lastSkipped !== undefined) this.#losses.markIncompleteUntil(lastSkipped.at);
     for (const loss of this.#losses.byApp.values()) loss.endpointsLeft = "unchecked";
   }
 
   #applyChanges(firstSeq: number, lastSeq: number, sinceMs: number): void {
-    // A new row matters only to an app that has lost an endpoint, so a bulk load is mostly skipped.
+    // A new machine matters only if its app is a candidate. Without candidates, skip new rows, such as a bulk load's.
     const withNewRows = this.#losses.byApp.size > 0;
     const newestFirst = this.#journal.changesOfAll(sinceMs, firstSeq, lastSeq, withNewRows);
     for (const change of newestFirst.reverse()) this.#losses.apply(change);

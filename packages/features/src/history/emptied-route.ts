@@ -18,15 +18,15 @@ const READ_AHEAD_EVERY_SECONDS = 2;
 const nowMs = (): number => Math.floor(safeWallMsOf(systemNow()));
 
 /**
- * The setting `endpoints.only` lists the column values that a machine needs in order to count as an endpoint. If it
- * uses any column but `state`, the history cannot tell which machines were endpoints. Returns the warning for that.
+ * Returns a warning if the history cannot tell which machines were endpoints. `requiredColumns` are the columns that
+ * the setting `endpoints.only` tests to select endpoints. The history can apply such a test only to `state`.
  */
 function describeUnrecordedColumn(requiredColumns: readonly string[]): string | undefined {
   const column = requiredColumns.find((name) => name.toLowerCase() !== "state");
   return column && `endpoints.only uses the column ${column}, which the history does not record`;
 }
 
-/** `recorder` writes the history to the journal, a local SQLite file. It is undefined if the history is turned off. */
+/** Adds the route. `recorder` writes the history to the journal, a SQLite file. Without it, the history is off. */
 export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
   const { daemon, routes, endpointRules, view } = context;
   const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
@@ -43,9 +43,9 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
     if (recorder === undefined) throw notConfigured("history", "history.enabled");
     const find = async (journal: HistoryJournal) => finderOf(journal).find(nowMs());
     const { backlog } = recorder; // The number of changes not yet in the journal, or 0 if there are only a few.
-    // Normally, `ask` saves the journal and then runs `find` on it. Only the last 50 ms or so may be missing.
+    // The recorder is up to date, apart from the last 50 ms or so. `ask` saves the journal, and then runs `find`.
     if (backlog === 0) return { ...(await recorder.ask(find)), limitation };
-    // The recorder is far behind. `askAtOnce` runs `find` without waiting, and the list is marked as incomplete.
+    // The recorder is far behind. `askAtOnce` runs `find` on the journal as it is, so mark the list as incomplete.
     const behind = `its history is still recording ${backlog.toLocaleString("en-US")} changes`;
     return { ...(await recorder.askAtOnce(find)), isWhole: false, limitation: limitation ?? behind };
   });

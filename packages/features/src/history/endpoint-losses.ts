@@ -1,7 +1,7 @@
 /**
- * Tracks the apps that have lost an endpoint and gained none since. `emptied-apps.ts` feeds in machine changes, oldest
- * first, and then checks which of these apps have no endpoint left. For example, when a machine of `shop` stops, `shop`
- * gets an entry. A second stop updates the entry, and a machine that becomes an endpoint removes it.
+ * Tracks the apps that have lost an endpoint and gained none since. The caller feeds in machine changes, oldest first.
+ * For example, when a machine of `shop` stops, `shop` gets a `Loss`. A second stop updates that loss. When any machine
+ * of `shop` becomes an endpoint, the loss is removed.
  */
 import { appNameProblem } from "@patina/base";
 import {
@@ -15,7 +15,10 @@ import {
 import type { AppChange } from "./journal.js";
 
 export interface Loss {
-  /** Counts what happened to the machines. Changes at most `DEPLOY_PAUSE_MS` apart are added up as one deployment. */
+  /**
+   * How many endpoints the app has lost in its latest deployment, by cause. Changes belong to one deployment if they
+   * are at most `DEPLOY_PAUSE_MS` apart.
+   */
   readonly machines: ChangedMachines;
   readonly atMs: number;
   /** Whether the app has other endpoints. The caller looks this up. */
@@ -23,12 +26,12 @@ export interface Loss {
 }
 
 export class EndpointLosses {
-  /** In the order in which the losses were added. */
+  /** Each app's loss, with the most recently updated loss last. */
   readonly byApp = new Map<string, Loss>();
-  /** The value of the `state` column that a machine needs to be an endpoint, if any. */
+  /** The `state` that a machine needs to be an endpoint. Undefined if any state will do. */
   readonly #startedState: string | undefined;
   readonly #appsMax: number;
-  /** Losses up to this time may be missing, because a limit was reached. At first, none are. */
+  /** Losses up to this time may be missing, because a limit was reached. */
   #incompleteUntilMs = -Infinity;
 
   constructor(startedState: string | undefined, appsMax: number) {
@@ -39,8 +42,8 @@ export class EndpointLosses {
   apply(change: AppChange): void {
     const { app, at, to: newState } = change;
     const isNewRow = change.from === null;
-    if (isNewRow && !this.byApp.has(app)) return; // A new machine can only end a loss, and there is none.
-    // Whether the endpoint was added, deleted, stopped or given a new address. Undefined if clients saw no difference.
+    if (isNewRow && !this.byApp.has(app)) return; // A new machine matters only if it can remove a loss.
+    // `effect` says what clients saw, such as an added or a stopped endpoint. It is undefined if they saw no change.
     const effect = effectOnEndpoint(change, this.#startedState);
     if (effect === undefined || appNameProblem(app) !== undefined) return;
     if (isEndpoint(newState, this.#startedState)) {
@@ -49,7 +52,7 @@ export class EndpointLosses {
     }
 
     const earlierLoss = this.byApp.get(app);
-    this.byApp.delete(app); // Adding the app again then makes it the newest entry.
+    this.byApp.delete(app); // Delete first, so that `set` moves the app to the end of the map.
     const isSameDeploy = earlierLoss !== undefined && at - earlierLoss.atMs <= DEPLOY_PAUSE_MS;
     const machines = countEffect(isSameDeploy ? earlierLoss.machines : NONE_CHANGED, effect);
     this.byApp.set(app, { machines, atMs: Math.max(at, earlierLoss?.atMs ?? at), endpointsLeft: "unchecked" });
@@ -65,7 +68,8 @@ export class EndpointLosses {
   }
 
   /**
-   * Drops the oldest tenth at once, because iterating from the start of a `Map` also has to pass its deleted entries.
+   * Drops the oldest tenth of the losses. Dropping one loss per call would be slow, because each new iteration of a
+   * `Map` first has to step over the entries that were deleted before.
    */
   #dropOldest(): void {
     for (const [app, { atMs }] of this.byApp) {

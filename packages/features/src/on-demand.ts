@@ -1,7 +1,7 @@
 /**
- * Helpers that keep features from costing memory or traffic until they are enabled and used. The main one creates the
- * catalog on first use. The catalog is the in-memory list of all machines from which the Consul and Prometheus routes
- * are served, and keeping it current requires a subscription to every app.
+ * Helpers for optional features, which should cost no memory or traffic until they are used. Most of this file creates
+ * the catalog on first use. The catalog is the in-memory list of all machines that the Consul and Prometheus routes
+ * read. It is costly, because it subscribes to every app.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
@@ -24,9 +24,9 @@ export interface CatalogParts extends CatalogSource {
   readonly onRegion: (listener: Catalog["setRegion"]) => void;
 }
 
-/** A gap describes something that the catalog is missing, such as a region. `/readyz` lists this many. */
+/** The most gaps, such as missing regions, that the warning about an incomplete catalog names. */
 const NAMED_MAX = 5;
-/** The first requests wait this long for the catalog, and then get the error for missing machines. */
+/** How long the first requests wait for the catalog to load. */
 const LOADING_MS_MAX = 3000;
 const POLL_EVERY_MS = 20;
 /** Gaps are reported only after this long, which gives a starting region time to catch up. */
@@ -53,8 +53,8 @@ function describeGaps(catalog: Catalog): string | undefined {
 }
 
 /**
- * Returns a function that waits for the initial load. All requests share one deadline, and none waits once it has
- * passed. Otherwise an unreachable region would slow every request.
+ * Returns a function that waits for the catalog's initial load. The first wait sets one deadline for all requests, and
+ * no request waits after that deadline. Otherwise an unreachable region would slow every request.
  */
 function initialLoadWaiter(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
@@ -62,8 +62,9 @@ function initialLoadWaiter(daemon: Daemon, catalog: Catalog): () => Promise<void
     for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += POLL_EVERY_MS) await delay(POLL_EVERY_MS);
   });
   return async () => {
-    // The first wait starts the shared deadline, which must not be used up while the agent is still catching up with
-    // its cluster. An agent whose database rejects writes cannot catch up, so there is no point in postponing it.
+    // Do not start the wait while the agent is catching up with its cluster. The only deadline could pass during the
+    // catch-up, and no later request would wait for the catalog. An agent whose database rejects writes cannot catch
+    // up, so that agent starts the wait at once.
     const isCatchingUp = !daemon.hasSynced && !daemon.database.refusesWrites;
     return isCatchingUp ? undefined : waitOnce();
   };

@@ -1,11 +1,11 @@
 /**
- * The journal, a SQLite file called `history.db` that holds the last seen state of every machine and each change to it.
- * `recorder.ts` writes it, and the history routes read it. The file belongs to one agent and is not replicated, because
- * every agent sees every change anyway.
+ * Reads and writes the journal, a SQLite file called `history.db` that holds each machine's last seen state and all
+ * changes to that state. The journal records the machine rows of the replica, the agent's copy of its region's
+ * database. The journal itself is not replicated, because every agent sees every change anyway.
  *
  * Writes accumulate in one transaction until `save`, so that a page touched by many changes is written only once.
- * Commits never wait for the disk. Instead, another thread checkpoints and restarts the write-ahead log, with the syncs
- * that keep a power cut from damaging the file.
+ * Commits never wait for the disk. When `hasLongLog` is true, the caller must have the write-ahead log checkpointed and
+ * restarted. That checkpoint makes the syncs that keep a power cut from damaging the file.
  */
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
@@ -14,10 +14,10 @@ import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
 
 /**
  * The journal's tables:
- * - `present` has each machine's current state, and `changes` has its transitions.
- * - `runs` has the periods in which the agent was recording. The times between them are gaps.
+ * - `present` has each machine's current state, and `changes` has its changes.
+ * - `runs` has the runs, which are the periods in which the agent was recording. The time between two runs is a gap.
  * - `complete` has the time at which the history begins.
- * - `level` has a fingerprint of the agent's machine rows (its replica) at the last save.
+ * - `level` has a fingerprint of the replica's machine rows at the last save.
  */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
@@ -28,9 +28,7 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS complete (since INTEGER);
   CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);`;
 
-/**
- * Large enough for the pages that a bulk load changes in a second. A smaller cache would reload a page for each row.
- */
+/** SQLite's cache size. It fits one second of a bulk load, which would otherwise reload a page for each row. */
 const CACHE_KIB = 16 << 10;
 /** The most changes that one call of `prune` deletes. */
 const PRUNED_MAX = 2000;
@@ -69,15 +67,16 @@ export class HistoryJournal {
   readonly #db: Database;
   readonly #bootId: string;
   readonly #statements = new Map<string, PreparedStatement>();
-  /** The fingerprint that the previous run saved. If the replica still matches it, the recorder skips a full scan. */
+  /** The fingerprint that the previous run saved. If the replica still matches it, the journal has missed nothing. */
   readonly fingerprint: string | undefined;
 
-  /** Opens or creates the file, and starts a recording period. `boot` is the operating system's boot id. */
+  /** Opens or creates the file, and starts a run. `boot` is the host's boot id: a reboot voids the fingerprint. */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
     this.#bootId = boot;
     this.#db = new Database(path);
     try {
-      // Turn syncing off for the setup. The first commit would sync the new log's header, which protects nothing yet.
+      // Turn syncing off for the setup. Otherwise the first commit would wait for the disk to sync the header of the
+      // new write-ahead log, although the log has no data to protect yet.
       this.#db.exec(
         `PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
@@ -96,7 +95,7 @@ export class HistoryJournal {
     this.#db.close();
   }
 
-  /** Starts a new recording period. Unsaved changes are discarded, and the time since the last save becomes a gap. */
+  /** Starts a new run. Unsaved changes are discarded, and the time since the last save becomes a gap. */
   beginRun(nowMs: number): void {
     if (this.#db.inTransaction) this.#sql("ROLLBACK").run();
     this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
@@ -124,7 +123,8 @@ export class HistoryJournal {
     const value = row && JSON.stringify([row.state, row.worker, row.address]);
     if (before?.app === row?.app && before?.value === value) return;
     this.#ensureTransaction();
-    // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
+    // Never let a row's time go backwards. If another agent takes over the row, that agent's write wins even if its
+    // clock is behind, so `atMs` can be earlier than the previous change.
     const at = Math.max(atMs, before?.at ?? 0);
     const insertChange = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
     // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
@@ -143,9 +143,7 @@ export class HistoryJournal {
     else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
   }
 
-  /**
-   * Commits, and extends the current run to now. Pass the replica's fingerprint only if the journal has all its rows.
-   */
+  /** Commits, and extends the current run to now. Pass a fingerprint only if all the replica's rows are recorded. */
   save(nowMs: number, fingerprint: string | undefined): void {
     this.#ensureTransaction();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
@@ -165,7 +163,7 @@ export class HistoryJournal {
       .all(nowMs - keepMs, changesMax) as number[];
     const hasDeletedRuns =
       this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
-    // The history is now complete only after the last deleted change, and from the oldest remaining run.
+    // Move the start of the history past the deleted changes and runs.
     if (deletedTimes.length > 0 || hasDeletedRuns) {
       const afterLastDeletedMs = Math.max(0, ...deletedTimes) + 1;
       this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(afterLastDeletedMs);
@@ -206,7 +204,10 @@ export class HistoryJournal {
     return this.#sql(sql).get() as { first: number; last: number };
   }
 
-  /** Returns all apps' changes numbered `first` to `last` that were made at `sinceMs` or later, in descending order. */
+  /**
+   * Returns all apps' changes numbered `first` to `last`, highest number first. It leaves out changes made before
+   * `sinceMs`, and, if `withNewRows` is false, changes that add a machine.
+   */
   changesOfAll(sinceMs: number, first: number, last: number, withNewRows = true): AppChange[] {
     const where = `seq BETWEEN ? AND ? AND at >= ?${withNewRows ? "" : " AND before NOT NULL"}`;
     const sql = `SELECT app, at, before, after FROM changes WHERE ${where} ORDER BY seq DESC`;

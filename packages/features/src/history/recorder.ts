@@ -1,8 +1,12 @@
 /**
- * Keeps the journal up to date, which is the agent's local SQLite file of machine changes (`history.db`). Changed rows
- * are queued, and recorded in small steps that do not hold up the agent. For example, when a machine stops, its row is
- * copied to the journal 50 ms later, and saved (committed) within a second. If a step fails, the recorder retries, and
- * the agent keeps running. The history routes read the journal through `ask`.
+ * Records machine changes in the journal, the agent's local SQLite file `history.db`, and lets the history routes read
+ * the journal through `ask`. The recorder works in small steps that do not hold up the agent. When a machine stops:
+ *
+ * 1. Its row is queued.
+ * 2. A step copies the row to the journal 50 ms later.
+ * 3. A step saves (commits) the journal within a second.
+ *
+ * If a step fails, the recorder retries, and the agent keeps running.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -23,31 +27,34 @@ export interface RecorderOptions {
 /** Runs a read against the journal. Throws `not-ready` while the journal may be missing changes. */
 export type AskJournal = <T>(question: (journal: HistoryJournal) => T | Promise<T>) => Promise<T>;
 
-/** How long changes are collected before they are recorded. A state that lasts less than this may be missed. */
+/** How long rows stay queued before a step copies them. A state that lasts less than this may be missed. */
 const GATHER_MS = 50;
-/** If the agent is killed, the changes since the last save are lost, and that period is reported as a gap. */
+/**
+ * The interval between saves, with and without unsaved changes. If the agent is killed, the time since the last save is
+ * reported as a gap, so even an unchanged journal is saved.
+ */
 const SAVE_EVERY_MS = { changed: 1000, unchanged: 5000 };
 const RETRY_AFTER_MS = 30_000;
-/** How many queued rows are recorded in one go before a read or a shutdown. */
+/** The most queued rows that a flush copies. A flush is the step that precedes a read or a shutdown. */
 const ROWS_AT_ONCE = 500;
 /** How long a read waits for a checkpoint of SQLite's write-ahead log that is holding up queued changes. */
 const LOG_WAIT_MS = 2000;
-/** How long `patina status` reports a replaced file. */
+/** How long `patina status` reports that a damaged journal was replaced. */
 const DAMAGE_SHOWN_MS = 3_600_000;
-/** As the time of the last save, this makes a save due at once. */
+/** A value of `#savedMs` that makes a save due at once. */
 const NEVER_SAVED = -Infinity;
 
 export class Recorder {
   readonly #daemon: Daemon;
   readonly #options: RecorderOptions;
   readonly #path: string;
-  /** Queues the changed rows. If it may have missed changes, as when its queue overflows, it scans all rows instead. */
+  /** Queues and copies the changed rows. After missing changes, as when its queue overflows, it scans all rows. */
   readonly #copier: RowCopier;
   readonly #timer = new StepTimer(() => this.#step("routine"));
   /** Undefined while the file is closed, as it is after a failure. The next step opens it again. */
   #journal: HistoryJournal | undefined;
   #savedMs = NEVER_SAVED;
-  /** True while old changes remain to be deleted. Each step then saves, which deletes another batch. */
+  /** True while old changes remain to be deleted. Each save deletes one batch, so every step then saves. */
   #hasMoreToPrune = false;
   /** Why the journal last failed, worded to follow "this agent's history". A successful step clears it. */
   #failure: string | undefined;
@@ -70,27 +77,29 @@ export class Recorder {
   }
 
   /**
-   * Saves the journal and then reads it, so that a crash cannot lose changes that a client has already seen. If the
-   * read finds the file damaged, the file is replaced. Changes of about the last `GATHER_MS` may still be queued, and
-   * are then missing from the result.
+   * Saves the journal and then reads it, so that a crash cannot lose changes that a client has already seen. Changes of
+   * about the last `GATHER_MS` may still be queued, and are then missing from the result.
    */
   readonly ask: AskJournal = async (question) => {
     const checkpoint = this.#walCheckpoint;
     const areChangesHeldUp = checkpoint !== undefined && this.#copier.queuedCount > 0;
     if (areChangesHeldUp) {
-      // Changes have queued up behind a checkpoint of the write-ahead log. Wait for its end, and then record them.
+      // No step runs during a checkpoint, so rows have queued up. Wait for the checkpoint, and then copy the rows.
       await Promise.race([checkpoint, delay(LOG_WAIT_MS, undefined, { ref: false })]);
       const hasTimedOut = this.#walCheckpoint === checkpoint; // A finished checkpoint clears the field.
       if (hasTimedOut) throw notReady("is waiting for the disk");
       this.#flushBeforeRead();
     } else if (this.#journal?.hasUnsaved === true) {
-      // The usual case: recent changes are in the journal, but are not committed yet.
+      // The usual case: recent changes are in the journal, but are not saved yet.
       this.#flushBeforeRead();
     }
     return this.askAtOnce(question);
   };
 
-  /** Reads the journal as it is. If there is a `backlog`, the caller must tell its client that changes are missing. */
+  /**
+   * Reads the journal without a flush, and replaces the file if the read finds damage. If there is a `backlog`, the
+   * caller must tell its client that changes are missing.
+   */
   readonly askAtOnce: AskJournal = async (question) => {
     const journal = this.#journal;
     // The journal is incomplete until a scan has found the missed changes, and the agent has caught up with its peers.
@@ -107,7 +116,7 @@ export class Recorder {
     }
   };
 
-  /** The number of changes that wait to be recorded, or 0 if there are so few that one flush could record them. */
+  /** The number of queued rows, or 0 if one flush could copy them all. */
   get backlog(): number {
     return this.#copier.queuedCount > ROWS_AT_ONCE ? this.#copier.queuedCount : 0;
   }
@@ -121,7 +130,7 @@ export class Recorder {
   }
 
   #flushBeforeRead(): void {
-    // During a scan, the read is rejected anyway, and `close` does its own flush.
+    // A flush is useless during a scan, because `askAtOnce` will reject the read. At shutdown, `close` flushes.
     if (this.#copier.isScanning || this.#isClosing) return;
     this.#step("flush");
   }
@@ -134,8 +143,8 @@ export class Recorder {
   }
 
   /**
-   * The recorder's main loop: it copies a batch of rows, saves if that is due, and schedules the next step. A `flush`,
-   * which precedes a read or a shutdown, copies a larger batch, and always saves.
+   * Copies a batch of rows, saves if a save is due, and schedules the next step. A flush copies a larger batch, and
+   * always saves.
    */
   #step(kind: "routine" | "flush"): void {
     if (this.#walCheckpoint !== undefined) return this.#timer.runAfter(GATHER_MS);
@@ -174,8 +183,8 @@ export class Recorder {
 
   #save(journal: HistoryJournal): void {
     this.#hasMoreToPrune = journal.prune(nowMs(), this.#options.keepMs, this.#options.changesMax);
-    // The fingerprint changes whenever any machine row does. If it still matches at the next start, the scan is
-    // skipped, so save it only if every row has been copied.
+    // The fingerprint summarises the agent's machine rows. If it still matches at the next start, the copier assumes
+    // that the journal is complete, and skips its scan. So save a fingerprint only if every row has been copied.
     journal.save(nowMs(), this.#copier.hasRowsLeft ? undefined : this.#copier.replicaFingerprint());
     this.#savedMs = monotonicMs();
     if (journal.hasLongLog && !this.#isClosing) this.#startWalCheckpoint();
@@ -202,7 +211,7 @@ export class Recorder {
     } else this.#daemon.log.warn({ err: thrown }, "cannot write history.db");
     try {
       this.#closeJournal();
-      // If a power cut brings the file back, its damage is found again.
+      // The deletion needs no sync. If a power cut brings the file back, the recorder finds the damage again.
       if (isDamaged) for (const end of ["", "-wal", "-shm"]) rmSync(this.#path + end, { force: true });
     } catch {
       // The next attempt will hit the same error, and log it.

@@ -1,14 +1,15 @@
 /**
- * The history journal is a SQLite file that records changes to machine rows. It also stores a fingerprint of those
- * rows. If they have the same fingerprint after a restart, the journal has missed nothing, and they need no scan.
+ * Saves and reads a fingerprint of the agent's machine rows. The fingerprint is stored in the history journal, a SQLite
+ * file that records changes to those rows. If the rows still match the fingerprint after a restart, the journal has
+ * missed no change, and the agent need not scan the rows.
  */
 import type { PreparedStatement } from "@patina/sqlite";
 
 type Prepare = (sql: string) => PreparedStatement;
 
 /**
- * Saves the fingerprint in `level`, a table with only this one row. `hostBootId` changes whenever the host reboots.
- * Pass an undefined fingerprint to force a scan after the next start.
+ * Saves the fingerprint in the one-row table `level`, prefixed with `hostBootId`, which changes whenever the host
+ * reboots. Pass an undefined fingerprint to force a scan after the next start.
  */
 export function saveFingerprint(prepare: Prepare, hostBootId: string, fingerprint: string | undefined): void {
   const saved = hostBootId + (fingerprint ?? "");
@@ -18,10 +19,11 @@ export function saveFingerprint(prepare: Prepare, hostBootId: string, fingerprin
 
 /** Returns the fingerprint only if the agent's latest run saved it, and the host has not rebooted since. */
 export function readFingerprint(prepare: Prepare, hostBootId: string): string | undefined {
-  // The latest run may have been a downgrade to an old release, which writes the journal but not the fingerprint.
+  // Ignore a fingerprint from an earlier run. The agent may since have run an old release, which changes the journal
+  // without updating the fingerprint.
   const sql = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
   const saved = prepare(sql).pluck().get() as string | undefined;
-  // A reboot may have been a power cut. Old releases never sync the file, so the journal may then have lost rows
-  // although its fingerprint has survived.
+  // Ignore a fingerprint from before a reboot, which may have been a power cut. Old releases never sync the journal, so
+  // a power cut can lose rows but keep the fingerprint.
   return saved?.startsWith(hostBootId) === true ? saved.slice(hostBootId.length) : undefined;
 }

@@ -8,14 +8,16 @@ import { duration } from "@patina/health";
 import type { OutageKind } from "@patina/database";
 import type { AppChange } from "./journal.js";
 
+/** The most workers or regions that an entry's subject names. */
 const NAMED_MAX = 3;
-/** Users choose their own state names, so an app may have any number. Further states are counted as "other". */
+/** The most kinds of change that a burst names. Users can invent any number of states, so the rest are "other". */
 const STATES_NAMED_MAX = 5;
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
 /**
- * Returns the entries for an outage and its end. The end comes first, so it stays on top if both have the same time.
+ * Returns an outage's "down" entry, and a "return" entry if any of its workers or regions is back. The timeline lists
+ * the newest entry first, so "return" precedes "down" here in case both have the same time.
  */
 export function outageEntries(cluster: string, kind: OutageKind, outage: Outage): TimelineEntry[] {
   const { names: wentDown, away: stillDown, downMs: lastDownMs, lastMs: lastReturnMs } = outage;
@@ -49,6 +51,7 @@ interface Burst {
   readonly app: string;
   firstMs: number;
   lastMs: number;
+  /** How many changes of each kind the burst has. */
   readonly counts: Map<string, number>;
 }
 
@@ -77,8 +80,8 @@ export class AppBursts {
   }
 
   /**
-   * Returns the latest bursts. Changes before `unreadMs` were not read, so a burst that may reach back there says "at
-   * least".
+   * Returns entries for the latest `limit` bursts. Pass `unreadMs` if the changes before that time were not read. A
+   * burst that begins near `unreadMs` may have further changes, so its entry says "at least".
    */
   entries(cluster: string, limit: number, unreadMs = -Infinity): TimelineEntry[] {
     const latest = this.#bursts.toSorted((a, b) => b.lastMs - a.lastMs).slice(0, limit);

@@ -18,14 +18,14 @@ import type { TimelineRange } from "./routes.js";
 import { AppBursts, outageEntries } from "./timeline-entries.js";
 
 /**
- * The journal has no index by time, which would slow every write. A request therefore scans the latest changes in
- * steps.
+ * How many of the latest changes one request scans, in all and per step. A request has to scan because the journal has
+ * no index by time. Such an index would slow every write.
  */
 const CHANGES_READ = { max: 100_000, perStep: 2000 };
 /** The timeout for all attempts at one region, so that a frozen region does not hold up the other regions' entries. */
 const REGION_TIMEOUT_MS = 4000;
 
-/** `ask` runs a function with access to this worker's journal. */
+/** Builds a worker's timeline of its region. `ask` runs a function with access to the worker's journal. */
 export async function regionTimeline(daemon: Daemon, ask: AskJournal, range: TimelineRange): Promise<Timeline> {
   const { name: cluster } = daemon.database.cluster;
   // If the journal fails, still return the operations and outages, which matter most at such a time.
@@ -35,6 +35,7 @@ export async function regionTimeline(daemon: Daemon, ask: AskJournal, range: Tim
   return mergeTimelines([operationsAndOutages(daemon, "worker", range), apps], range.limit);
 }
 
+/** Builds a router's timeline. A region that does not answer is listed under `missing`. */
 export async function fleetTimeline(
   { daemon, agents, regions }: Pick<GlobalContext, "daemon" | "agents" | "regions">,
   range: TimelineRange,
@@ -93,15 +94,16 @@ export async function changedApps(
   const { first, last } = journal.sequence;
   const lowestSeq = Math.max(first, last - max + 1);
   let oldestInLastStepMs: number | undefined;
-  // Do not stop at the first old change. Changes carry the time of their write, so a delayed one lies between newer
-  // ones.
+  // Keep scanning even after a change from before `sinceMs`. The journal is in order of arrival, but each change has
+  // the time of its write. An old change that arrived late can therefore lie between recent changes.
   for (let end = last; end >= lowestSeq; end -= perStep) {
     const changes = journal.changesOfAll(sinceMs, Math.max(lowestSeq, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
     oldestInLastStepMs = changes.at(-1)?.at;
     await slices.next(); // Let other work run on the event loop.
   }
-  // Unread changes matter only if the last step was still finding changes in the requested time range.
+  // The scan may have stopped at `max`. If its last step still found changes since `sinceMs`, the unread part may have
+  // more, so the timeline is cut off at `cutOffMs`. Otherwise, `cutOffMs` is undefined.
   const hasUnreadChanges = lowestSeq > first;
   const cutOffMs = hasUnreadChanges ? oldestInLastStepMs : undefined;
   const reasons = whyIncomplete(journal, { sinceMs, nowMs }, cutOffMs, max);

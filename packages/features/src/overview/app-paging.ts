@@ -1,6 +1,6 @@
 /**
- * Chooses the app names for one page of `GET /v1/overview/apps`. The cursor, `after`, is the last app of the previous
- * page, whose health may have changed since.
+ * Chooses the app names for one page of `GET /v1/overview/apps`. The cursor, `after`, is the name of the last app on
+ * the previous page.
  */
 import type { AppsQuestion } from "./apps-question.js";
 import type { AppMap } from "./fleet-source.js";
@@ -22,7 +22,7 @@ export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, m
   const matchesSearch = (app: string): boolean => app.toLowerCase().includes(contains);
   const unhealthyApps = selectByHealth(health, apps);
 
-  // With a health filter, only those apps are listed: worst first, or by name with `order=name`.
+  // With a health filter, list only the apps that match it: worst first, or by name with `order=name`.
   if (health !== undefined) {
     const remaining = isByName ? unhealthyApps.filter((app) => app > after) : afterCursor(unhealthyApps, after);
     const names = remaining.filter(matchesSearch);
@@ -45,14 +45,17 @@ export async function namesForPage(question: AppsQuestion, apps: AppsByHealth, m
   return names.slice(0, limit + 1);
 }
 
-/** Returns the unhealthy apps that the filter selects, worst first. */
+/** Returns the apps that match the health filter, worst first. The default is all down and degraded apps. */
 function selectByHealth(health: AppsQuestion["health"], { down, degraded, emptied }: AppsByHealth): readonly string[] {
   if (health === "down") return down;
   if (health === "emptied") return [...(emptied?.keys() ?? [])];
   return [...down, ...degraded];
 }
 
-/** Returns the apps that follow the cursor. If the cursor's app has recovered and left the list, names are compared. */
+/**
+ * Returns the apps that follow the cursor in the list. The cursor's app may have recovered and left the list since the
+ * previous page. In that case, this returns the apps whose names sort after the cursor.
+ */
 function afterCursor(apps: readonly string[], after: string): readonly string[] {
   const cursorAt = apps.indexOf(after);
   return cursorAt >= 0 ? apps.slice(cursorAt + 1) : apps.filter((app) => app > after);

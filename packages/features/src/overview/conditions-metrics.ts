@@ -35,7 +35,7 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
       const { hurt, regions = [] } = extraFacts();
       const ownCluster = {
         ...ownFacts(daemon, cluster),
-        // Summarise the lists of unhealthy apps. `isWhole` says whether those lists are complete.
+        // `tallyOf` counts the unhealthy apps. `isWhole` is false if the lists of those apps are incomplete.
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
       };
       const findings = judgeFleet({ clusters: [ownCluster, ...regions] });
@@ -47,9 +47,8 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
 }
 
 /**
- * Flattens the tree of findings, in which a finding's children are called its `effects`. A parent is either the cause
- * of its children, or a summary such as "3 agents are not ready" with one child per agent. Summaries are left out,
- * because their agents would count twice.
+ * Flattens the tree of findings, in which a finding's children are its `effects`, and leaves out summaries. The summary
+ * "3 agents are not ready" has one child per agent, so counting the summary too would give 6 agents.
  */
 function individualFindings(roots: readonly Finding[]): Finding[] {
   const isSummary = ({ name, count, effects }: Finding): boolean =>
@@ -60,10 +59,10 @@ function individualFindings(roots: readonly Finding[]): Finding[] {
 /** Describes this agent's cluster: the state of each member, and the findings that this agent reports about itself. */
 function ownFacts(daemon: Daemon, cluster: string): ClusterFacts {
   const readiness = daemon.agent.readiness();
-  // The roster lists the members, and asks whether each running one is ready (`alive`) or not (`behind`). Only this
-  // agent's readiness is known, so all others count as ready.
+  // The roster lists the members. Its callback says whether a running member is ready (`alive`) or not (`behind`). This
+  // agent knows only its own readiness, so all other members count as ready.
   const roster = new Roster(daemon, (node) => (node === daemon.nodeId && !readiness.ready ? "behind" : "alive"));
-  // The callback says why a member is not ready, and that member can only be this agent.
+  // This callback says why a member is `behind`. Only this agent can be `behind`, so return its own reasons.
   const summary = roster.summary(() => readiness.reasons);
   const ownName = summary.by;
   const ownFindings = reportedIn(readiness).map((finding) => ({ ...finding, worker: ownName }));

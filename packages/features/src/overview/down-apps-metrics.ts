@@ -10,10 +10,13 @@ import { Latest } from "./latest.js";
 import { RECENT_MS } from "./region-lists.js";
 
 const COUNT_EVERY_MS = 10_000;
-/** Prometheus drops a series that has not been scraped for five minutes, so no useful scrape interval is longer. */
+/**
+ * How long a count is reported. A count must last until the next scrape. Scrapes are at most five minutes apart,
+ * because Prometheus drops a series after that time.
+ */
 const REPORTED_FOR_MS = 300_000;
 
-/** The metric has no sample while `count` returns undefined. */
+/** Registers the metric. It has no sample while `count` returns undefined. */
 export function watchDownApps(daemon: Daemon, count: () => number | undefined): void {
   new Gauge({
     name: "patina_down_apps",
@@ -28,8 +31,8 @@ export function watchDownApps(daemon: Daemon, count: () => number | undefined): 
 }
 
 /**
- * Returns the `count` function for a router, which has to query the regions. A scrape must not wait for them, so it
- * gets the previous count and triggers the next one.
+ * Returns a router's `count` function for `watchDownApps`. Counting queries every region, and a scrape must not wait
+ * for the regions. Each scrape therefore gets the previous count, and starts a new count in the background.
  */
 export function countAfterScrapes(source: FleetSource): () => number | undefined {
   const isUnreachable = async (region: string): Promise<boolean> => source.agents.isLost(region);
@@ -38,7 +41,7 @@ export function countAfterScrapes(source: FleetSource): () => number | undefined
   );
   // `Latest` keeps this function's last result, and runs it at most once per `COUNT_EVERY_MS`.
   const latestCount = new Latest(async () => {
-    // `hurt` counts the unhealthy apps. If a new count takes longer than `RECENT_MS`, a recent one may be used instead.
+    // `hurt` counts the unhealthy apps, and waits up to `RECENT_MS` for the result.
     const { down, uncounted } = await (await loadFleetApps()).hurt(RECENT_MS);
     // If some regions could not be counted, zero would wrongly claim that no app is down.
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;

@@ -24,7 +24,7 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
     const { daemon, routes, view } = context;
-    // The overview has two inputs: this agent's reports on its own cluster, and what it learns from the regions.
+    // A router's overview has two inputs: its reports on the cluster of routers, and what it learns from the regions.
     const ownClusterReports = overviewOf(daemon);
     const regionSource = routerSource(context, ownClusterReports);
     const loadFleetData = lazy(async () => {
@@ -39,7 +39,7 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
 
 /** Registers two gauges: the health warnings ("conditions") that this router sees, and the number of down apps. */
 function addRouterMetrics({ daemon, regions, agents }: GlobalContext, regionSource: FleetSource): void {
-  // The warnings use only what the router already knows, without fetching a report from the region.
+  // Describes a region from what the router already knows. No report is fetched, so `report` is null.
   const factsOf = (region: string) => {
     const failure = agents.isLost(region) ? "this router counts it as lost" : null;
     return factsOfRegion({ region, ...regionSource.knownStateOf(region), failure, report: null });
@@ -55,7 +55,7 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
     const { daemon, routes, knownUnhealthyApps, standalone, routers = () => [] } = context;
     const { name: region } = daemon.database.cluster;
     const ownClusterReports = overviewOf(daemon, routers);
-    // A worker's gauge of health warnings includes the region's unhealthy apps, if this worker has counted them.
+    // Register the gauge of health warnings. `hurt` lists the region's unhealthy apps, if this worker has counted them.
     watchConditions(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
     serve(routes, API.getClusterReport, async (c) => {
       const reporter = await ownClusterReports.reporter();
@@ -74,8 +74,8 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
 };
 
 /**
- * Gives a worker the metric and the routes that routers otherwise provide. The worker may learn of routers at any time,
- * so each request checks again that the fleet is standalone.
+ * Adds the gauge of down apps and the fleet-wide routes to a worker of a standalone fleet. Routers may join the fleet
+ * at any time, so each scrape and each request checks again that the fleet is standalone.
  */
 function serveStandaloneFleet(
   context: RegionalContext,
@@ -84,7 +84,7 @@ function serveStandaloneFleet(
   isPageOn: boolean,
 ): void {
   const { daemon, routes, view, knownUnhealthyApps } = context;
-  // With only one region, every app that is unhealthy there is down.
+  // No other region can serve an app, so every app that is unhealthy in this region is down.
   watchDownApps(daemon, () => {
     const unhealthy = standalone.isStandalone() ? knownUnhealthyApps?.() : undefined;
     return unhealthy && Object.values(unhealthy.byCause).flat().length;

@@ -16,19 +16,21 @@ import { type AppListSource, UnhealthyAppLists } from "./unhealthy-app-lists.js"
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
 
-/** `map` looks up an app's regions in the global index, and `index` tells whether that index has loaded. */
+/** The inputs. Of the inherited fields, `map` is the global index of apps, and `index` is its loading state. */
 export interface FleetAppsParts extends AppListSource {
   /** Finds apps that recently lost their last endpoint. If it is omitted, the regions' histories are not read. */
   readonly emptied?: FleetEmptied;
 }
 
+/** The result of one count, which collects and classifies the unhealthy apps of all regions. */
 interface HealthCount {
   /** The totals of unhealthy apps, which the API calls `hurt`. `uncounted` lists the regions without complete data. */
   readonly hurt: UnhealthyApps;
   /** Why each unhealthy app is unhealthy, by region and then by app. */
   readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
-  /** `down` and `degraded` are both sorted by name. */
+  /** The names of the down apps, sorted. */
   readonly down: readonly string[];
+  /** The names of the degraded apps, sorted. */
   readonly degraded: readonly string[];
   /** The apps that recently lost their last endpoint, apart from those that a region reports as unhealthy. */
   readonly emptied?: Emptied["apps"] | undefined;
@@ -37,7 +39,7 @@ interface HealthCount {
 export class FleetApps {
   readonly #source: FleetAppsParts;
   readonly #regionLists: UnhealthyAppLists;
-  /** A `Latest` caches the last result of a slow request, which `refresh` repeats if it is due. */
+  /** Caches the last count. Its `refresh` counts again, at most once per `COUNT_EVERY_MS`. */
   readonly #latestCount = new Latest(async () => this.#count(), COUNT_EVERY_MS);
 
   constructor(parts: FleetAppsParts) {
@@ -45,7 +47,9 @@ export class FleetApps {
     this.#regionLists = new UnhealthyAppLists(parts);
   }
 
-  /** Summarises the unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a newer one. */
+  /**
+   * Returns the totals of unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a new count.
+   */
   async hurt(patienceMs: number): Promise<UnhealthyApps> {
     return (await this.#recentCount(patienceMs)).hurt;
   }
@@ -72,15 +76,15 @@ export class FleetApps {
     return {
       total: this.#source.map.size,
       hurt: counted.hurt,
-      // An app without regions does not exist, but an emptied app may have left the index and must still be listed.
+      // Leave out apps without regions, except in the list of emptied apps, which may have left the index.
       apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
       next,
     };
   }
 
   /**
-   * Starts a new count if one is due, and returns the latest. It waits at most `patienceMs` for the new count, or up to
-   * ten seconds if it has no recent one to fall back on.
+   * Returns the latest count, after starting a new count if one is due. If the cached count is recent enough to fall
+   * back on, this waits at most `patienceMs` for the new count. Otherwise it waits up to ten seconds (`RECENT_MS`).
    */
   async #recentCount(patienceMs: number): Promise<HealthCount> {
     const hasRecentCount = this.#latestCount.ageMs < RECENT_MS;
@@ -106,7 +110,7 @@ export class FleetApps {
       return isMissingOrTruncated || !this.#source.index.isLoaded;
     });
 
-    // 2. A region lists its apps by cause. Invert that, in batches between which other work can run.
+    // 2. Turn each region's lists of apps by cause into a map from app to cause. Other work runs between batches.
     const causes = new Map<string, Map<string, string>>();
     const names = new Set<string>();
     for (const [region, list] of lists) {
@@ -132,7 +136,7 @@ export class FleetApps {
       group.names.push(app);
     });
 
-    // 4. Add the apps that have lost their last endpoint. `find` leaves out `names`, which are already reported.
+    // 4. Add the emptied apps, except for the apps in `names`, which a region has already reported as unhealthy.
     const emptied = await this.#source.emptied?.find(names);
     const hurt = {
       down: down.tally.apps,
@@ -143,7 +147,10 @@ export class FleetApps {
     return { hurt, causes, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
   }
 
-  /** Lists an app's regions and its problem in each. A region may report an app before the index lists it there. */
+  /**
+   * Lists an app's regions, each with the cause if the app is unhealthy in that region. A region may report the app
+   * before the index lists the region. Such a region is included, with the class `serving`.
+   */
   #regionsWithCauses(app: string, causes: HealthCount["causes"]): AppPlace[] {
     const places = new Map<string, AppPlace>(
       this.#source.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),

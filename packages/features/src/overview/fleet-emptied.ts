@@ -1,7 +1,7 @@
 /**
- * Finds the fleet's "emptied" apps, which have recently lost their last endpoint anywhere, for example through a bad
- * deployment. It asks each region which apps have just lost their last endpoint there, and keeps those that no other
- * region serves. `fleet-apps.ts` calls `refresh` to fetch the regions' lists, and then `find` to combine them.
+ * Finds the fleet's "emptied" apps, which have recently lost their last endpoint, for example through a bad deployment.
+ * `refresh` fetches each region's list of the apps that were emptied in that region. `find` merges the lists, and keeps
+ * the apps that no other region serves.
  */
 import type { PatinaClient } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
@@ -21,7 +21,7 @@ import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGION
 
 type RegionList = Answer<typeof API.listEmptiedApps>;
 
-/** Once one agent has answered, a slow or frozen second one may delay the result only this long. */
+/** How long to wait for further agents after a region's first response. It limits the delay from a frozen agent. */
 const LONGER_HISTORY_WITHIN_MS = 300;
 
 export interface Emptied {
@@ -37,14 +37,14 @@ interface Parts extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | 
 
 export class FleetEmptied {
   readonly #source: Parts;
-  /** A `Latest` keeps the `last` successful response, and repeats its request at most once per interval. */
+  /** Caches each region's last list. A `Latest` fetches its list again at most once per `COUNT_EVERY_MS`. */
   readonly #listByRegion = new LRUCache<string, Latest<RegionList>>({ max: REGIONS_MAX });
 
   constructor(parts: Parts) {
     this.#source = parts;
   }
 
-  /** Resolves when the regions have answered, or have had enough time to. */
+  /** Fetches the regions' lists, and waits at most `REGION_PATIENCE_MS` for them. */
   async refresh(): Promise<void> {
     const requests = this.#source.indexedRegions().map(async (region) => {
       const latestList =
@@ -58,9 +58,9 @@ export class FleetEmptied {
     await Promise.all(requests);
   }
 
-  /** Leaves out the `unhealthy` apps, such as those whose checks fail, because they have a finding of their own. */
+  /** Returns the emptied apps. It leaves out the `unhealthy` apps, because they already have a health warning. */
   async find(unhealthy: ReadonlySet<string>): Promise<Emptied> {
-    // The global index lists each app's regions. `appRegions` is its content, and `index` says whether it has loaded.
+    // `appRegions` is the global index, which lists each app's regions. `index` is only its loading state.
     const { map: appRegions, indexedRegions, index, view } = this.#source;
     // First merge the regions' lists by app, and note each region whose list is unavailable or limited.
     const reported = new Map<string, { emptied: EmptiedApp; regions: string[] }>();
@@ -77,7 +77,7 @@ export class FleetEmptied {
         continue;
       }
       const list = latestList.last.value;
-      // A `limitation` says why the region's history cannot show every emptied app. The apps that it shows still count.
+      // A `limitation` says why the list may lack apps. Report that reason, but still use the listed apps.
       if (list.limitation !== undefined) unchecked.push({ region, reason: list.limitation });
       isWhole &&= list.isWhole;
       await forEachInBatches(list.apps, (it) => {
@@ -89,7 +89,8 @@ export class FleetEmptied {
     // Then keep the apps that, according to the global index, no other region serves.
     const apps: EmptiedApp[] = [];
     await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
-      // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
+      // Ignore the index for the regions that have reported the app as emptied. The index may still list them as
+      // serving, because it lags behind, and deliberately delays a mass withdrawal.
       const isServedElsewhere = appRegions
         .lookup(app)
         .some((it) => it.class === "serving" && !regions.includes(it.region));
@@ -103,13 +104,12 @@ export class FleetEmptied {
   }
 
   /**
-   * Fetches a region's list. A host that joined a minute ago has not seen an earlier deletion, so further agents are
-   * asked, and the longest history wins.
+   * Fetches a region's list from the agent whose history goes back furthest (`coveredMs`). The first agent may not be
+   * enough: if it joined a minute ago, it does not know of an app that was emptied two minutes ago.
    */
   async #fetchLongestHistory(region: string): Promise<RegionList> {
     let longestHistory: RegionList | undefined;
-    // Each response updates `longestHistory`, by how far back it goes (`coveredMs`). The promise decides only when to
-    // stop waiting for more responses: at (a) or (b), whichever comes first.
+    // `longestHistory` keeps the best response so far. The promise ends the wait at (a) or (b), whichever comes first.
     const anyResponse = await new Promise<RegionList>((resolve, reject) => {
       const request = async (client: PatinaClient): Promise<RegionList> => {
         const list = await client.call(API.listEmptiedApps);
@@ -118,7 +118,7 @@ export class FleetEmptied {
         setTimeout(resolve, LONGER_HISTORY_WITHIN_MS, list).unref();
         return list;
       };
-      // (b) `ask` has finished. It sends the request to further agents until one's history is long enough.
+      // (b) `ask` has finished. It tries further agents until a response covers all of `EMPTIED_SHOWN_MS`.
       this.#source.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS).then(resolve, reject);
     });
     return longestHistory ?? anyResponse;

@@ -11,13 +11,14 @@ import { appsQuestionOf } from "./apps-question.js";
 import type { OverviewData } from "./overview-data.js";
 
 export interface FleetRoutesParts {
+  /** Returns the object that builds the routes' responses. */
   readonly data: () => Promise<OverviewData>;
   /**
-   * Whether the dashboard is enabled (`ui.enabled`). Only the two routes about restores require this, because
-   * `patina status` uses the others.
+   * Whether the dashboard is enabled (`ui.enabled`). If not, the two routes about restores are off. The other routes
+   * stay on, because `patina status` needs them.
    */
   readonly isPageOn: boolean;
-  /** Throws if this agent is a worker whose fleet is not standalone, and so cannot answer for the fleet. */
+  /** Throws if this agent cannot answer for the fleet, because it is a worker in a fleet that has routers. */
   readonly assertAnswers?: () => void;
 }
 
@@ -27,7 +28,8 @@ export function addFleetRoutes(routes: Hono, parts: FleetRoutesParts): void {
     return parts.data();
   };
   const ifDashboardOn = async <T>(load: () => Promise<T>): Promise<T> => {
-    parts.assertAnswers?.(); // Checked here too, so that its error takes priority over the dashboard's.
+    // `data` checks this too, but the caller should get this error before the error about a disabled dashboard.
+    parts.assertAnswers?.();
     assertDashboardEnabled(parts.isPageOn);
     return load();
   };

@@ -48,7 +48,7 @@ export class OverviewData {
       .map(async (region) => this.#overview(region, "summary"));
     const [regions, unhealthyApps, routers] = await Promise.all([
       Promise.all(overviews),
-      this.apps.hurt(PATIENCE_MS), // After this short wait, a recent count is used instead of a new one.
+      this.apps.hurt(PATIENCE_MS), // Waits briefly for a new count of unhealthy apps, or uses a recent count.
       this.#source.routers(),
     ]);
     return { apps: appIndex.size, regions, routers, hurt: unhealthyApps };
@@ -65,8 +65,8 @@ export class OverviewData {
   }
 
   /**
-   * Searches all regions for workers whose names contain `named`. `missing` lists those regions that did not respond in
-   * time.
+   * Searches all regions for workers whose names contain `named`, and returns the shortest names first. `missing` lists
+   * the regions that did not respond in time.
    */
   async findWorkers(named: string): Promise<FoundWorkers> {
     const tooLate = delay(SEARCH_WITHIN_MS, undefined, { ref: false });
@@ -89,7 +89,7 @@ export class OverviewData {
     };
   }
 
-  /** Throws `region-unknown`. */
+  /** Returns a region's overview with its workers. Throws `region-unknown`. */
   async region(region: string): Promise<RegionOverview> {
     this.#regions.assertExists(region);
     return this.#overview(region, "with-workers");
@@ -98,7 +98,8 @@ export class OverviewData {
   async #overview(region: string, detail: ReportDetail): Promise<RegionOverview> {
     const { map: appIndex, knownStateOf } = this.#source;
     const { report, failure } = await this.#regions.latest(region, detail);
-    // An unreachable region's agents may be waiting to start. If so, they have written the reason to the backup store.
+    // A region may be unreachable because its agents are waiting to start. Such agents write their reason to the object
+    // store, which this agent can still read.
     const waiting = failure === null ? undefined : await this.backups.waitingReason(region);
     return {
       region,

@@ -1,7 +1,7 @@
 /**
- * Interprets an app's placement, the API response that lists its regions with their machine rows, for the dashboard's
- * app view. Each row becomes a `Machine` with a badge, whose colour is its `tone`, and the reason if it gets no
- * traffic.
+ * Prepares an app's machines for the dashboard. The input is the app's placement, the API response that lists its
+ * regions with their machine rows. Each row becomes a `Machine`, which has a status badge and, if the machine gets no
+ * traffic, the reason.
  */
 import type { PlacedRegion, Placement } from "@patina/client";
 import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
@@ -19,7 +19,7 @@ export interface Machine {
   readonly region: string;
   readonly worker: string;
   readonly address: string;
-  /** `idle` means that the machine is not meant to be running, and `bad` that it should get traffic but cannot. */
+  /** The badge's colour. An `idle` machine is not meant to run. A `bad` machine should get traffic, but cannot. */
   readonly tone: Tone;
   /** The label of the machine's badge. */
   readonly word: string;
@@ -38,7 +38,8 @@ export function machinesIn(placed: Region): Machine[] {
     // The badge normally shows the machine's state. A row without a state counts as started.
     const word = text("state") || "started";
     if (word !== "started") {
-      // A machine that its registrar has stopped after a failed check is unhealthy. Any other stopped machine is idle.
+      // A registrar marks a machine as stopped when its health check fails. Such a machine is `bad`. Any other machine
+      // that is not started is `idle`. `placed.out` has the region's reasons for keeping machines out of traffic.
       const why = failedCheck(text("id"), placed.out, row);
       return { ...identity, tone: isFailing(why) ? "bad" : "idle", word, why };
     }

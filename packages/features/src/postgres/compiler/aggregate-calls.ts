@@ -15,8 +15,10 @@ import { isVolatile as callsRandom, requireStable as rejectIfRandom } from "./vo
 import { accurateOverClause } from "./window-frames.js";
 
 /**
- * For `sum(x)`, `call` is the syntax tree, and `compiled` has the template `sum(#)` and the SQL of `x` to insert.
- * `args` describes `x` before any conversion, and only decides which workarounds apply.
+ * Compiles an aggregate call. For `sum(x)`:
+ * - `call` is the syntax tree.
+ * - `args` has `x` before any type conversion. It decides which workarounds apply.
+ * - `compiled` has the template `sum(#)`, and in `aggregated` the converted SQL of `x`, which replaces the `#`.
  */
 export function compileAggregate(call: Call, args: readonly Typed[], compiled: CompiledCall, scope: Scope): Typed {
   const { aggregated: argumentSqls = [], ...template } = compiled;
@@ -25,8 +27,8 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
   // SQLite re-evaluates the arguments of JSON aggregates for each frame, so they must not be random.
   if (call.over !== undefined && template.sql.includes("json_group_"))
     rejectIfRandom(argumentSqls.join(), `in ${call.name} with OVER`);
-  // As a window slides, SQLite subtracts the departing row from the result. Where that would be inaccurate, the OVER
-  // clause is rewritten so that SQLite recomputes each frame.
+  // As a window slides, SQLite subtracts the departing row from the result. If the subtraction would be inaccurate,
+  // `accurateOverClause` rewrites the OVER clause so that SQLite recomputes each frame.
   const over = accurateOverClause(call, args, scope);
   const fillTemplate = (sqls: readonly string[]): string =>
     template.sql.replace("(#)", () => argumentsAndClauses({ ...call, over }, sqls, scope));
@@ -36,8 +38,8 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
 }
 
 /**
- * Unlike PostgreSQL, Patina lets a query use some text as a number, as in `meta ->> 'n' > 5`. Such expressions are
- * marked as `loose`. This copies the mark from the argument to the result, so that `max(meta ->> 'n') > 5` works too.
+ * Copies the mark `loose` from an aggregate's argument to its result. The mark lets a query use text as a number, as in
+ * `meta ->> 'n' > 5`, which PostgreSQL would reject. With the copied mark, `max(meta ->> 'n') > 5` works too.
  */
 function keepUsableAsNumber(
   { name }: Call,
@@ -60,7 +62,10 @@ function keepUsableAsNumber(
   return result;
 }
 
-/** SQLite allows DISTINCT only in aggregates with one argument, so collect the values in an array and join them. */
+/**
+ * Compiles `string_agg(DISTINCT value, separator)`. SQLite allows DISTINCT only in aggregates with one argument, so the
+ * SQL collects the distinct values in an array, and then joins the array.
+ */
 function compileDistinctStringAgg(call: Call, [value = "", separator]: readonly string[], scope: Scope): Typed {
   // Without an ORDER BY, sort by the value itself, as PostgreSQL does when it removes duplicates.
   const byValue = call.args.slice(0, 1).map((by) => ({ by, direction: "" }));
@@ -81,7 +86,8 @@ function argumentsAndClauses(
   if (filter !== undefined) {
     sql += ` FILTER (WHERE ${condition(compile(filter, scope))})`;
   } else if (over === undefined && callsRandom(sql)) {
-    // SQLite would compute `sum(random()), sum(random())` only once. Distinct, always true filters keep them apart.
+    // SQLite computes identical aggregates only once, so `sum(random()), sum(random())` would give two equal values.
+    // Make each call unique with a filter that is always true, such as `WHERE 1` and `WHERE 2`.
     const uniquePositiveNumber = ++scope.context.used.names;
     sql += ` FILTER (WHERE ${uniquePositiveNumber})`;
   }

@@ -12,7 +12,7 @@ import { commonType } from "./common-type.js";
 import { asNumber } from "./mixed-types.js";
 import { coerce, scaleOf, SCALE_MAX, type Typed, typeOf } from "./typed.js";
 
-/** A scale is a number of decimal places. This value tells `patina_decimal` that it could not be inferred. */
+/** Tells `patina_decimal` that the result's scale, its number of decimal places, is unknown. */
 const UNKNOWN_SCALE = -1;
 const MICROS_PER_DAY = 86_400_000_000;
 
@@ -38,7 +38,8 @@ function numberArithmetic(operator: string, left: Typed, right: Typed): Typed {
     return { sql: `patina_decimal(${args}, ${scale ?? UNKNOWN_SCALE})`, type, scale };
   }
   const divides = operator === "/" || operator === "%";
-  // Both operands are integers here unless the type is `any`. Dividing by a positive literal needs no checks.
+  // With `float8` and `numeric` handled, every type but `any` is an integer. Dividing by a positive literal can neither
+  // overflow nor divide by zero, so it needs no checked function.
   if (type !== "any") {
     const cannotFail = divides && /^[1-9]\d*$/.test(other.sql);
     return { sql: cannotFail ? `(${one.sql} ${operator} ${other.sql})` : `patina_integer(${args})`, type };
@@ -60,7 +61,7 @@ function scaleAfter(operator: string, left: number | undefined, right: number | 
 function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
   const [leftType, rightType] = [typeOf(left), typeOf(right)];
   const isAdditive = operator === "+" || operator === "-";
-  // Swap commutative operands, so that the cases below find the time, or else the interval, on the left.
+  // Rewrite `interval + time` as `time + interval`, and `2 * interval` as `interval * 2`, to save cases below.
   if (operator === "+" && isTime(rightType) && !isTime(leftType)) return timeArithmetic(operator, right, left);
   if (operator === "*" && leftType !== "interval" && rightType === "interval")
     return timeArithmetic(operator, right, left);
@@ -68,14 +69,13 @@ function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
   if (leftType === "date" && rightType === "int8" && isAdditive) {
     return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
   }
-  // A time plus or minus an interval. An untyped operand is an interval after `+`, as in `now() + '1 hour'`. After `-`
-  // it is another time, as in `now() - '2026-01-01'`, which is the next case.
+  // A time plus or minus an interval. A quoted literal counts as an interval only after `+`, as in `now() + '1 hour'`.
   const isRightInterval = rightType === "interval" || (rightType === "unknown" && operator === "+");
   if (isTime(leftType) && isAdditive && isRightInterval) {
     return shiftedBy(left, 0, `${operator}${coerce(right, "interval").sql}`);
   }
-  // The difference of two dates is a number of days. For other times it is an interval, held as microseconds.
-  // `isElapsed` marks such a difference, which is the only kind of interval that can be returned to clients.
+  // A time minus a time, as in `now() - '2026-01-01'`. Two dates give a number of days. Other times give an interval in
+  // microseconds, marked `isElapsed` so that it may be returned to clients.
   if (operator === "-" && (isTime(leftType) || isTime(rightType))) {
     const type = commonType([left, right], "comparison");
     const sql = `patina_elapsed(${coerce(left, type).sql}, ${coerce(right, type).sql})`;
@@ -84,8 +84,8 @@ function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
       : { sql, type: "interval", isElapsed: true };
   }
   if (isTime(leftType) || isTime(rightType) || operator === "%") throw noSuchOperator(operator, left, right);
-  // What remains is an interval plus or minus another, or an interval multiplied or divided by a number. The
-  // latter is computed as a float, and cast back to whole microseconds (the -1 is an unknown scale).
+  // An interval plus or minus an interval, or an interval multiplied or divided by a number. A product or quotient is
+  // computed as a float, and cast back to whole microseconds. The -1 is `UNKNOWN_SCALE`.
   const [first, second] = [coerce(left, "interval").sql, coerce(right, isAdditive ? "interval" : "float8").sql];
   const args = `'${operator}', ${first}, ${second}`;
   const sql = isAdditive ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;

@@ -52,8 +52,8 @@ export function castTo(value: Typed, type: SqlType): Typed {
     return { ...coerce(value, type), scale: fraction?.length };
   }
 
-  // A cast to the same type leaves the SQL unchanged, and `withDefaultType` merely fills in a parameter's type. Numbers
-  // are still cast, because SQLite lets an INTEGER column hold 1.5 or a text.
+  // A cast to the same type leaves the SQL unchanged (`withDefaultType` only updates a parameter's `type` field).
+  // Integers and floats are exceptions, because SQLite lets an INTEGER column hold 1.5 or text.
   if (from === type && type !== "int8" && type !== "float8") return withDefaultType(value);
 
   // JSON and arrays have their own rules.
@@ -66,11 +66,13 @@ export function castTo(value: Typed, type: SqlType): Typed {
   // Everything else goes through `patina_cast`.
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
-  if (type === "text") assertReturnable(value); // The cast needs the same text form that a client would be sent.
+  // A cast to text gives the text that a client would receive, so a value that cannot be sent cannot be cast either.
+  if (type === "text") assertReturnable(value);
   const sql = `patina_cast(${castInputSql(value, type)}, '${from}', '${type}', ${value.scale ?? UNKNOWN_SCALE})`;
   return { sql, type, scale: scaleOf(value) };
 }
 
+/** Returns the SQL of the value to pass to `patina_cast`. */
 function castInputSql(value: Typed, target: SqlType): string {
   // A time column is cast from its raw stored value, rather than from the normalised time in `value.sql`.
   if (value.stored !== undefined) return value.stored;
@@ -79,7 +81,7 @@ function castInputSql(value: Typed, target: SqlType): string {
   return isExtractedFromJson && isNumber(target) ? `patina_truth_as_digit(${value.sql})` : value.sql;
 }
 
-/** If `sql` is a column, converts it to JSON text where it holds SQLite's binary JSON format. */
+/** Wraps a column's SQL so that SQLite's binary JSON is read as JSON text. Any other SQL is returned unchanged. */
 export function jsonText(sql: string): string {
   const isColumn = /^patina_\d+\.(c\d+|"[^"]*")$/.test(sql); // Such as `patina_1.c2` or `patina_1."meta"`.
   return isColumn ? `iif(typeof(${sql}) = 'blob', json(${sql}), ${sql})` : sql;
@@ -105,8 +107,8 @@ function isCastable(from: SqlType, to: SqlType): boolean {
 export function assertReturnable({ type, isElapsed }: Omit<Typed, "sql">): void {
   if (isArrayType(type)) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
   if (type === "regclass") throw unsupported("a regclass as a result", "Cast it to oid.");
-  // PostgreSQL keeps an interval's days and hours separate, whereas Patina has only microseconds. That is enough only
-  // for the difference of two times (`isElapsed`).
+  // PostgreSQL prints `1 day` and `24 hours` differently, but Patina stores both as the same microseconds. Only the
+  // difference of two times (`isElapsed`) can be printed correctly from its microseconds.
   if (type === "interval" && isElapsed !== true)
     throw unsupported("this interval as a result", "Use extract(epoch from …).");
 }

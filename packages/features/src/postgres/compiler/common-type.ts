@@ -17,10 +17,10 @@ type ValueInfo = Omit<Typed, "sql">;
 
 const YEAR_OR_MONTH = /^\d{4}(-\d\d)?$/;
 
-/** The type that all values convert to; unknown if none has a type yet. */
+/** Returns the type that all values convert to, or `unknown` if no value has a type yet. Throws if no type fits. */
 export function commonType(values: readonly ValueInfo[], use: "comparison" | "choice" = "choice"): SqlType {
   const isComparison = use === "comparison";
-  // Queries written for SQLite may mix text with numbers or times. PostgreSQL rejects that, but some forms work here.
+  // Queries written for SQLite may mix text with numbers or times. Leave the supported mixtures to SQLite.
   if (isComparison ? isSqliteStyleComparison(values) : isSqliteStyleChoice(values)) return "any";
   // Go through the types from left to right. `common` fits all the values so far.
   return values.map(typeOf).reduce((common, type) => {
@@ -43,7 +43,7 @@ const isNumberOrBool = (value: Shape): boolean => isNumber(typeOf(value)) || typ
 /** Whether text is compared with a time or a number in a way that SQLite gets right without a conversion. */
 function isSqliteStyleComparison(values: readonly ValueInfo[]): boolean {
   const hasTime = values.map(typeOf).some(isTime);
-  // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
+  // A time can be compared with `'2026'` or `'2026-03'` as text, because `'2026-03'` sorts just before `'2026-03-01'`.
   if (hasTime) return values.some(({ literal }) => YEAR_OR_MONTH.test(literal ?? ""));
   // The literal `''` has no type yet, but cannot become a number, so it counts as text.
   const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
@@ -52,11 +52,12 @@ function isSqliteStyleComparison(values: readonly ValueInfo[]): boolean {
 }
 
 /**
- * Accepts a stored text column, a JSON member as in `meta ->> 'cpus' > 2`, and the empty string as in `cpus <> ''`.
- * SQLite would consider other text greater than any number, whatever its digits.
+ * Whether this text may be compared with a number. It must be a stored column, a JSON member as in
+ * `meta ->> 'cpus' > 2`, or the empty string as in `cpus <> ''`. SQLite would consider any other text, even '1',
+ * greater than every number.
  */
 function isComparableWithNumber(text: ValueInfo): boolean {
-  // `loose` says where a text comes from: a "column" or a JSON "member". Other text does not have it.
+  // The compiler sets `loose` on text only if the text comes from a column or a JSON member.
   const isColumnOrJsonMember = text.loose !== undefined;
   return isColumnOrJsonMember || text.literal === "";
 }
@@ -85,7 +86,7 @@ export function commonShape(values: readonly ValueInfo[]): ValueInfo {
   return { type, loose, scale, isElapsed: nonNullValues.every(({ isElapsed }) => isElapsed === true) };
 }
 
-/** Converts the values to one type, and makes an expression that yields one of them. */
+/** Compiles a choice such as CASE. It converts the values to their common type, and `write` combines their SQL. */
 export function oneOf(values: readonly Typed[], write: (sqls: string[]) => string): Typed {
   const shape = commonShape(values);
   const type = shape.type === "unknown" ? "text" : shape.type;

@@ -1,10 +1,10 @@
 /**
  * Translates one expression of a parsed PostgreSQL query into SQLite's SQL, and infers its PostgreSQL type. This is the
- * compiler's central switch. It handles literals, parameters and CASE itself, and delegates columns, calls, casts,
- * comparisons and operators to the neighbouring files.
+ * compiler's central switch. It handles literals, parameters, subqueries, COLLATE, subscripts and CASE itself, and
+ * delegates the other kinds.
  *
- * The result is a `Typed`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL gets the type `unknown`
- * until its context needs one. The `scope` holds the names that are visible, and `compile` recurses with a depth limit.
+ * The result is a `Typed`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL has the type `unknown` until
+ * its context gives it a type. `scope` holds the visible names. `compile` is `compileExpression` with a depth limit.
  */
 import { refusal, unsupported } from "../refusals.js";
 import type { Case, Expression, Query } from "../syntax/tree.js";
@@ -92,8 +92,8 @@ function compileScalarSubquery(query: Query, scope: Scope): Typed {
   const { sql: querySql, columns } = tableFrom(scope.context.query(query, scope));
   assertWidth(columns.length, 1);
   const [typeOfOnlyColumn] = columns;
-  // `patina_single` fails if there are several rows, as PostgreSQL does. SQLite would silently take the first.
-  // `tableFrom` has named the column `c0`.
+  // If the subquery has several rows, PostgreSQL fails, whereas SQLite takes the first row. `patina_single` therefore
+  // checks the row count before it returns `c0`, the subquery's only column.
   const sql = `(SELECT patina_single(count(*), c0) FROM (${querySql}))`;
   return { ...(typeOfOnlyColumn ?? { type: "text" }), sql };
 }
@@ -108,14 +108,15 @@ function collated(value: Typed, name: string): Typed {
 function compileSubscript(array: Typed, index: Typed): Typed {
   const type = itemOf(typeOf(array));
   if (type === undefined) throw unsupported(`a subscript of ${typeOf(array)}`, "Use -> for JSON.");
-  // PostgreSQL counts from 1 and JSON from 0. An index below 1 gives NULL, where SQLite would count from the end.
+  // Arrays are stored as JSON, which counts from 0, whereas PostgreSQL counts from 1. An index below 1 must give NULL,
+  // but SQLite would count a negative index from the array's end.
   const positiveIndexOrNull = `nullif(max(${coerce(index, "int8").sql}, 0), 0)`;
   return { sql: `(${array.sql} ->> (${positiveIndexOrNull} - 1))`, type };
 }
 
 function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Typed {
   const whens = branches.map(({ when }) => when);
-  // Without a subject, each WHEN is a condition. With a subject, each WHEN is a value to compare with it.
+  // In `CASE WHEN a > 1`, each WHEN is a condition. In `CASE a WHEN 1`, each WHEN is compared with the subject `a`.
   const [subjectSql, ...tests] =
     subject === undefined
       ? ["", ...whens.map((when) => condition(compile(when, scope)))]

@@ -15,24 +15,24 @@ const NUMBER_FUNCTIONS =
   /^(sum|avg|median|abs|round|trunc|ceil|ceiling|floor|sign|sqrt|ln|log\d*|exp|pow|power|to_timestamp)$/;
 
 /**
- * Treats text as a number, and fails the query if it is not one. SQLite would use the leading digits, so that
- * subtracting two dates would silently subtract their years.
+ * Converts text to a number. The query fails unless the whole text is a number. SQLite's own conversion would use just
+ * the leading digits, so subtracting two dates that are stored as text would silently subtract their years.
  */
 export function asNumber(value: Typed): Typed {
   if (typeOf(value) === "text")
     return { sql: `patina_number(${coerce(value, "any").sql})`, type: "any", loose: "number" };
-  // A number that was already computed from text needs no conversion, but may be an integer or a float at run time.
+  // A number that was computed from text may be an integer or a float at run time, so it gets the type `any` too.
   return value.loose === "number" ? { ...value, type: "any" } : value;
 }
 
-/** Returns a number or a time as its untyped stored value, which can then be used as text. */
+/** Makes a number or a time usable as text, by returning its stored value with the type `any`. */
 export function asStored(value: Typed): Typed {
   const type = typeOf(value);
-  // For a time column, `sql` converts the value to a uniform format, and `stored` is the SQL of the bare column.
+  // Only a time column has `stored`, which reads the time as it was written. Its `sql` would reformat the time.
   return isNumber(type) || isTime(type) ? { sql: value.stored ?? value.sql, type: "any" } : value;
 }
 
-/** Adapts the arguments of a text or number function that was called with the other kind of value. */
+/** Converts a function's arguments, so that a text function accepts numbers, and a number function accepts text. */
 export function argumentsFor(name: string, args: readonly Typed[]): readonly Typed[] {
   const [first, ...rest] = args;
   if (first === undefined) return args;
@@ -43,14 +43,14 @@ export function argumentsFor(name: string, args: readonly Typed[]): readonly Typ
   if (!NUMBER_FUNCTIONS.test(name)) return args;
   const number = asNumber(first);
   const comesFromText = typeOf(first) === "text" || first.loose === "number";
-  // Rounding the text 2.5 must give 3, as in SQLite. PostgreSQL does that for a `numeric`, but gives 2 for a float.
+  // SQLite rounds the text '2.5' to 3. PostgreSQL rounds a float 2.5 to 2, but a `numeric` 2.5 to 3, so use `numeric`.
   if (name === "round" && comesFromText) return [coerce(number, "numeric"), ...rest];
   return [number, ...rest];
 }
 
 /**
- * Adjusts the inferred type of a column in a SQL view. A column such as `(meta ->> 'cpus') * 2` has no PostgreSQL type,
- * so it returns whatever SQLite computes. It is recognised by the conversion that the compiler has put in its SQL.
+ * Gives a view's column the type `any` if the column uses text as a number, as `(meta ->> 'cpus') * 2` does. PostgreSQL
+ * has no type for such a column, so the column returns whatever SQLite computes.
  */
 export function inView(value: Typed): Typed {
   const usesTextOrJsonAsNumber = /patina_(member_value|number)\(/.test(value.sql);

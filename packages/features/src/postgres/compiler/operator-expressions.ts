@@ -1,7 +1,7 @@
 /**
  * Translates PostgreSQL's prefix expressions (`-a`) and binary expressions (`a + b`) into SQLite's SQL. Each result is
- * a `Typed`: the SQL together with its PostgreSQL type. This file handles logic and the cases that depend on how an
- * operand is written. `compileOperator` handles the remaining binary operators.
+ * a `Typed`: the SQL together with its PostgreSQL type. This file handles prefix operators, comparisons, AND, OR and
+ * the addition of months. `compileOperator` handles the remaining binary operators.
  */
 import type { Expression } from "../syntax/tree.js";
 import { isNumber, type SqlType } from "../values/sql-types.js";
@@ -13,7 +13,7 @@ import { compileOperator } from "./operators.js";
 import { compile, type Scope } from "./scope.js";
 import { bool, coerce, condition, type Typed, typeOf, withDefaultType } from "./typed.js";
 
-/** The operator is `not`, a sign, or `~` (bitwise NOT). */
+/** Compiles `not`, a sign, or `~` (bitwise NOT). */
 export function compilePrefix(operator: string, operand: Typed): Typed {
   if (operator === "not") return bool(`NOT ${condition(operand)}`);
   const resultType = operator === "~" ? "int8" : typeAfterSign(typeOf(operand));
@@ -41,15 +41,15 @@ export function compileBinary({ operator, left, right }: Extract<Expression, { k
   if (shiftedTime !== undefined) return shiftedTime;
 
   const second = compile(right, scope);
-  // In a view, `meta ->> '$.cpus'` must have the type text. `compileOperator` would keep the JSON value's own type if
-  // it saw that the path is a literal, so `withDefaultType` turns the literal into an ordinary text expression.
+  // In a view, `meta ->> '$.cpus'` must have the type text. But given a literal path, `compileOperator` returns the
+  // JSON value with its own type. `withDefaultType` hides the literal by turning it into an ordinary text expression.
   if (scope.context.isView && operator === "->>") return compileOperator(operator, first, withDefaultType(second));
   return compileOperator(operator, first, second);
 }
 
 /**
- * Compiles `time ± interval '1 month 2 days'`, and returns undefined for any other form. Months have no fixed length,
- * so they are supported only in such a literal.
+ * Compiles `time ± interval '1 month 2 days'`, and returns undefined unless `right` is an interval literal with months.
+ * Other intervals are held as microseconds, which cannot express a month, because months differ in length.
  */
 function tryShiftByMonths(time: Typed, operator: string, right: Expression): Typed | undefined {
   if (operator !== "+" && operator !== "-") return undefined;

@@ -33,7 +33,7 @@ function compileBitwise(operator: string, left: Typed, right: Typed): Typed {
   return { sql: `(${leftSql} ${operator} ${checkedRightSql})`, type: "int8" };
 }
 
-/** GLOB also accepts a number or a time, and matches the text of its stored value. */
+/** Returns an operand of GLOB as text. A number or a time gives the text of its stored value. */
 function globOperand(value: Typed): string {
   return coerce(asStored(value), "text").sql;
 }
@@ -46,13 +46,13 @@ function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): T
   // Without json(), SQLite's JSON functions would treat the extracted member as a plain string.
   if (operator === "->") return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 
-  // `->>` has two forms. This SQL extracts the value with its JSON type, so that a number stays a number.
+  // `->>` has two forms, and both use this SQL. It keeps the member's JSON type, so it returns 2 rather than '2'.
   const sqlKeepingType = `patina_member_value(${json}, ${key.sql})`;
-  // SQLite's form, `meta ->> '$.cpus'`, always keeps the type. `loose` lets later operators use the result as a number.
+  // SQLite's form, `meta ->> '$.cpus'`, returns 2. `loose: "number"` lets later operators use the result as a number.
   if (isPath(right.literal ?? "")) return { sql: sqlKeepingType, type: "any", loose: "number" };
 
-  // PostgreSQL's form, `meta ->> 'cpus'`, returns text. To accept `meta ->> 'cpus' > 2` as SQLite does, the result is
-  // marked as a JSON member. An operator that mixes such a member with a number uses its `native` SQL instead.
+  // PostgreSQL's form, `meta ->> 'cpus'`, returns '2'. But `meta ->> 'cpus' > 1` should work, as it does in SQLite.
+  // `loose: "member"` tells an operator such as `>` to use the SQL in `native` if its other operand is a number.
   return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native: sqlKeepingType };
 }
 

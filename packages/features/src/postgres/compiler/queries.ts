@@ -22,7 +22,7 @@ export function compileQuery(query: Query, outer: Scope): Relation {
   // `deeper` enforces the limits on a statement's nesting and size.
   return deeper(outer, () => {
     const visibleWithQueries = new Map(outer.named);
-    // A subquery may stand inside a WHERE or ON condition (a filter), but its own expressions are not that condition.
+    // `isFilter` is true inside a WHERE or ON condition. Reset it, so that a subquery does not inherit it.
     const scope = { ...outer, named: visibleWithQueries, isFilter: false };
     // Each WITH query adds itself to `visibleWithQueries`, so that later ones and the body can read it.
     const definitions = query.named.map((withQuery) => compileWithQuery(withQuery, query, scope));
@@ -33,8 +33,8 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     const limitClause = limitClauseOf(query, scope);
     return {
       columns: relation.columns,
-      // SQLite may inline a subquery, and so evaluate its `random()` several times. `fenced` adds a dummy LIMIT to
-      // prevent that, which a query with its own LIMIT does not need.
+      // SQLite may inline a subquery, and then evaluates the subquery's `random()` at every use. A LIMIT prevents the
+      // inlining, so `fenced` adds a dummy LIMIT if the query calls `random()` and has no LIMIT of its own.
       sql: (types) =>
         withClause + (limitClause === "" ? fenced(relation.sql(types)) : relation.sql(types) + limitClause),
     };
@@ -81,7 +81,8 @@ function compileBody(body: Body, scope: Scope): Relation {
   if (body.kind === "values") return compileValues(body.rows, scope);
   // The remaining kind, "set", is a UNION, INTERSECT or EXCEPT.
   const [left, right] = deeper(scope, () => [compileBody(body.left, scope), compileBody(body.right, scope)] as const);
-  // SQLite evaluates set operations from left to right, so an INTERSECT on the right needs its own subquery.
+  // In `a UNION b INTERSECT c`, PostgreSQL evaluates the INTERSECT first, whereas SQLite goes from left to right. A set
+  // operation on the right therefore becomes a subquery.
   const rightOperand = body.right.kind === "set" ? asSubquery(right) : right;
   return {
     columns: commonColumns([left.columns, right.columns]),
@@ -93,7 +94,7 @@ function asSubquery(relation: Relation): Relation {
   return { columns: relation.columns, sql: (types) => `SELECT * FROM (${relation.sql(types)})` };
 }
 
-/** SQLite calls the columns of VALUES column1, column2 and so on. A `Relation` must return them as c0, c1 and so on. */
+/** Compiles VALUES. SQLite's columns column1, column2, … are renamed to c0, c1, …, as in every `Relation`. */
 function compileValues(nodes: readonly (readonly Expression[])[], scope: Scope): Relation {
   const rows = nodes.map((row) => row.map((node, i) => ({ ...compile(node, scope), name: `column${i + 1}` })));
   return {
@@ -105,7 +106,7 @@ function compileValues(nodes: readonly (readonly Expression[])[], scope: Scope):
   };
 }
 
-/** Each result column gets its name from the first row, and a type that fits all rows. */
+/** Returns the result's columns. Each column gets its name from the first row, and a type that fits all rows. */
 function commonColumns(rows: readonly (readonly Column[])[]): Column[] {
   const [first = []] = rows;
   for (const row of rows) assertWidth(row.length, first.length);

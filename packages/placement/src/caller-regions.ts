@@ -9,8 +9,9 @@ import { divideTraffic } from "./caller-shares.js";
 import { type RankedRegion, rankRegions } from "./ranked-regions.js";
 
 /**
- * `placement` says which regions run the app, and `candidates` has their machines, with their health already evaluated.
- * `question` holds the caller's options, and `viewpoint` the responding agent's region and settings.
+ * Returns the regions in order of preference, each with its machines and its share of the traffic. `placement` says
+ * which regions run the app, and `candidates` has their machines, with health already evaluated. `question` holds the
+ * caller's options, and `viewpoint` holds the responding agent's region and settings.
  */
 export function listRegions(
   placement: KnownApp["placement"],
@@ -20,7 +21,8 @@ export function listRegions(
 ): ListedRegion[] {
   const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
   const ranked = rankRegions(placement, question, viewpoint, machinesOf);
-  // After a machine has moved from iad to syd, iad can report it as being in syd before the placement includes syd.
+  // Just after a machine has moved from iad to syd, iad can report the machine as running in syd, although the
+  // placement does not include syd yet. syd then has a candidate, but is not in `ranked`.
   const moveDestinations = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => regionWithoutOwnReport(region, machinesOf(region)));
@@ -28,6 +30,7 @@ export function listRegions(
   return divideTraffic(regions, question, viewpoint.rules);
 }
 
+/** Describes a region whose machines are known only from another region's report of a move. */
 function regionWithoutOwnReport(region: string, machines: readonly Candidate[]): RankedRegion {
   return {
     region,
@@ -39,8 +42,9 @@ function regionWithoutOwnReport(region: string, machines: readonly Candidate[]):
 }
 
 /**
- * If all regions are lost, the one with the most recent contact stays in use, and must come first even if it is farther
- * away. It is the only one whose machines are not marked as lost.
+ * Moves the regions whose machines are marked as lost to the end. This matters if all regions are lost. The region with
+ * the most recent contact then stays in use, and its machines are not marked. That region must come first, even if
+ * another lost region is nearer.
  */
 function withUnusedLostRegionsLast(regions: RankedRegion[], candidates: Candidates): RankedRegion[] {
   const isMarkedLost = ({ region }: RankedRegion): boolean => candidates.get(region)?.some(isOfLostRegion) ?? false;

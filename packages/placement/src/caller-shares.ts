@@ -1,6 +1,7 @@
 /**
- * Divides a client's traffic among the regions that it asks for, which are already ranked. With the option `spills`, a
- * region whose machines are mostly unhealthy shares its traffic with the next nearest regions.
+ * Divides a client's traffic among the requested regions, and groups each region's machines by whether they get
+ * traffic. The regions are already ranked. With the option `spills`, a region whose machines are mostly unhealthy
+ * shares its traffic with the next nearest regions.
  */
 import { type EndpointRules, canFailOpen, sharesOf } from "@patina/endpoints";
 import { type Candidate, isOfLostRegion } from "./candidates.js";
@@ -17,7 +18,7 @@ export function divideTraffic(
   return shares.map((share, index) => Object.assign(groupMachines(regions[index]?.machines ?? []), share));
 }
 
-/** The client may ask for all regions, for a list of them, or for only the first one that would get traffic. */
+/** Returns the regions that the client wants: all regions, the named regions, or the first that would get traffic. */
 function requestedRegions(
   ranked: readonly RankedRegion[],
   { regions: requested }: Question,
@@ -30,9 +31,9 @@ function requestedRegions(
   return ranked.filter(({ region }) => region === chosen);
 }
 
-/** Separates the machines that get traffic (`used`) from those that run but get none, which are grouped by reason. */
+/** Groups a region's machines. `used` machines get traffic. The other groups are started machines that get none. */
 function groupMachines(machines: readonly Candidate[]): Pick<ListedRegion, "used" | "lost" | "silent" | "demoted"> {
-  // A machine whose data is older than the client's `max_age` is not reported as unused.
+  // Omit the machines whose data is older than the client's `max_age`.
   const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
   return {
     used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),

@@ -1,13 +1,16 @@
 /**
- * Builds the result of a router's lookup from the regions' answers: the `regions` that have the app, and those whose
- * answer is `missing`. An unreachable region can be in both lists, if a cache or the global index shows the app there.
+ * Builds the two lists in the result of a router's lookup: the `regions` that have the app, and the regions whose
+ * answer is `missing`. An unreachable region is in both lists if a cache or the global index shows that it has the app.
  */
 import type { Now } from "@patina/base";
 import type { Ask, Plan } from "./lookup-plan.js";
 import type { PlacedRegion, Placement, RegionAnswer } from "./placement.js";
 import { contributionFromAnswer, contributionFromIndex } from "./region-contribution.js";
 
-/** A lookup asks regions in two rounds. `needsSecondRound` means that the first has found no healthy machine. */
+/**
+ * Builds both lists from the regions' answers. A lookup asks regions in up to two rounds. `needsSecondRound` is true if
+ * the first round has found no healthy machine.
+ */
 export function collectRegions(
   plan: Plan,
   answers: ReadonlyMap<string, RegionAnswer>,
@@ -16,19 +19,19 @@ export function collectRegions(
 ): Pick<Placement, "regions" | "missing"> {
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
 
-  // The first round's requests. Each gives a "contribution": at most one entry for each of the two lists.
+  // Each region yields a "contribution": an entry for `regions` (`placed`), an entry for `missing`, both or neither.
   const firstRound = plan.asks.map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region), elapsedMs));
 
-  // The second round goes to regions where the app may have started without the index knowing. If that round is not
-  // needed, such a region counts only if it has reported the app anyway.
+  // The second round asks regions where the app may have started without the index knowing. If the second round is not
+  // needed, include only the regions that have answered anyway, and have the app.
   const secondRound = plan.fallback
     .filter((ask) => needsSecondRound || answers.get(ask.region)?.outcome === "here")
     .map((ask) => contributionFromAnswer(plan, ask, answers.get(ask.region) ?? pendingAnswer(ask), elapsedMs));
 
-  // The plan skips regions that have no known address, or exceed the limit on requests. It has two lists of them.
-  // `unverified`: the region would have been asked in the second round, so it is missing only if that round is needed.
+  // The plan skips a region that has no known address, or exceeds the limit on requests. A region that was skipped in
+  // the second round is missing only if the second round is needed.
   const skippedInSecondRound = needsSecondRound ? plan.unverified : [];
-  // `unasked`: the index says that the region has the app, so the region is shown, although without its machines.
+  // If the index lists the app in a skipped region, show that region without its machines.
   const fromIndex = plan.unasked.map(({ ask, note: reason }) => contributionFromIndex(plan, ask, reason, elapsedMs));
 
   const contributions = [...firstRound, ...secondRound, ...fromIndex];
@@ -37,12 +40,12 @@ export function collectRegions(
   return {
     // The regions that are known only from the index come last.
     regions: [...withApp.filter(hasReportedMachines), ...withApp.filter((region) => !hasReportedMachines(region))],
-    // `plan.missing` was known before any request, such as a region whose name the client has misspelt.
+    // `plan.missing` has the regions that were known to be missing before any request, such as a misspelt region.
     missing: [...unanswered, ...plan.missing, ...skippedInSecondRound],
   };
 }
 
-/** A region of the second round counts as missing until it has been asked. */
+/** Returns a stand-in answer for a second-round region that has not been asked, so that it counts as missing. */
 function pendingAnswer({ region, grade }: Ask): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }

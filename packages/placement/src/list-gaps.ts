@@ -1,6 +1,7 @@
 /**
- * Finds out what an endpoint list may be lacking. A proxy drops all its servers when it gets an empty list, but keeps
- * them when the result is `unknown`. `judgeList` uses these two checks to choose between those results.
+ * Finds two kinds of gap in an endpoint list: regions that have not reported their machines, and regions whose machines
+ * were omitted. Gaps matter because a proxy drops all its servers when it gets an empty list. If a gap could explain
+ * the empty list, the proxy should get the result `unknown` instead, and keep its servers.
  */
 import type { Endpoint } from "@patina/endpoints";
 import type { Candidates } from "./candidates.js";
@@ -10,34 +11,36 @@ import { misspeltRegions, outdatedRegions, truncatedRegions } from "./list-omiss
 import { hasReported, owesReport } from "./region-reports.js";
 
 /**
- * Looks for a requested region that may have the app, but has not reported its machines:
+ * Returns whether a requested region may have the app, but has not reported its machines:
  *
- * - `known`: there is one. For example, the global index lists `shop` in `fra`, and `fra` does not respond.
- * - `possible`: there may be one, because the agent does not know all the regions where the app runs.
+ * - `known`: such a region exists. For example, the global index lists `shop` in fra, and fra does not respond.
+ * - `possible`: such a region may exist, because the agent does not know all the regions where the app runs.
+ * - `none`: no report is missing.
  */
 export function findUnreportedRegion(
   { placement, hasPartialMap }: KnownApp,
   requestedRegions: readonly string[] | undefined,
   { ownRegion }: Viewpoint,
 ): "none" | "known" | "possible" {
-  // A region can be in both lists, because `regionsWithApp` includes those known only from the index or from a cache.
+  // An unanswered region is also in `regionsWithApp` if the index or a cache shows that the region has the app.
   const { missing: unansweredRegions, regions: regionsWithApp } = placement;
   // Nothing is lacking if the client named its regions, and each has sent its machines, now or in a cached response.
   if (requestedRegions?.every((name) => hasReported(name, regionsWithApp)) === true) return "none";
 
-  // A region owes a report if its machines are unknown, although the index lists the app there or it is the agent's
-  // own. Other regions are ignored, or one broken region would make proxies everywhere keep their drained machines.
+  // A region "owes a report" if its machines are unknown, and it is either listed in the index for this app or is the
+  // agent's own region. If every unanswered region counted, one broken region would turn every app's empty list into
+  // `unknown`, and proxies everywhere would keep their drained machines.
   const isRequestedAndOwesReport = ({ region }: { readonly region: string }): boolean => {
     const isRequested = requestedRegions?.includes(region) ?? true;
     return isRequested && owesReport(region, regionsWithApp, ownRegion);
   };
   if (unansweredRegions.some(isRequestedAndOwesReport)) return "known";
 
-  // If the agent has only part of the index, the app may run anywhere, so a gap is at least `possible`. It is `known`
-  // if that part already shows a region that owes a report.
+  // If the agent has only part of the index, the app may run anywhere, so a gap is always `possible`. The gap is
+  // `known` if the agent's part of the index already lists a region that owes a report.
   if (hasPartialMap === true) return regionsWithApp.some(isRequestedAndOwesReport) ? "known" : "possible";
 
-  // A name in parentheses is a placeholder for regions whose names the agent does not know.
+  // A name in parentheses, such as "(all others)", stands for regions whose names the agent does not know.
   const lacksUnnamedRegions = unansweredRegions.some(({ region }) => region.startsWith("("));
   return lacksUnnamedRegions ? "possible" : "none";
 }
@@ -54,7 +57,7 @@ export function findOmissions(
   agent: Viewpoint,
 ): Missing[] {
   const requestedRegions = requestedRegionNames(question);
-  // An empty list would take all servers from a proxy whose configuration has a typo.
+  // Report a misspelt region name. Otherwise, a typo in a proxy's configuration would empty that proxy's list.
   const misspelt = misspeltRegions(requestedRegions, regions, agent);
   if (misspelt !== undefined) return misspelt;
 

@@ -16,7 +16,10 @@ interface ListVerdict {
   readonly omissions: readonly Missing[];
 }
 
-/** `candidates` has the app's machines by region, and `endpoints` has those that the client's `question` selects. */
+/**
+ * Decides whether the result is `unknown`, and reports the list's gaps. `candidates` has all of the app's machines by
+ * region, and `endpoints` has the machines that the client's `question` selects.
+ */
 export function judgeList(
   app: KnownApp,
   candidates: Candidates,
@@ -25,8 +28,8 @@ export function judgeList(
   agent: Viewpoint,
 ): ListVerdict {
   const requestedRegions = requestedRegionNames(question);
-  // Is the report of a region that has the app missing? The result is "none", "known" if one is definitely missing, or
-  // "possible" if this agent does not know all the regions in which the app runs.
+  // "known" means that a region with the app has not reported its machines. "possible" means that such a region may
+  // exist, because this agent does not know all of the app's regions. Otherwise, the value is "none".
   const missingReport = findUnreportedRegion(app, requestedRegions, agent);
   const omissions = findOmissions(app.placement, candidates, endpoints, question, agent);
   const isServing = hasServingMachine(candidates, requestedRegions);
@@ -39,8 +42,9 @@ export function judgeList(
 }
 
 /**
- * This ignores tags. If a database is serving but no machine has the tag `primary`, the list is empty rather than
- * unknown, because clients must stop using the former primary, whatever an unreachable region may have.
+ * Whether any requested region has a machine that could be listed, whatever its tags. Suppose that a database is
+ * serving, but no machine has the tag `primary`. A client that asks for that tag must get an empty list, even if a
+ * region is unreachable. With `unknown`, the client would keep using the former primary.
  */
 function hasServingMachine(candidates: Candidates, requestedRegions: readonly string[] | undefined): boolean {
   return [...candidates].some(
@@ -51,7 +55,7 @@ function hasServingMachine(candidates: Candidates, requestedRegions: readonly st
 function isEmptyListConclusive(app: KnownApp, missingReport: "none" | "known" | "possible"): boolean {
   if (missingReport === "none") return true;
   if (missingReport === "known") return false;
-  // It is always "possible" while the global index is unreachable. Proxies must still drop the app's last machine when
-  // it stops or is drained, so the empty list is trusted if the app is not expected to run in any other region.
+  // A missing report is always "possible" while the global index is unreachable. Even then, proxies must drop an app's
+  // last machine when that machine stops or is drained. So trust the empty list if no other region is expected.
   return app.expectsNoOtherRegion === true;
 }

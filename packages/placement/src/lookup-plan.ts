@@ -1,7 +1,7 @@
 /**
- * The inputs and the result of planning a lookup. A router holds the global index, which says that `shop` runs in iad
- * (a "route"), but names no machines. It must therefore ask iad. If fra's heartbeat is overdue, `shop` may have started
- * there unnoticed, so the router may also ask fra (a "probe").
+ * The inputs and the result of planning a lookup. A router holds the global index, whose entries ("routes") say, for
+ * example, that `shop` runs in iad. The index names no machines, so the router must ask iad. If fra's heartbeat is
+ * overdue, `shop` may have started in fra unnoticed, so the router may also ask fra (a "probe").
  *
  * `planResolve` turns the client's `ResolveOptions` and the router's knowledge (`RouterView`) into a `Plan`.
  */
@@ -13,9 +13,9 @@ import type { Near } from "./near.js";
 export interface ResolveOptions {
   /** Prefers the regions nearest to this region or place. */
   readonly near?: Near;
-  /** Only these regions. Others that have the app are named in `missing`, so the app never seems absent. */
+  /** Limits the lookup to these regions. Other regions with the app count as missing, so the app never seems absent. */
   readonly regions?: readonly string[];
-  /** Rejects older data from regions and the index, and allows cached responses up to this age. */
+  /** The maximum age of any data in the result. Setting it also allows cached responses up to this age. */
   readonly maxAgeMs?: number;
   /** Accepts only responses that regions give now, and nothing from a cache or the index. */
   readonly requireLive?: boolean;
@@ -34,9 +34,9 @@ export interface RouterView {
   readonly fib: Fib;
   /** Each region's last heartbeat. */
   readonly regions: ReadonlyMap<string, RegionState>;
-  /** True after the first synchronization with the global tier. Before that, an empty map means nothing. */
+  /** True after the first synchronization with the other routers. Until then, `fib` may lack any app. */
   readonly complete: boolean;
-  /** The regions that may publish. If one has never sent a heartbeat, it counts as missing. */
+  /** The regions that may publish to the index. An expected region that has never sent a heartbeat is missing. */
   readonly expected?: readonly string[];
   /** Round trips measured by this router. */
   readonly rttMs?: (region: string) => number | undefined;
@@ -47,8 +47,8 @@ export interface RouterView {
   /** True for a region whose entries in the index may be outdated, whatever its heartbeats say. */
   readonly isIndexUnreliable?: (region: string) => boolean;
   /**
-   * Regions that respond to this router, although its stale index lacks their heartbeats. Any app may have started
-   * there.
+   * Regions that respond to this router, although their heartbeats no longer reach the router's index. Any app may have
+   * started in these regions unnoticed.
    */
   readonly unheard?: readonly string[];
 }
@@ -60,6 +60,7 @@ export interface Ask {
   readonly apis: readonly string[];
   /** How current the index is for this region: `fresh`, `stale` or `expired`. Only a response can be `live`. */
   readonly grade: Exclude<Grade, "live">;
+  /** The age of the index's data about this region. */
   readonly ageMs: number;
   /** `serving` if the index says that the app has a started machine there, or `standby`. Undefined without a route. */
   readonly class: PlacementClass | undefined;
@@ -67,12 +68,13 @@ export interface Ask {
   readonly generation: number;
   /** Why the region is asked: the index lists the app there, or the app may have started there unnoticed. */
   readonly reason: "index" | "probe";
-  /** This field and the next are the results of `RouterView.contactOf` and `RouterView.isMinority`. */
+  /** Whether the region is unreachable (`lost`), or only just back (`returning`). Undefined if it is live. */
   readonly contact?: Contact | undefined;
+  /** True if fewer than half of the region's agents are left. */
   readonly isMinority?: boolean;
   /**
-   * A lost or standby region is ranked behind farther regions, which are listed here. For example, if fra is lost, a
-   * client in fra gets the order iad, fra, and fra has `nearerThan: ["iad"]`.
+   * The regions that rank before this region although they are farther away, because this region is lost or on standby.
+   * If fra is lost, a client in fra gets the order iad, fra, and fra has `nearerThan: ["iad"]`.
    */
   readonly nearerThan?: readonly string[];
 }
@@ -85,7 +87,7 @@ export interface Missing {
 
 export interface Plan {
   readonly app: string;
-  /** The only regions that the caller asks for. */
+  /** The regions to which the client has limited the lookup, if any. */
   readonly regions: readonly string[] | undefined;
 
   // The regions to ask, in two rounds.
@@ -102,23 +104,23 @@ export interface Plan {
    * takes place, they are reported as missing.
    */
   readonly unverified: readonly Missing[];
-  /** Regions that the index lists, but that cannot be asked (`note` says why). They are reported as having the app. */
+  /** Regions that have a route, but cannot be asked (`note` says why). The result shows them without machines. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
   /** Regions that are reported as missing whatever the rounds find, such as a misspelt name in `regions`. */
   readonly missing: readonly Missing[];
-  /** True if all other regions are known not to have the app. */
+  /** True if no region outside this plan can have the app. */
   readonly complete: boolean;
 
-  // The caller's `ResolveOptions` with their defaults, and the router's settings.
+  // The client's `ResolveOptions` with their defaults, and the router's settings.
 
   readonly requireLive: boolean;
-  /** The caller's one age limit becomes two, with opposite defaults. This one covers all data (default: no limit). */
+  /** Older data is rejected, whatever its source. Infinite if the client has set no `maxAgeMs`. */
   readonly maxAgeMs: number;
-  /** This one covers reusing a cached response instead of asking the region (default: 0, which bypasses the cache). */
+  /** A cached response up to this age is used instead of asking the region. 0 if the client has set no `maxAgeMs`. */
   readonly keptMaxMs: number;
   readonly wait: Token | undefined;
   readonly instancesMax: number;
   readonly endpointRules: EndpointRules;
-  /** When the plan was made, by the monotonic clock. Its ages are as of this time. */
+  /** When the plan was made, by the monotonic clock. Each `Ask.ageMs` was measured at this time. */
   readonly plannedMs: number;
 }

@@ -1,7 +1,7 @@
 /**
- * To look up an app, a router makes a `Plan`, whose `asks` are the regions to query, mainly those in which the global
- * index lists the app. This file merges their responses into a placement: the regions in which the app really runs,
- * with their machines. It also compares the outcome with the previous lookup, and with the index.
+ * Merges the regions' answers to a router's lookup into a placement: the regions in which the app runs, with their
+ * machines. The lookup's `Plan` says which regions were to be asked (`asks`), mainly those that the global index lists
+ * for the app. This file also compares two placements, and finds the index entries that the answers disprove.
  */
 import type { Now } from "@patina/base";
 import { collectRegions } from "./collect-regions.js";
@@ -11,15 +11,15 @@ import { hasHealthyMachine, reportedMachines } from "./reported-machines.js";
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
-  // A "fallback" region may run the app without the index knowing, for example because its heartbeat is overdue. Such
-  // regions must respond only if no healthy machine was found elsewhere. That way, one broken region does not make
-  // every result incomplete, but an app that has moved there is not overlooked.
+  // A "fallback" region may run the app without the index knowing, for example because its heartbeat is overdue. If its
+  // answer were always required, one broken region would make every result incomplete. If its answer were never
+  // required, an app that has moved there would be overlooked. So require it only if no healthy machine was found.
   const isFallbackNeeded = hasFallbackRegions(plan) && needsFallback(plan, answers);
-  // `regions` omits those that say they lack the app. `missing` names the unreachable regions, which also stay in
-  // `regions` with their last known state or their index entry, and its age.
+  // `regions` lists the regions that have the app, and `missing` lists the regions without a usable answer. An
+  // unreachable region is in both lists if a cached answer or the index shows that it has the app.
   const { regions, missing } = collectRegions(plan, firstByRegion(answers), isFallbackNeeded, now);
 
-  // For read-your-writes, a client can name a write in `wait`. One of the regions must then confirm that it has it.
+  // For read-your-writes, a client can name a write in `wait`. Some region's answer must then include that write.
   const awaitsWrite = plan.wait !== undefined;
   const lacksAwaitedWrite = awaitsWrite && !answers.some(includesAwaitedWrite);
   // `plan.complete` means that no region outside the plan can have the app.
@@ -37,7 +37,7 @@ export function needsFallback({ asks, endpointRules }: Plan, answers: readonly R
   return !hasHealthyMachine(reportedMachines(asks, answers), endpointRules);
 }
 
-/** A fallback region cannot be asked if it has no known address, or if there are too many such regions. */
+/** Whether the plan has any fallback region, even one that cannot be asked, for example for lack of an address. */
 function hasFallbackRegions({ fallback: canBeAsked, unverified: cannotBeAsked }: Plan): boolean {
   return canBeAsked.length + cannotBeAsked.length > 0;
 }
@@ -58,8 +58,9 @@ export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
 }
 
 /**
- * Whether two complete placements for the same request are equal. Rows are compared by identity, which is fast, because
- * a region's rows remain the same objects until it sends new ones. A false result therefore does not prove a change.
+ * Whether two placements for the same request are both complete, and equal. A region's rows remain the same objects
+ * until the region sends new rows, so a fast comparison by identity is enough. Equal rows that were sent again count as
+ * changed.
  */
 export function isUnchanged(before: Placement, after: Placement): boolean {
   if (!before.complete || !after.complete || before.regions.length !== after.regions.length) return false;
@@ -77,7 +78,7 @@ export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Cor
     const answer = answersByRegion.get(ask.region);
     const isListedInIndex = ask.reason === "index";
     if (!isListedInIndex || answer?.outcome !== "not-here") return [];
-    // Each restore of a region raises its `generation`. An answer from an earlier one cannot disprove the entry.
+    // Each restore of a region raises its `generation`. An answer from before a restore cannot disprove the entry.
     const predatesRestore = answer.generation < ask.generation;
     return predatesRestore ? [] : [{ app: plan.app, region: ask.region, generation: answer.generation }];
   });

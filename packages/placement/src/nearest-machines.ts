@@ -1,10 +1,9 @@
 /**
- * Shortens an endpoint list for a client that wants only the nearest `count` machines. `callerList` passes the regions
- * in order of preference, each with its usable machines (`used`) and its share of the traffic, in capacity slots
- * (`seats`).
+ * Shortens an endpoint list for a client that wants only the nearest `count` machines. The regions arrive in order of
+ * preference. Each has its usable machines (`used`), and its share of the traffic as a number of slots (`seats`).
  *
- * Usually one region has all the slots, and the first machines are taken. Otherwise the short list mirrors the split:
- * if `iad` has three times the slots of `fra`, about three of four machines come from `iad`.
+ * Usually one region has all the slots, and the list is simply cut off. Otherwise the short list mirrors the split: if
+ * `iad` has three times the slots of `fra`, about three of four machines come from `iad`.
  */
 import { hash32 } from "@patina/base";
 import type { Endpoint } from "@patina/endpoints";
@@ -16,11 +15,11 @@ type Nearest = NonNullable<Question["nearest"]>;
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Picks up to `count` machines. A "demoted" machine is unusable only because its worker is not confirmed to be running.
- * That doubt must not send traffic to a farther region while the machine's own region has usable machines.
+ * Picks up to `count` machines. A "demoted" machine is unusable only because its worker's latest changes may not have
+ * arrived. That doubt must not send traffic to a farther region while the machine's own region has usable machines.
  *
- * Suppose that `count` is 3, and iad has two usable machines and a demoted one. The demoted machine holds the third
- * place, so that fra cannot fill it, and is removed afterwards. The client gets just the two machines in iad.
+ * Suppose that `count` is 3, and iad has two usable machines and a demoted machine. The demoted machine is picked
+ * third, so that no machine in fra is picked, and is then removed. The client gets just iad's two usable machines.
  */
 export function pickNearest(regions: readonly ListedRegion[], nearest: Nearest): Endpoint[] {
   const demoted = new Set(regions.flatMap((it) => (it.used.length > 0 ? it.demoted : [])));
@@ -29,7 +28,7 @@ export function pickNearest(regions: readonly ListedRegion[], nearest: Nearest):
   return pickAcrossRegions(padded, nearest).filter((it) => !demoted.has(it));
 }
 
-/** Only usable machines are picked, even if they are too few, because the client sends traffic to every one. */
+/** Picks only from `used`, even if that gives too few, because the client sends traffic to every listed machine. */
 function pickAcrossRegions(regions: readonly ListedRegion[], { seed, count }: Nearest): Endpoint[] {
   const nearestFirst = regions.flatMap((it) => it.used.slice(0, count));
   const withSlots = regions.filter(({ seats }) => seats > 0);
@@ -39,8 +38,8 @@ function pickAcrossRegions(regions: readonly ListedRegion[], { seed, count }: Ne
 }
 
 /**
- * Lays all regions' slots out in a row, and hops over it. Each hop takes the next machine of the region on whose slot
- * it lands. `seed` differs between agents, so each starts at a different slot.
+ * Draws machines in proportion to their regions' slots. All slots are laid out in a row. Each hop lands on a slot, and
+ * takes the next machine of that slot's region. `seed` differs between agents, so agents start at different slots.
  */
 function drawInProportion(regions: readonly ListedRegion[], seed: Nearest["seed"]): Endpoint[] {
   const slots = regions.flatMap(({ used, seats }) => {

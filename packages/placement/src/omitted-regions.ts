@@ -1,9 +1,9 @@
 /**
- * To look up an app, a router asks the regions that its index lists for the app (`routes`), and may also "probe"
- * unlisted regions. A region is skipped if it has no known address, or if there are too many to ask.
+ * Decides how a lookup's result reports the regions that the router does not ask. Most are reported as missing, so that
+ * the client does not mistake an empty result for proof that the app is absent.
  *
- * This file decides which of the regions that are not asked are reported as missing, so that the client does not
- * mistake an empty result for proof that the app is absent.
+ * A router asks the regions that its index lists for the app (`routes`), and may also "probe" unlisted regions. The
+ * router skips a region that has no known address, or exceeds the limit on requests.
  */
 import type { Route } from "./fib.js";
 import type { Missing, Plan, RouterView } from "./lookup-plan.js";
@@ -22,10 +22,10 @@ export function describeOmittedRegions(
   view: RouterView,
   { routes, wanted, firstRound, secondRound }: Lookup,
 ): Pick<Plan, "unasked" | "unverified" | "missing"> {
-  // A skipped region that the index lists is not missing, because the result can still say that the app runs there.
+  // If the index lists the app in a skipped region, the result can use the index entry in place of an answer.
   const answeredFromIndex = firstRound.skipped.filter(({ ask }) => ask.reason !== "probe");
 
-  // After a skipped probe, nothing is known about the region.
+  // A probed region has no index entry, so if the probe is skipped, nothing is known about the region.
   const alwaysMissing = skippedProbesIn(firstRound.skipped);
   if (wanted !== undefined) alwaysMissing.push(...unknownOrUnwantedRegions(view, routes, wanted));
 
@@ -36,12 +36,12 @@ export function describeOmittedRegions(
   return { unasked: answeredFromIndex, unverified: missingIfFallbackIsNeeded, missing: alwaysMissing };
 }
 
-/** `ask` is the request that was not sent, and `note` says why, as in "not asked: no address known". */
+/** Returns the regions of the skipped probes, each with a reason such as "not asked: no address known". */
 function skippedProbesIn(skipped: Round["skipped"]): Missing[] {
   return skipped.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
 }
 
-/** What a lookup cannot cover if the client has limited it to the `wanted` regions. */
+/** Returns the wanted regions that the router does not know, and the regions that have the app but are not wanted. */
 function unknownOrUnwantedRegions(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string>): Missing[] {
   const routed = new Set(routes.map(({ region }) => region));
   const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));

@@ -16,7 +16,7 @@ import type { Ask, Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
 import { chooseRounds } from "./lookup-rounds.js";
 import { describeOmittedRegions } from "./omitted-regions.js";
 
-/** Plans one resolution. Reads its arguments only. */
+/** Plans one lookup. This is a pure function. */
 export function planResolve(
   view: RouterView,
   app: string,
@@ -32,8 +32,8 @@ export function planResolve(
   const probes = planProbes(view, routes, options, now, config).filter(isWanted);
   const { firstRound, secondRound } = chooseRounds(view, app, { listed, probes }, options, config);
 
-  const hasFirstRound = firstRound.asks.length > 0; // If it is empty, the second round takes its place.
-  // A region's cached response is reused, instead of asking again, only if the client has said how old it may be.
+  const hasFirstRound = firstRound.asks.length > 0; // An empty first round is replaced by the second round.
+  // A cached response may replace a request to the region only if the client has set `maxAgeMs`.
   const mustBypassCache = options.requireLive === true || options.wait !== undefined;
   const cachedResponseMaxAgeMs = mustBypassCache ? 0 : (options.maxAgeMs ?? 0);
   return {
@@ -42,9 +42,9 @@ export function planResolve(
     asks: hasFirstRound ? firstRound.asks : secondRound.asks,
     fallback: hasFirstRound ? secondRound.asks : [],
     ...describeOmittedRegions(view, { routes, wanted, firstRound, secondRound }),
-    complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
+    complete: view.complete && view.regions.size > 0, // A map that knows no region cannot prove that an app is absent.
     requireLive: options.requireLive ?? false,
-    maxAgeMs: options.maxAgeMs ?? Infinity, // Older data is rejected, even if it has just come from the region.
+    maxAgeMs: options.maxAgeMs ?? Infinity, // This limit applies to all data, whether cached or just received.
     keptMaxMs: cachedResponseMaxAgeMs,
     wait: options.wait,
     instancesMax: config.instancesMax,
@@ -60,7 +60,7 @@ function planRequest(view: RouterView, region: string, route: Route | undefined,
     apis: state?.apis ?? [],
     ...gradeOf(state, now, config), // The grade is `fresh` unless the region's heartbeat is overdue.
     class: route?.class, // `serving` or `standby`.
-    // This number increases when the region is restored from a backup. A response with a lower one is ignored.
+    // Each restore from a backup increases the region's generation. A response from a lower generation is ignored.
     generation: Math.max(route?.generation ?? 0, state?.generation ?? 0),
     reason: route === undefined ? "probe" : "index",
     contact: view.contactOf?.(region), // Set if the region is unreachable, or only just back.
@@ -88,8 +88,8 @@ function planProbes(
 }
 
 /**
- * Whether the map lacks some of the region's apps. When a lost index is refilled, a region's heartbeat may arrive
- * before its apps.
+ * Whether the map has fewer of the region's apps than the region's heartbeat counts. That happens while a lost index is
+ * being refilled, because the heartbeat may arrive before the routes.
  */
 export function isPartial({ fib, regions }: RouterView, region: string): boolean {
   return fib.appsIn(region) < (regions.get(region)?.apps ?? 0);

@@ -1,7 +1,9 @@
 /**
- * Detects, on a router, when two agents are publishing for the same region, which is a sign of a network partition. The
- * two sides keep overwriting each other's heartbeat row, so a publisher that reads the row may always find its own
- * heartbeat. Only a router sees the two alternate.
+ * Detects two agents that both publish a region's heartbeats, which is a sign of a network partition. Also measures how
+ * long a region has had a single publisher.
+ *
+ * This runs on a router, which sees the two agents' heartbeats alternate. The agents may not notice each other: both
+ * overwrite the same row, so each may find its own heartbeat whenever it reads that row.
  */
 
 /**
@@ -40,8 +42,9 @@ export class Publishers {
   readonly #runs = new Map<string, Run>();
 
   /**
-   * Call it for each heartbeat, with a monotonic time. `hearsMost` says whether this router can reach most routers. If
-   * it cannot, a rival may be publishing to the other routers, so the time as sole publisher is reset.
+   * Records a heartbeat from the agent at the URL `api`. `heardMs` is a monotonic time. `hearsMost` is false if this
+   * router cannot reach most routers. A rival could then be publishing to the other routers unseen, so the agent's time
+   * as sole publisher is reset.
    */
   note(region: string, api: string | undefined, heardMs: number, hearsMost = true): void {
     const run = this.#runs.get(region);
@@ -50,7 +53,7 @@ export class Publishers {
       this.#runs.set(region, { ...run, heardMs, forMs, beats: run.beats + 1 });
       return;
     }
-    // The publisher has changed. That is an alternation if the previous publisher is back after only a few heartbeats.
+    // The publisher has changed. In A → B → A, A's return is an alternation if B has sent only a few heartbeats.
     const isAlternation = run !== undefined && run.former === api && run.beats <= BEATS_IN_TURN_MAX;
     this.#runs.set(region, {
       api,

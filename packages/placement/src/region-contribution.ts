@@ -16,7 +16,7 @@ import { type AnswerWithMachines, BEHIND, entryFromAnswer, entryFromCache, entry
 
 const SHORTENED = "its rows are too large to be sent in full";
 
-/** One region's contribution to a placement. It can be both listed (`placed`) and missing, or neither. */
+/** A region's entries in the result: as having the app (`placed`), as `missing`, as both or as neither. */
 type Contribution = { readonly placed?: PlacedRegion; readonly missing?: Missing };
 
 export function contributionFromAnswer(
@@ -37,9 +37,10 @@ export function contributionFromAnswer(
   return contributionFromMachines(plan, ask, answer, elapsedMs);
 }
 
-/** The region has the app. Its machines are used if they are recent enough, with a note if anything is lacking. */
+/** Returns the contribution of a region that has answered with its machines. */
 function contributionFromMachines(plan: Plan, ask: Ask, answer: AnswerWithMachines, elapsedMs: number): Contribution {
   const { region, ageMs, isBehind = false, lack: whyIncomplete } = answer;
+  // `isBehind` means that the answering agent may lack recent changes, so the answer does not count as live.
   if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, whyIncomplete ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
   const placed = withAtMost(entryFromAnswer(plan, ask, answer), plan.instancesMax, plan.endpointRules);
@@ -49,8 +50,8 @@ function contributionFromMachines(plan: Plan, ask: Ask, answer: AnswerWithMachin
 }
 
 /**
- * Uses an unreachable region's last known machines. Returns undefined if there are none, or they are too old for the
- * caller.
+ * Returns an unreachable region's contribution from its cached answer (`last`). Returns undefined if there is no cached
+ * answer, or if that answer is too old for the client.
  */
 function contributionFromCache(
   plan: Plan,
@@ -61,7 +62,7 @@ function contributionFromCache(
   return { placed: entryFromCache(plan, ask, last, reason), missing: { region: ask.region, reason } };
 }
 
-/** Describes a region that did not respond from its index entry, if the caller accepts that entry's age. */
+/** Returns a region's contribution from its index entry. `note` says why there is no usable answer. */
 export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Contribution {
   const { region } = ask;
   // A probe asks a region for which the index does not list the app, so there is no entry to fall back on.
@@ -74,7 +75,7 @@ export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapse
   return { placed: entryFromIndex(plan, ask, ageMs, note), missing: { region, reason: note } };
 }
 
-/** Truncates the region to `max` machines, and keeps the healthy ones first. */
+/** Truncates the region to `max` machines, preferring healthy machines. */
 export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
   const instances = truncateMachines(placed, max, rules);
   const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;
@@ -86,6 +87,6 @@ function withTruncationNote(placed: PlacedRegion): PlacedRegion {
   const { instances, leftOut, shortened } = placed;
   if (leftOut !== undefined)
     return { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` };
-  if (shortened === true) return { note: SHORTENED, ...placed }; // If `placed` already has a note, it keeps that one.
+  if (shortened === true) return { note: SHORTENED, ...placed }; // An existing note in `placed` takes precedence.
   return placed;
 }

@@ -13,13 +13,13 @@ export type PlacementClass = "serving" | "standby";
 export interface Route {
   readonly region: string;
   readonly class: PlacementClass;
-  /** A counter that increases whenever the region is restored from a backup, as of when it published the row. */
+  /** The region's generation when it published the row. Each restore from a backup increases the generation. */
   readonly generation: number;
   /** The row's timestamp, from a 64-bit hybrid logical clock. */
   readonly highWater: Hlc;
 }
 
-/** A reference-counted combination of region, class and generation. Its number is reused once no route has it. */
+/** A combination of region, class and generation. `uses` counts its routes, and at 0, `number` can be reused. */
 interface Kind extends Omit<Route, "highWater"> {
   readonly number: number;
   uses: number;
@@ -30,7 +30,8 @@ const STAMP_BYTES = 8;
 const stamp = new BigUint64Array(1);
 const stampBytes = new Uint8Array(stamp.buffer);
 /**
- * A kind's number is written as 14-bit digits, the lowest first. Each digit has one of three forms (x is a bit of it):
+ * A kind's number is written in base 2^14, with the lowest digit first. Each digit takes one or two bytes, which begin
+ * with a prefix, followed by the digit's bits (x):
  *
  *   0xxxxxxx             the last digit, if it is below 128
  *   10xxxxxx xxxxxxxx    the last digit otherwise
@@ -47,7 +48,7 @@ export class RouteCodec {
   /** By region, then by `classAndGenerationKey`. */
   readonly #kindsByRegion = new Map<string, Map<number, Kind>>();
 
-  /** Call `release` when these bytes are no longer kept. */
+  /** Overwrites `to` with the encoded routes. When those bytes are discarded, call `release` for each route. */
   encode(routes: readonly Route[], to: Bytes): void {
     to.length = 0;
     for (const route of routes) {
@@ -104,7 +105,7 @@ export class RouteCodec {
 }
 
 function appendKindNumber(to: Bytes, number: number): void {
-  // `appendOneOrTwoBytes` writes the prefix 0 or 10 itself. This bit turns the prefix into 11.
+  // `appendOneOrTwoBytes` gives a two-byte value the prefix 10. Adding this bit to the value turns the prefix into 11.
   const moreDigitsBit = 0b01_000000_00000000;
   let remaining = number;
   while (remaining >= DIGIT_BASE) {

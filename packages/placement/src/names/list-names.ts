@@ -6,23 +6,23 @@ import { decodeName, encodeName } from "./name-bytes.js";
 import { emptyBytes, PageReader } from "./page.js";
 import type { PageList } from "./page-list.js";
 
-/** A reusable cursor. `at` is the byte offset of its entry, and `end` is the offset of the next one. */
+/** A reusable cursor. `at` is the byte offset of the current entry, and `end` is the offset of the next entry. */
 const entry = new PageReader();
 
-/** Up to `count` names in their order, beginning with `from` or the next one after it. */
+/** Returns up to `count` names in sorted order, beginning with the first name that is not before `from`. */
 export function listNames(pages: PageList, from: string, count: number): string[] {
   const names: string[] = [];
 
-  // Find the first entry at or after `from`. For `shore`, that is `shot`.
+  // Find the first entry to list. If the table has `shop` and `shot`, and `from` is `shore`, that entry is `shot`.
   const nameBuffer = emptyBytes();
   encodeName(from, nameBuffer);
   const firstPageIndex = pages.indexFor(from);
   entry.seek(pages.at(firstPageIndex), nameBuffer);
   let { at: offset } = entry;
 
-  // Each entry takes its omitted prefix from the name in the buffer, and then replaces that name. At first, the buffer
-  // holds `shore` rather than the real predecessor, `shop`. That works, because every name between `shop` and `shot`
-  // begins with `sho`.
+  // Decoding an entry takes the omitted prefix from the previous name, which is in the buffer. For the first entry, the
+  // buffer holds `from` instead. `from` has the same prefix, because it sorts between the previous name and the entry:
+  // any name between `shop` and `shot` begins with `sho`.
   for (let pageIndex = firstPageIndex; pageIndex < pages.length && names.length < count; pageIndex++) {
     const { bytes: pageBytes, length: pageEnd } = pages.at(pageIndex);
     for (; offset < pageEnd && names.length < count; offset = entry.end) {

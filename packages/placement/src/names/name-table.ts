@@ -16,8 +16,8 @@ export class NameTable {
   readonly #pages = new PageList();
   #size = 0;
   /**
-   * The greatest name in the table, known while names are only being appended. Loading sorted names then needs no
-   * search.
+   * The greatest name in the table, if the last `set` wrote that name, and otherwise undefined. A still greater name
+   * can be appended without a search, which speeds up loading sorted names.
    */
   #greatestName: string | undefined;
 
@@ -25,7 +25,7 @@ export class NameTable {
     return this.#size;
   }
 
-  /** The result is valid until the table changes. */
+  /** Returns the name's value as a view into its page. The view is valid only until the table changes. */
   get(name: string): Uint8Array | undefined {
     const page = this.#pages.at(this.#pages.indexFor(name));
     cursor.seek(page, name);
@@ -67,13 +67,13 @@ export class NameTable {
     return index;
   }
 
-  /** Up to `count` names in their order, beginning with `from` or the next one after it. */
+  /** Returns up to `count` names in sorted order, beginning with the first name that is not before `from`. */
   names(from: string, count: number): string[] {
     return listNames(this.#pages, from, count);
   }
 }
 
-/** A `Bytes` is a buffer, of which only the first `length` bytes are in use. */
+/** Whether both values are equal, or both are undefined. Only the first `value.length` bytes of `value` are in use. */
 function isSame(before: Uint8Array | undefined, value: Bytes | undefined): boolean {
   if (before === undefined || value === undefined) return before === value;
   return before.length === value.length && before.every((byte, at) => byte === value.bytes[at]);

@@ -14,8 +14,9 @@ interface Position {
   readonly at: number;
   /** The offset at which the entry ends, if it exists. */
   readonly end: number;
-  /** How many bytes the name shares with the previous name and, for an insertion, with the next name. */
+  /** How many bytes the name shares with the previous name. */
   readonly sharedBefore: number;
+  /** How many bytes the name shares with the next name. Only an insertion uses this. */
   readonly sharedAfter: number;
 }
 
@@ -30,7 +31,8 @@ export function insertEntry(page: Bytes, { at, sharedBefore, sharedAfter }: Posi
   encodeEntry(patch, sharedBefore, name, value);
   const next = entryAt(page, at);
   if (next === undefined) return splice(page, at, at, patch);
-  // Add the next entry's new start to the patch. The remainder of that entry stays in the page.
+  // The next entry may share more with the new name than with its old predecessor: after inserting `shop`, `shot`
+  // shrinks to `t`. Add the next entry's new start to the patch, and leave the rest of that entry in the page.
   const unchangedFrom = reencodeStart(patch, next, sharedAfter, name);
   splice(page, at, unchangedFrom, patch);
 }
@@ -39,7 +41,8 @@ export function removeEntry(page: Bytes, { at, end, sharedBefore }: Position, na
   const patch = emptyPatch();
   const next = entryAt(page, end);
   if (next === undefined) return splice(page, at, end, patch);
-  // The two neighbours share only what both shared with the removed name.
+  // The previous and the next name become neighbours, and share only the prefix that both shared with the removed name.
+  // Removing `shop` between `shed` (2 bytes shared) and `shot` (3) leaves 2, so `shot` grows from `t` to `ot`.
   const sharedByNeighbours = Math.min(sharedBefore, next.shared);
   const unchangedFrom = reencodeStart(patch, next, sharedByNeighbours, name);
   splice(page, at, unchangedFrom, patch);

@@ -1,13 +1,13 @@
 /**
- * Reads one page of a `NameTable`: a sequence of sorted names with their values, packed into bytes. Names are
- * prefix-compressed, so each entry omits the prefix that it shares with the previous name:
+ * Reads one page of a `NameTable`, and provides the byte buffers in which pages are written. A page is a sequence of
+ * sorted names with their values. Each entry omits the prefix that it shares with the previous name:
  *
  *   shared length │ length of the rest │ length of the value │ rest of the name │ value
  *
  * For example, `shop` followed by `shot`, each with a 9-byte value, is `0│4│9│shop│…` and `3│1│9│t│…`.
  *
- * A length takes one byte below 128, and otherwise two. The shared prefix is always the longest possible, so a search
- * can skip most entries without comparing their names.
+ * A length below 128 takes one byte, and a larger length takes two. The shared prefix is always the longest possible,
+ * so a search can skip most entries without comparing their names.
  */
 import { assert } from "@patina/base";
 
@@ -22,15 +22,18 @@ export interface Bytes {
 
 /** A cursor over a page's entries. It is reused, so that a search allocates nothing. */
 export class PageReader {
-  /** Where the entry, the rest of its name, its value and the next entry begin. */
+  /** The offset of the current entry. */
   at = 0;
+  /** The offset of the rest of the name, which is the part after the shared prefix. */
   restAt = 0;
   valueAt = 0;
+  /** The offset of the next entry. */
   end = 0;
   /** How many bytes the entry's name shares with the previous name. */
   shared = 0;
-  /** After `seek`: how many bytes the key shares with its two neighbours. An insertion needs both for compression. */
+  /** After `seek`: how many bytes the key shares with the name before it. An inserted key omits these bytes. */
   sharedBefore = 0;
+  /** After `seek`: how many bytes the key shares with the name after it. That name omits them once the key is added. */
   sharedAfter = 0;
 
   read(bytes: Uint8Array, at: number): void {
@@ -42,20 +45,20 @@ export class PageReader {
     this.end = this.valueAt + valueLength;
   }
 
-  /** Moves to the first name that is not before `key`, or to the page's end. True if that name is the key. */
+  /** Moves to the first name that is not before `key`, or to the page's end. Returns whether the key was found. */
   seek({ bytes, length }: Bytes, key: Bytes): boolean {
     // How many bytes the key shares with the previous name. For the key `shot` after the name `shed`, that is 2.
     let matched = 0;
     for (let at = 0; at < length; at = this.end) {
       this.read(bytes, at);
-      // A name that shares more with `shed`, such as `shelf`, is still before the key.
+      // A name that shares more than 2 bytes with `shed`, such as `shelf`, also begins with `she`, so precedes `shot`.
       if (this.shared > matched) continue;
       this.sharedBefore = matched;
       this.sharedAfter = this.shared;
-      // A name that shares less, such as `site`, is already past the key.
+      // A name that shares fewer, such as `site`, sorts after every name that begins with `sh`, and so after `shot`.
       if (this.shared < matched) return false;
 
-      // Any other name, such as `shop`, is compared with the key up to their first difference.
+      // A name that shares exactly 2 bytes, such as `shop`, must be compared with the key byte by byte.
       const nameEnd = this.valueAt;
       let nameAt = this.restAt;
       while (nameAt < nameEnd && matched < key.length && bytes[nameAt] === key.bytes[matched]) {
@@ -82,7 +85,7 @@ export class PageReader {
     return false;
   }
 
-  /** `name` holds the previous entry's name, and is updated to hold this entry's name. */
+  /** Decodes this entry's name into `name`, which must hold the previous entry's name. */
   completeName(bytes: Uint8Array, name: Bytes): void {
     name.length = this.shared;
     append(name, bytes, this.restAt, this.valueAt);
@@ -107,7 +110,7 @@ export function reserve(to: Bytes, length: number): void {
   to.bytes = larger;
 }
 
-/** For a few bytes, a loop is faster than `subarray` and `set`. */
+/** Appends a range of `from` to `to`. For a few bytes, a loop is faster than `subarray` and `set`. */
 export function append(to: Bytes, from: Uint8Array, start: number, end: number): void {
   reserve(to, to.length + end - start);
   for (let at = start; at < end; at++) to.bytes[to.length++] = from[at] ?? 0;

@@ -1,13 +1,12 @@
 /**
- * Copies a router's two index tables into memory. Only local tables are read, so this needs no network.
+ * Copies a router's two index tables from its local database into memory. As in IP routing, this routing information
+ * base (RIB) feeds a forwarding table (FIB).
  *
  * - A row of `placements` (a "route") says that one region runs an app. It goes into the map `fib`.
  * - A row of `regions` is a region's heartbeat. It goes into the map `regions`.
  *
- * `reloading` copies all rows, and `onChanged` those of one commit. Invalid rows are set aside in a quarantine.
- * A journal names the rows that are being applied, so that a row which crashes the process can be quarantined too.
- *
- * As in IP routing, the routing information base (RIB) feeds the forwarding table (FIB).
+ * `reloading` copies all rows, and `onChanged` copies the rows of one commit. Invalid rows are quarantined instead. A
+ * journal records which rows are being applied, so that after a crash, the row that caused it can be quarantined too.
  */
 import { type ChangedRow, must } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
@@ -32,7 +31,10 @@ export class Rib {
   readonly #options: RibOptions;
   readonly #appListeners = new Set<(app: string) => void>();
   readonly #regionListeners = new Set<(region: string) => void>();
-  /** Keeps a row's previous content if the row is invalid, or if an operator has switched its table or writer off. */
+  /**
+   * Decides what enters the maps. If a row is invalid, or an operator has switched off the row's table or writer, the
+   * map keeps the row's previous content.
+   */
   readonly #filter: RowFilter;
 
   constructor(options: RibOptions) {
@@ -41,7 +43,7 @@ export class Rib {
     this.#filter = new RowFilter(options, this.fib);
   }
 
-  /** Calls `onApp` for every app whose routes change, during the change. If it throws, the process exits. */
+  /** Calls `onApp` synchronously whenever an app's routes change. If `onApp` throws, the process exits. */
   follow(onApp: (app: string) => void): () => void {
     this.#appListeners.add(onApp);
     return () => this.#appListeners.delete(onApp);
@@ -53,26 +55,26 @@ export class Rib {
   }
 
   /**
-   * Checksums with which a region audits its routes, one for each of `count` hash buckets of app names. If a bucket has
-   * an ignored or quarantined row, its checksum is null, so that the region reads and repairs that bucket's rows.
+   * Returns the checksums with which a region audits its routes, one for each of `count` hash buckets of app names. A
+   * bucket with a switched-off or quarantined row gets null, which makes the region read and repair that bucket's rows.
    */
   sumsOf(region: string, count: number): (number | null)[] {
     return this.#filter.reliableSums(region, count);
   }
 
-  /** Loads all rows at the start, after the listeners were added. */
+  /** Loads all rows without pausing. Call this at startup, after adding the listeners. */
   reload(): void {
     for (const _ of this.reloading());
   }
 
   /**
-   * Loads all rows in steps, so that the process can keep serving. A running router needs this when an operator
-   * switches a table or writer back on, because its changes were ignored in the meantime.
+   * Loads all rows in steps, so that the process can keep serving. A running router reloads when an operator switches a
+   * table or writer back on, to pick up the changes that the router has ignored.
    */
   *reloading(): Generator<void, void, undefined> {
     const { rows } = this.#options;
-    // Quarantined rows are crossed off this list as the load meets them. Those left at the end no longer exist, and so
-    // are released from the quarantine.
+    // The load crosses each row that it reads off this list. A row that is still listed at the end has been deleted
+    // from the database, and is released from the quarantine.
     const unseenQuarantined = new Map(this.quarantine.list().map((row) => [idOf(row), row]));
     for (const checkedRow of rows.regions().map(checkRegion)) {
       if (unseenQuarantined.size > 0) unseenQuarantined.delete(idOf(checkedRow));
@@ -102,7 +104,7 @@ export class Rib {
       if (unseenQuarantined.size > 0)
         for (const appRows of rowsByApp.values()) for (const row of appRows) unseenQuarantined.delete(idOf(row));
       this.#applyBatch([...rowsByApp].filter(([app]) => !appliedSuspects.has(app)));
-      // If the map has the apps `a`, `b` and `c`, but the page only `a` and `c`, this passes `b` to the callback.
+      // Find deleted apps: if the map has `a`, `b` and `c`, but the page has only `a` and `c`, the callback gets `b`.
       if (mayHaveDeletedApps) yield* deletedApps.comparing(rowsByApp, isLastPage, (apps) => this.#rereadMissing(apps));
       if (isLastPage) break;
       yield;
@@ -111,14 +113,18 @@ export class Rib {
   }
 
   /**
-   * An app that is in the map but missing from its page was probably deleted. It is read again rather than just
-   * removed, because it may have returned between two steps, or SQLite may sort it into another page.
+   * Rereads and applies the apps that are in the map, but were missing from their page. Such an app was probably
+   * deleted. Simply removing the app would be wrong if it has been recreated since, or if SQLite sorts its name into
+   * another page.
    */
   #rereadMissing(apps: readonly string[]): void {
     this.#applyBatch(apps.map((app) => [app, this.#options.rows.placements(app).map(checkPlacement)]));
   }
 
-  /** Applies the apps that a crash has left in the journal one at a time, so that another crash reveals the culprit. */
+  /**
+   * Applies the apps that were in the journal when the process last crashed, and returns their names. Each app is
+   * applied alone, so that after another crash, the journal names only the app that caused it.
+   */
   #applyCrashSuspects(): ReadonlySet<string> {
     const { rows, journal } = this.#options;
     const apps = new Set(journal.interrupted.flatMap(appsOfEntry));
@@ -151,10 +157,7 @@ export class Rib {
     this.#applyOneApp([app, rows], changed);
   }
 
-  /**
-   * Applies one app, and journals each changed row. `changed` lists the regions whose rows changed, and defaults to
-   * all.
-   */
+  /** Applies one app, and journals the rows of the `changed` regions, or all its rows if `changed` is omitted. */
   #applyOneApp([app, rows]: CheckedApp, changed?: ReadonlySet<string>): void {
     const changedRows = rows.filter(({ region }) => changed === undefined || changed.has(region));
     const journalEntries = changedRows.map(journalEntryOf);

@@ -1,10 +1,10 @@
 /**
- * Gives a region the checksums with which it verifies its routes (its "this region runs that app" rows) in the global
- * index. The router computes them from its in-memory map (`Fib`), not from the stored rows.
+ * Computes the checksums with which a region verifies its routes in the global index. A route is a stored row that says
+ * that the region runs an app. The checksums come from the router's in-memory map (`Fib`), not from the stored rows.
  *
- * Suppose that the stored row for `shop` is wrong, and the map has kept the correct, older route. The checksum would
- * look right, so the region would never repair the row. A checksum that covers a row that was kept out of the map is
- * therefore replaced by null, which makes the region read the rows themselves.
+ * Suppose that the stored row for `shop` is invalid, so the map has kept the older, correct route. The checksum would
+ * look right, and the region would never repair the row. So whenever a row is kept out of the map, the checksum for
+ * that row's hash bucket is null. Null makes the region read the stored rows.
  */
 import { partOf as hashBucketOf } from "@patina/base";
 import type { Fib, Route } from "../fib.js";
@@ -17,8 +17,8 @@ export class RouteChecksums {
   /** Lists the invalid rows that were kept out of the map. */
   readonly #quarantine: Quarantine;
   /**
-   * A row is also kept out if an operator has switched it off, or if it is invalid while the quarantine is full. Of
-   * these "ignored" rows, only the hash buckets are remembered, by region.
+   * For each region, the hash buckets that contain an "ignored" row. Such a row is kept out of the map without being
+   * quarantined, either because an operator has switched the row off, or because the quarantine is full.
    */
   #ignoredBuckets = new Map<string, Set<number>>();
 
@@ -51,8 +51,8 @@ export class RouteChecksums {
 }
 
 /**
- * Whether a stored row is a valid route with the same checksum as the route that the map keeps in its place. Ignoring
- * such a row hides nothing from the region, so the caller can skip `noteIgnoredRow`.
+ * Whether a stored row is a valid route with the same checksum as the older route in the map. If so, the map's checksum
+ * is right even while the stored row is ignored, and `noteIgnoredRow` is unnecessary.
  */
 export function hasSameChecksum(
   validation: Validated<Route | RegionState>,

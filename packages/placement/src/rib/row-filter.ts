@@ -21,9 +21,9 @@ export class RowFilter {
   readonly #fib: Fib;
   readonly #quarantine: Quarantine;
   /**
-   * Regions compare checksums to verify their rows in the index. These are computed from the map, so they say nothing
-   * about a row that was kept out of it. A checksum is therefore withheld if it covers a quarantined row, or one that
-   * was passed to `noteIgnoredRow`.
+   * The checksums with which regions verify their stored routes. Checksums are computed from the map, so they cannot
+   * reveal a wrong row that never entered the map. This object therefore withholds any checksum that covers such a row.
+   * It finds quarantined rows by itself, but must be told of other rows through `noteIgnoredRow`.
    */
   readonly #checksums: RouteChecksums;
 
@@ -35,8 +35,8 @@ export class RowFilter {
   }
 
   /**
-   * Quarantines or releases the row as necessary, and returns what the map should hold: the row's content, its last
-   * valid content, or nothing. `inMap` reads what the map holds now.
+   * Returns what the map should hold for the row: its new content, its last valid content, or nothing. Also quarantines
+   * or releases the row. `inMap` reads what the map holds now.
    */
   stateToServe<T extends RowContent>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
     const { validation } = checkedRow; // Either `{ good: content }` or `{ bad: reason }`.
@@ -44,7 +44,7 @@ export class RowFilter {
     const hasCrashedProcess = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(keyAndTimestampOf(checkedRow));
     if (isSwitchedOff) {
       const previous = this.#previousState(checkedRow, inMap);
-      // Ignoring the row affects the checksums only if its content differs from what the map keeps.
+      // If the ignored row equals what the map keeps, the checksum is still right, and need not be withheld.
       if (!hasSameChecksum(validation, previous)) this.#checksums.noteIgnoredRow(checkedRow);
       return previous;
     }
@@ -89,7 +89,7 @@ export class RowFilter {
     return isAnythingOff ? [...routes, ...this.#retainDeletedRoutes(app, rows, switches)] : routes;
   }
 
-  /** While a table or region is switched off, its deletions are ignored too. Returns the routes that therefore stay. */
+  /** Returns the routes that stay in the map despite a deleted row, because their table or region is switched off. */
   #retainDeletedRoutes(app: string, rows: readonly CheckedRow<Route>[], switches: Switches): Route[] {
     const retained = this.#fib.lookup(app).filter(({ region }) => {
       // A deleted row has no writer to check, so `origin` is empty.
@@ -105,7 +105,7 @@ export class RowFilter {
     return this.#checksums.reliableSums(region, count);
   }
 
-  /** Call it before all rows are loaded again. */
+  /** Forgets which rows were ignored. Call this before reloading all rows. */
   forgetIgnoredRows(): void {
     this.#checksums.forgetIgnoredRows();
   }

@@ -18,10 +18,10 @@ import { checkAddress, checkOwnName, checkSeeds } from "./network.js";
 import { checkSecrets } from "./open-secrets.js";
 import { checkStoreAsAgent, type Purpose } from "./store-as-agent.js";
 
-/** The Zod validator of each section that all agents' configuration files have. */
+/** The Zod validators of the configuration sections that workers and routers have in common. */
 const { shape } = agentConfigSchema;
 
-/** Parses some sections of the file. Returns undefined if they are invalid, which the whole-file check reports. */
+/** Parses some sections of the file, or returns undefined if they are invalid. `checkWholeFile` reports the error. */
 type LoadSections = <T>(validator: z.ZodType<T>) => T | undefined;
 
 export async function checkAgent(
@@ -67,7 +67,7 @@ export async function checkAgent(
     await add("addresses", async () => checkOwnName(memberConfig));
     await add("peers", async () => checkSeeds(memberConfig));
     const { dir, key } = caDirectorySetting(memberConfig, loadSections, isRouter);
-    // Unless this agent is a router itself, the directory must contain the routers' CA.
+    // The last argument says whether the directory must contain the routers' CA, which only a worker requires.
     if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isRouter));
   }
 
@@ -87,7 +87,7 @@ export async function checkAgent(
   return [...findings, ...(await checkStoreAsAgent(file, purpose, storeConfig, setup))];
 }
 
-/** Finds the directory with other clusters' CA certificates ("authorities"), and the key that messages name. */
+/** Returns the directory with other clusters' CA certificates, and the name of its setting, for error messages. */
 function caDirectorySetting(
   { api }: MemberConfig,
   loadSections: LoadSections,

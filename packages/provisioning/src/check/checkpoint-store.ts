@@ -27,8 +27,9 @@ const PEER_TIMEOUT_MS = 3000;
 export type MemberConfig = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
 
 /**
- * Checks that the checkpoint store is usable, does not belong to another fleet, and is the one that the peers use.
- * If invalid settings leave `peerConfig` or `hostIdentity` undefined, the step that needs it is skipped.
+ * Checks that the checkpoint store is usable, does not belong to another fleet, and is the store that the peers use.
+ * `peerConfig` and `hostIdentity` are undefined if their settings are invalid. Without `peerConfig`, the peers are not
+ * asked. Without `hostIdentity`, the store's owner is not checked.
  */
 export async function checkStore(
   { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
@@ -57,17 +58,15 @@ export async function checkStore(
   };
   if (!url.startsWith("file:")) return runGeneralChecks();
 
-  // A directory gets the same checks, followed by a test of whether the agent's Unix user can write to it. The checks
-  // are passed as a function, so that they can be repeated as that user if an NFS server denies root.
+  // `checkDirectoryStore` runs the general checks, and then tests whether the agent's Unix user can write. An NFS
+  // server may deny root, in which case `checkDirectoryStore` repeats the general checks as the agent's user.
   const directory = fileURLToPath(url);
   if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
   const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
   return [problem("checkpoint store", `checkpoint.store: ${url} does not exist`, hint)];
 }
 
-/**
- * Writes, reads and deletes a test object, as the agent will. If deleting is not allowed, that small object remains.
- */
+/** Writes, reads and deletes a test object, as the agent will. If deleting is denied, the small object remains. */
 async function checkPermissions(objects: ObjectStore, cluster: string, retention: string): Promise<readonly Finding[]> {
   const key = `v1/${cluster}/check.json`;
   await objects.putIfAbsent(key, Buffer.from("{}"));
@@ -89,14 +88,14 @@ function notesAboutStore(url: string, objects: Awaited<ReturnType<typeof openSto
   // The environment may name a proxy that is not used for this store.
   const proxyWarning = ignoredProxy(url);
   if (proxyWarning !== undefined) notes.push(note("checkpoint store", proxyWarning));
-  // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
-  // it must not keep a host from joining.
+  // Some stores overwrite an object even on a create-only write. The agent can run with such a store, and `patina
+  // status` reports the fault. Report only a note, because a problem would keep the host from joining.
   const fault = objects.createOnly?.fault;
   if (fault !== undefined) notes.push({ ...note("checkpoint store", fault.message), hint: fault.hint });
   return notes;
 }
 
-/** Checks that this is the peers' store, by looking in it for the newest checkpoint that a peer knows. */
+/** Checks that the peers use this store: asks a peer for its newest checkpoint, and looks for that checkpoint here. */
 async function checkPeersUseStore(
   objects: ObjectStore,
   { cluster, gossip, api }: MemberConfig,
@@ -108,7 +107,7 @@ async function checkPeersUseStore(
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
     const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
-    // These `notes` are not findings: each announces a checkpoint, or a test restore if its level is `verified`.
+    // Each of `answer.notes` records a checkpoint, except that the level `verified` records a test restore.
     const newest = answer.notes.filter(({ level }) => level !== "verified").toSorted((a, b) => b.atMs - a.atMs)[0];
     if (newest === undefined) return [];
     if ((await objects.head(manifestKey(cluster.name, newest.manifest))) !== undefined) return [];

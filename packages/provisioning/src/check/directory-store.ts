@@ -1,7 +1,7 @@
 /**
  * Checks that the agent will be able to write its checkpoints to a directory (a `file:` store). The check often runs as
- * root, whose access says nothing about the agent's. It therefore switches to the user of the agent's systemd unit, and
- * tries to write as that user. A directory is called shared if several users write to it through its Unix group.
+ * root, but the agent does not, so the check switches to the user of the agent's systemd unit for a test write. A
+ * directory is called "shared" if several users write to it through its Unix group.
  */
 import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -12,20 +12,18 @@ import { isHiddenByUnits } from "../hosts/unit-paths.js";
 import { type Finding, note, problem } from "../finding.js";
 
 const WHAT = "checkpoint store";
-/**
- * The systemd units make the agent's user the owner of this directory at each start, unless it is a mount or is shared.
- */
+/** At each start, the unit makes the agent's user own this directory, unless the directory is a mount or is shared. */
 const SYSTEMD_MANAGED_STORE = "/var/lib/patina-checkpoints";
 
 export interface AccessTest {
   /** The user to whom root switches for the test. If undefined, the test runs as this process's user. */
   readonly user: UnitUser | undefined;
   /**
-   * When denied access fails the check (a `problem`), instead of only being mentioned (a `note`):
+   * The policy for denied access, which is either a `problem` that fails the check, or only a `note`:
    *
-   *   always     the agent is known to run as this user
-   *   if-stuck   the agent has no other source of data, so it would wait until the directory's permissions are fixed
-   *   never      the agent may run as another user, or can start without its store
+   *   always     A problem, because the agent is known to run as this user.
+   *   if-stuck   A problem if the denial would block the agent's start. The store is the agent's only source of data.
+   *   never      A note, because the agent may run as another user, or can start without its store.
    */
   readonly fails: "always" | "if-stuck" | "never";
 }
@@ -36,7 +34,7 @@ interface WriteFailure {
   readonly isAtTopLevel: boolean;
 }
 
-/** Runs the checks that apply to every kind of store, whose errors are rethrown, and then the write test. */
+/** Runs the general checks, which apply to every kind of store and may throw, and then the write test. */
 export async function checkDirectoryStore(
   directory: string,
   cluster: string,
@@ -76,7 +74,7 @@ async function errorWhenRunAs(user: UnitUser | undefined, work: () => Promise<un
 /** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
 function needsWriteTest(directory: string, user: UnitUser | undefined): boolean {
   if (user === undefined) return process.geteuid?.() !== 0;
-  // If a host runs two agents, a worker and a router, the router has its own user, who never becomes the owner.
+  // On a host with both a worker and a router, the router has its own user. No unit gives that user the directory.
   if (user.name === ROUTER_USER) return true;
   return !willUnitChangeOwner(directory);
 }
@@ -87,14 +85,14 @@ function describeWriteFailure(
   { error, isAtTopLevel }: WriteFailure,
 ): Finding {
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
-  // Any error but denied access gives only a note. An agent can restore from a read-only store, and a full or
-  // unreachable one may recover.
+  // Only denied access can be a problem. An agent can still restore from a read-only store, and a full or unreachable
+  // store may recover.
   if (errnoOf(error) !== "EACCES") return { ...note(WHAT, text), hint: error.hint };
 
-  // Access was denied. If a volume has yet to be mounted here, though, only the bare mount point was tested.
+  // Access was denied. But the test may have hit a bare mount point, whose volume will have other permissions.
   const looksUnmounted = mayBeUnmounted(directory);
   if (whenToFail === "always") return problem(WHAT, text, error.hint);
-  // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
+  // The agent is stuck only if it cannot write the directory itself, and no volume is likely to be mounted later.
   const isStuck = isAtTopLevel && !looksUnmounted;
   if (whenToFail === "if-stuck" && isStuck) return problem(WHAT, text, error.hint);
 
@@ -104,7 +102,10 @@ function describeWriteFailure(
   return { ...note(WHAT, text), hint };
 }
 
-/** The user may have joined the store's group after the agent started. A running process does not get a new group. */
+/**
+ * Reports a running agent that lacks the shared directory's group. A process gets its groups when it starts, so the
+ * agent needs a restart if its user has joined the group since.
+ */
 function checkRunningAgentHasGroup(directory: string, { user, fails }: AccessTest): Finding[] {
   const stats = statSync(directory);
   const needsGroup = isShared(stats) && user?.groups.includes(stats.gid) === true;
@@ -123,8 +124,9 @@ async function whyUntestable(directory: string, user: AgentUser): Promise<string
     const statDirectory = async () => statSync(directory);
     // A failure of `stat` is returned, so only a failure to switch users reaches the `catch` below.
     const statError = await asUser(user, async () => errorOrUndefined(statDirectory()));
-    // If systemd's sandbox hides the store's parent directories, the unit mounts the store directly. The agent then
-    // reaches the store even if those parents are closed to its user, so a failure out here proves nothing.
+    // The user may be unable to enter the store's parent directories. If the unit's sandbox hides those parents,
+    // systemd mounts the store directly, and the agent still reaches it. A failure outside the sandbox then proves
+    // nothing.
     const isOnlyReachableInUnit = statError !== undefined && isHiddenByUnits(directory);
     return isOnlyReachableInUnit ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {

@@ -1,7 +1,7 @@
 /**
- * Runs the check of the checkpoint store, where a cluster keeps its backups, with the certificate and Unix user that
- * the agent will have. `patina join` is more lenient than an operator's own check, because a new agent can often start
- * without the store.
+ * Checks the checkpoint store, where a cluster keeps its backups, with the certificate and Unix user that the agent
+ * will have. Also decides which faults fail the check. `patina join` tolerates more faults than an operator's own
+ * check, because a new agent can often start without the store.
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -35,8 +35,8 @@ interface ParsedSetup {
 }
 
 /**
- * Checks the checkpoint store with the agent's own certificate. During `join`, an outage of the store is only a note if
- * a seed is running, because the agent can copy the data from the members.
+ * Returns the findings about the store. If a host is joining and a seed is running, an outage of the store is only a
+ * note, which does not fail the check: the agent can copy its data from the running members.
  */
 export async function checkStoreAsAgent(
   file: string,
@@ -49,8 +49,8 @@ export async function checkStoreAsAgent(
   const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
   const hasRunningSeed = await isAnyRunning(seeds);
 
-  // To detect a store with another fleet's backups, the check needs this fleet's identity: its CAs, or just "plaintext"
-  // without TLS. The identity is unknown if the certificate is unreadable.
+  // The check compares the store's owner with this fleet's identity, to detect another fleet's backups. The identity is
+  // the fleet's CAs, or "plaintext" without TLS. If the certificate is unreadable, the identity is unknown.
   const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
   const fleetIdentity = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
 
@@ -61,7 +61,8 @@ export async function checkStoreAsAgent(
 
   const findings = await attempt("checkpoint store", async () => {
     const config = { ...storeConfig, ...dataConfig };
-    // Without a seed to fall back on, failed requests are retried ("long"). With one, they are not ("none").
+    // Without a running seed, retry failed requests ("long"). With a running seed, an outage is tolerable, so do not
+    // retry ("none").
     if (!hasRunningSeed) return checkStore(config, memberConfig, fleetIdentity, "long", accessTest);
     return checkStore(config, memberConfig, fleetIdentity, "none", accessTest).catch(noteOutage);
   });
@@ -70,7 +71,7 @@ export async function checkStoreAsAgent(
 }
 
 /**
- * If the store is a directory, its permissions are tested too. Returns the Unix `user` to test as, and when denied
+ * Returns how to test the permissions of a store that is a directory: as which Unix `user`, and in which cases denied
  * access `fails` the check.
  */
 function accessTestOf(file: string, cluster: string, purpose: Purpose, isStoreOnlySource: boolean): AccessTest {
@@ -80,8 +81,8 @@ function accessTestOf(file: string, cluster: string, purpose: Purpose, isStoreOn
     const isKnownToRunAsUser = user?.isInUse === true;
     return { user, fails: isKnownToRunAsUser ? "always" : "never" };
   }
-  // `join` must not reject a host whose agent could start anyway. It fails only if the agent would be stuck at startup
-  // until somebody fixes the directory's permissions.
+  // `join` must not reject a host whose agent could start anyway. With "if-stuck", the check fails only if the agent
+  // would wait at startup until somebody fixes the directory's permissions.
   const willStartFromStore = purpose === "join-with-units" && isStoreOnlySource;
   return { user, fails: willStartFromStore ? "if-stuck" : "never" };
 }

@@ -1,13 +1,12 @@
 /**
- * Encodes and decodes the frames that members exchange on replication streams. A frame consists of a type byte and a
- * body. PROTOCOL.md specifies the format, and tests pin the exact bytes, because agents of different releases must
- * understand each other.
+ * Encodes and decodes the frames that cluster members exchange on replication streams. A frame consists of a type byte
+ * and a body. Agents of different releases must understand each other, so the bytes must match PROTOCOL.md.
  *
- * Each database that writes (an origin) numbers its transactions (versions). Many frames carry `heads`, which are one
- * version per origin, or `holdings`, which are all the versions that a member has of each origin.
+ * An origin is a database that writes, and a version is one of its numbered transactions. In a frame, `heads` gives one
+ * version per origin, and `holdings` gives all the versions that a member has.
  *
- * `encodeFrame` and `readBody` mirror each other, with one case per kind. Fields have no tags, so the order of the
- * reader calls, including those within an object literal, is the order on the wire.
+ * `encodeFrame` and `readBody` mirror each other, with one case per kind. Fields have no tags, so `readBody` must read
+ * them in the order in which they were written. The order of the properties in its object literals therefore matters.
  */
 import {
   ByteReader,
@@ -49,7 +48,7 @@ const HASH_HEX = 16;
 const DIGEST_HEX = 64;
 /** Sent instead of the digest while the sender's rows cannot be compared, for example if a change is in quarantine. */
 export const NOT_COMPARABLE = "0".repeat(DIGEST_HEX);
-/** The maximum number of entries in a `links` frame, which has one for each database that the receiver has had. */
+/** The most entries in a `links` frame. The frame has one entry per origin that the receiver has written as. */
 export const LINKS_MAX = 16;
 
 /** A shared buffer, because allocating one for each frame would take a large part of the encoding time. */
@@ -85,16 +84,17 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writeOriginRanges(writer, frame.wants).done();
     case "empty": // Requested versions whose rows have all been overwritten.
       return writeOriginRanges(writer, frame.empties).done();
-    case "repairing": // `dependencies` are later versions that may have overwritten rows of the requested ones.
+    case "repairing": // `dependencies` are later versions that may have overwritten the requested rows.
       writeHeads(writer, frame.dependencies);
       return writer.done();
     case "repaired":
       return writer.u8(frame.isComplete ? 1 : 0).done();
 
-    // A member describes its history. It eventually purges its records of deleted rows (tombstones), so peers need
-    // `settled`, `forgotten` and `horizon` to tell whether it has deleted a row, or has never received that row.
+    // A member describes its history. A deleted row leaves a tombstone, which the member eventually purges. If the
+    // member then lacks a row, `settled`, `forgotten` and `horizon` tell a peer whether the row was deleted or never
+    // arrived.
     case "heads": // The sender's latest versions.
-    case "settled": // The versions that the sender had completely received at the time of its purge.
+    case "settled": // The versions that the sender had received when it purged.
       writeHeads(writer, frame.heads);
       return writer.done();
     case "forgotten": // The versions whose tombstones the sender has purged.
@@ -104,12 +104,12 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "horizon": // The latest timestamp of a purged tombstone. `applied` is unused and empty.
       writeHeads(writer.u64(frame.stamp), frame.applied);
       return writer.done();
-    case "links": // Running hashes (`chain`) of the receiver's own writes, for it to compare with its history.
+    case "links": // Running hashes (`chain`) of the receiver's writes, which the receiver compares with its own.
       writer.varint(frame.links.length);
       for (const { origin, version, chain } of frame.links) writer.hex(origin).varint(version).u64(chain);
       return writer.done();
 
-    // If two members' rows differ, one fetches a snapshot of the other's rows in pieces.
+    // If two members' rows differ, one member fetches a snapshot of the other member's rows in pieces.
     case "differs": // Asks the receiver to start fetching.
       return writer.done();
     case "piece-want": // `previous` is the number of the last merged piece, and `after` is the cursor to continue from.
@@ -120,7 +120,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
     // Members check which processes are running, and who can reach them.
     case "start": // Identifies the sender's process.
       return writeStart(writer, frame).done();
-    case "outlived": // A later process has the receiver's node id. `isThere` says that it is connected to the sender.
+    case "outlived": // A newer process has the receiver's node id. If `isThere`, the sender is connected to it.
       return writeStart(writer, frame).u8(Number(frame.isThere)).done();
     case "reach-want": // Asks whether the receiver has streams to these nodes.
       return writeNodes(writer, frame.nodes).done();
@@ -155,7 +155,7 @@ export function decodeFrame(bytes: Uint8Array, config: GossipConfig): Frame | Un
   const reader = new ByteReader(bytes);
   const type = reader.u8();
   const kind = kindOfTypeByte(type);
-  // A newer release may send optional frames that this one does not know. Any other unknown type is an error.
+  // A newer release may send optional frames that this release does not know. Any other unknown type is an error.
   if (type >= OPTIONAL_FROM && kind === undefined) return { kind: "unknown" };
   const frame = readBody(kind, reader, config);
   if (!reader.isAtEnd) throw new MalformedError(`bytes after a ${frame.kind} frame`);

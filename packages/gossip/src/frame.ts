@@ -1,10 +1,9 @@
 /**
- * The types of the frames that members exchange on replication streams. A frame is a type byte and a body, and the
- * transport preserves frame boundaries. Types from 128 on are optional: a member ignores those that it does not know,
- * so newer releases can add more.
+ * The types of the frames that cluster members exchange on replication streams. PROTOCOL.md has the encoding and
+ * limits.
  *
- * An origin is a database that writes, and a version is the number of one of its transactions. `Heads` gives one latest
- * version for each origin. A frame named `x-want` requests an `x`. PROTOCOL.md has the details and the limits.
+ * An origin is a database that writes, and a version is one of its numbered transactions. `Heads` gives the latest
+ * version of each origin. A frame named `x-want` requests a frame `x`.
  */
 import type { Change, ClusterId, Heads, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
 import type { ProtocolRange } from "./protocol-range.js";
@@ -24,22 +23,23 @@ export type Frame =
 export interface Report {
   readonly isReply: boolean;
   /**
-   * The reported versions are on disk and would survive a power loss. Peers purge tombstones only after such reports.
+   * The reported versions are on disk, and would survive a power loss. Peers keep their record of a deleted row until
+   * they have such a report.
    */
   readonly isDurable: boolean;
 }
 
-/** A request, followed by the parts of its response. The rows themselves travel in `changes` frames. */
+/** A request for missed versions (`want`), and the parts of its response. The rows travel in `changes` frames. */
 type RepairFrame =
   | { readonly kind: "want"; readonly wants: readonly OriginRanges[] }
   /**
-   * Begins the response. If version 9 has overwritten a row of version 5, then 5 is sent without that row, and the
-   * receiver needs 9 too. `dependencies` gives the latest versions that it may need for this reason.
+   * Begins the response. If version 9 has overwritten a row of version 5, then version 5 is sent without that row, so
+   * the requester needs version 9 too. `dependencies` gives the latest versions that may be needed for this reason.
    */
   | { readonly kind: "repairing"; readonly dependencies: Heads }
   /** Lists the requested versions whose rows have all been overwritten. */
   | { readonly kind: "empty"; readonly empties: readonly OriginRanges[] }
-  /** Ends the response. The requester then reports its own versions, so that the peer can fetch what it lacks. */
+  /** Ends the response. The requester then reports its own versions, so that the responder can catch up in turn. */
   | { readonly kind: "repaired"; readonly isComplete: boolean };
 
 /** A set of one origin's versions, which are either requested or known to be empty. */
@@ -61,8 +61,8 @@ type SnapshotFrame =
       readonly kind: "piece";
       readonly number: number;
       /**
-       * To save space, a piece can omit what an earlier piece has delivered: the `holdings`, the unchanged
-       * `dependencies` and the `PurgeFrame`s. This is the number of that earlier piece, or 0 if nothing is omitted.
+       * The number of an earlier piece that this piece builds on, or 0. To save space, the sender does not repeat what
+       * came with the earlier piece: the `holdings`, the unchanged `dependencies` and the `PurgeFrame`s.
        */
       readonly previous: number;
     })
@@ -71,7 +71,7 @@ type SnapshotFrame =
 
 /** One piece of a snapshot of all of a member's rows. */
 export interface SnapshotPiece {
-  /** The cursor from the request, which lets the receiver tell the expected piece from a late one. */
+  /** The cursor from the request. The receiver uses it to recognise a late response to an earlier request. */
   readonly after: Uint8Array;
   /** The versions that the sender holds and has applied right now. */
   readonly holdings: Holdings;
@@ -88,7 +88,7 @@ type ConnectionFrame =
   | { readonly kind: "hello"; readonly protocol: ProtocolRange; readonly cluster: ClusterId; readonly node: NodeId }
   /** Follows each `hello`, and identifies the sender's process. */
   | ({ readonly kind: "start" } & ProcessStart)
-  /** Follows the greeting. It hashes the receiver's own writes as the sender has them, so that the two can compare. */
+  /** Follows the greeting, with hashes of the receiver's writes. The receiver checks them against its own history. */
   | { readonly kind: "links"; readonly links: readonly OriginLink[] }
   /**
    * "I am ignoring you, because a newer process has your node id." `isThere` is true if that process is connected to
@@ -106,7 +106,7 @@ export interface ProcessStart {
   readonly address: string;
 }
 
-/** `chain` is a running hash of an origin's history up to `version`, with which two members can compare histories. */
+/** A running hash (`chain`) of an origin's writes up to `version`. Equal hashes mean equal histories. */
 export interface OriginLink {
   readonly origin: OriginId;
   readonly version: number;
@@ -114,11 +114,11 @@ export interface OriginLink {
 }
 
 /**
- * A mark says, for example, "my latest version is 42". The requester is behind until it has that version too. `stamp`
- * is the time of the request, which the responses echo.
+ * The frames that measure lag. A member asks a peer for a mark, such as "my latest version is 42", and is behind until
+ * it has version 42 too. `stamp` is the time of the request, which the responses echo.
  */
 type LagFrame =
-  /** Requests the receiver's own mark, and those that it has of `nodes`. */
+  /** Requests the receiver's own mark, and the marks that the receiver has collected from `nodes`. */
   | { readonly kind: "mark-want"; readonly stamp: number; readonly nodes: readonly NodeId[] }
   | {
       readonly kind: "mark";
@@ -128,29 +128,29 @@ type LagFrame =
       readonly isStale: boolean;
       /** The sender is unable to catch up, and the fault is probably on its own side. */
       readonly isStuck: boolean;
-      /** Some origins for which the sender has just got new versions. */
+      /** The latest versions of some origins from which the sender has just received changes. */
       readonly heads: Heads;
-      /** Piggybacked on the mark: the registrars that have stopped, if the sender cannot write that to its database. */
+      /** The expired leases that the sender could not write to its database. They are unrelated to lag. */
       readonly lapses: LapseReport;
     }
   /** Follows a `mark` in a large cluster, to pass on the `lapses` of other members. */
   | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ForwardedLapse[] };
 
-/** Says that the sender holds an origin's versions up to `head`, which was the latest version at most `ageMs` ago. */
+/** A mark: the origin's latest version was `head` at most `ageMs` ago, and the sender has all versions up to `head`. */
 export interface FreshnessMark {
   readonly origin: OriginId;
   readonly head: number;
   readonly ageMs: number;
-  /** The sender has since asked the origin's node again, and is still waiting for the response or its versions. */
+  /** The sender has requested a newer mark from the origin, and is still waiting for that mark or its versions. */
   readonly isLate?: true;
 }
 
 /**
- * The programs that register machines (Patina's registrars and users' schedulers) hold a lease at their agent. A lapse
- * is a lease that has expired, but whose expiry the agent could not write to its database, for example on a full disk.
+ * Reports an agent's lapses. Each program that registers machines holds a lease at its agent. A lapse is an expired
+ * lease that the agent could not record in its database, for example because the disk is full.
  */
 export interface LapseReport {
-  /** One bit for each of the three registrars, and a fourth for all schedulers together. */
+  /** The lapsed leases: one bit each for the Docker, file and Consul registrars, and one bit for all schedulers. */
   readonly leases: number;
   /** The sender has just started, so expiries that it reported before the restart may still apply. */
   readonly isPartial: boolean;
@@ -163,7 +163,7 @@ export interface ForwardedLapse {
   readonly ageMs: number;
 }
 
-/** An optional frame of a newer release. */
+/** A frame of a newer release, which the receiver ignores. Only frames with a type byte from 128 on may be ignored. */
 export interface UnknownFrame {
   readonly kind: "unknown";
 }

@@ -1,13 +1,14 @@
 /**
- * Queues the changes that arrive from other members until the database can apply them. Each writer (origin) numbers its
- * changes as versions, and they are applied in that order, so a reader never sees a later write without the earlier
- * ones. For example, if the database holds versions 1–4 and version 6 arrives, it is parked until version 5 arrives.
+ * Buffers the changes that arrive from other members until the database can apply them. Each writer (origin) numbers
+ * its changes as versions. The versions are applied in order, so a reader never sees a write without the earlier
+ * writes. If the database holds versions 1–4 and version 6 arrives, version 6 is buffered ("parked") until version 5
+ * arrives.
  *
- * Replication adds changes with `offer`, and removes them in batches, called slices, with `takeReady`. Within a slice,
- * origins take turns of a few kilobytes, so a heavy writer delays only its own changes. The parameter `holdings` always
- * says which versions the database has: for each origin, all up to its `head`, except for its `gaps`.
+ * `offer` adds a change, and `takeReady` removes a batch of changes, called a slice. Within a slice, the origins take
+ * turns of a few kilobytes, so a busy origin delays only its own changes. The parameter `holdings` always says which
+ * versions the database holds: all versions up to an origin's `head`, except for its `gaps`.
  *
- * If the inbox is full, it drops versions, and the periodic comparison with peers (anti-entropy) fetches them again.
+ * A full inbox drops versions. The periodic comparison with peers fetches them again.
  */
 import {
   type Change,
@@ -34,8 +35,9 @@ export interface Ready {
 }
 
 /**
- * Which origins a slice serves. While a timer works through one writer's backlog, other writers' new changes should not
- * wait for it. They get an extra `fresh` slice, which serves only the origins that have not had a turn yet.
+ * Which origins a slice serves: `all`, or only the `fresh` origins, whose buffers have not had a turn yet. Suppose that
+ * origin A has a backlog, which a timer applies slice by slice, and a change of origin B arrives. An extra `fresh`
+ * slice takes B's change without waiting for the timer.
  */
 export type SliceScope = "all" | "fresh";
 
@@ -50,7 +52,7 @@ export class Inbox {
   readonly #config: GossipConfig;
   /** Has one buffer per origin. Buffers are changed only through the pool, which limits their total size. */
   readonly #pool: BufferPool;
-  /** Number of slices taken so far with scope `all`. */
+  /** The number of the current slice, by which turns are ordered. Only slices with the scope `all` are counted. */
   #slices = 0;
 
   constructor(config: GossipConfig) {
@@ -67,7 +69,7 @@ export class Inbox {
     return this.#pool.bytes;
   }
 
-  /** Adds a change. The caller has checked that it is not held yet. */
+  /** Adds a change. The caller must have checked that the database does not hold it yet. */
   offer(change: Change, holdings: HoldingLookup): void {
     const buffer = this.#bufferFor(change.origin);
     if (buffer.has(change.version)) return;
@@ -86,7 +88,9 @@ export class Inbox {
     return this.#pool.buffers.get(origin)?.versions ?? Ranges.empty;
   }
 
-  /** Drops the buffered versions of every origin for which `isGone` is true, except those that `except` returns. */
+  /**
+   * Drops the buffered versions of every origin for which `isGone` is true, but keeps the versions `except(origin)`.
+   */
   drop(isGone: (origin: OriginId) => boolean, except: (origin: OriginId) => Ranges): void {
     for (const [origin, buffer] of this.#pool.buffers) {
       if (isGone(origin)) this.#pool.update(buffer, () => buffer.keep(except(origin)));
@@ -94,9 +98,8 @@ export class Inbox {
   }
 
   /**
-   * Removes and returns the changes that can be applied now, in order per origin. If an origin's next change has a
-   * timestamp after `latest`, its clock is ahead, and only that origin waits. A slice holds at most `bytesMax`,
-   * or a single larger change.
+   * Removes and returns a slice of at most `bytesMax`, or a single larger change. `latest` is the latest acceptable
+   * timestamp. If an origin's clock is ahead, its next change may be later than that, and only that origin waits.
    */
   takeReady(holdings: HoldingLookup, bytesMax: number, latest: Hlc, scope: SliceScope = "all"): Ready {
     // A `fresh` slice does not affect the other origins' turns, so it is not counted.
@@ -110,16 +113,17 @@ export class Inbox {
     while (waiting.length > 0) {
       const nextTurns: OriginQueue[] = [];
       for (const queue of waiting) {
-        // This runs even when the slice is full, so that `early` lists every origin that is waiting for the clock.
+        // An origin gets its turn even if the slice is full, so that `early` lists every blocked origin.
         const turn = this.#takeTurn(queue, { roomBytes: bytesMax - bytes, isFirst: bytes === 0 }, latest);
         for (const arrival of turn.arrivals) arrivals.push(arrival);
         bytes += turn.bytes;
         if (turn.early !== undefined) early.push(turn.early);
         if (!turn.more) continue; // This origin has nothing more to apply.
 
-        // The origin has changes left. If it could not take a single one, the slice has no room for them.
+        // The origin has changes left. If its turn took nothing, the slice has no room for its next change.
         const isSliceFull = turn.arrivals.length === 0;
-        // If the database had 1–4 and 7–9, this turn may have taken 5–6. Version 10 then waits for the next slice.
+        // A slice fills only an origin's first gap. If the database held 1–4 and 7–9, and this turn took 5–6, then
+        // version 10 waits for the next slice.
         const hasFilledGap = turn.next > queue.last;
         if (isSliceFull || hasFilledGap) more = true;
         else nextTurns.push({ ...queue, next: turn.next });
@@ -129,7 +133,7 @@ export class Inbox {
     return { arrivals, more, early };
   }
 
-  /** Versions missing below the highest buffered change, per origin. */
+  /** Returns, per origin, the versions below the highest buffered version that are neither held nor buffered. */
   knownGaps(holdings: HoldingLookup, origins: Iterable<OriginId> = this.#pool.buffers.keys()): OriginRanges[] {
     const gaps: OriginRanges[] = [];
     for (const origin of new Set(origins)) {
@@ -167,14 +171,14 @@ export class Inbox {
 }
 
 /**
- * The origin that has waited longest goes first. For example, after slice 7, an origin that this slice skipped has a
- * rank of 6 or less, a new origin has 6.5, and an origin that the slice served has 7.
+ * Returns an origin's place in the order of turns, lowest first, so that the longest wait ends first. After slice 7, an
+ * origin that the slice skipped has 6 or less, a new origin has 6.5, and an origin that the slice served has 7.
  */
 function turnRank({ createdInSlice, servedInSlice }: ReorderBuffer): number {
   return servedInSlice ?? createdInSlice - 0.5;
 }
 
-/** The versions that can be applied next: from the first missing one to the end of its gap, or without end. */
+/** Returns the versions to apply next: the database's first gap or, without a gap, all versions after the head. */
 function nextRangeOf(holding: Holding = NO_HOLDING): { next: number; last: number } {
   const firstGapEnd = holding.gaps.spans[0]?.[1];
   return { next: nextVersion(holding), last: firstGapEnd ?? Infinity };

@@ -1,9 +1,9 @@
 /**
  * Encodes and decodes the three frames with which members measure replication lag ("Freshness" in PROTOCOL.md):
  *
- *   mark-want   the request: "What is your latest transaction, and that of these other nodes?"
- *   mark        the response, with one "mark" for each of those writers: "Its latest was number 42, as of 80 ms ago."
- *   lapses      follows the response in a large cluster, to pass on other members' expired leases
+ * - `mark-want` is the request: "What is your latest transaction, and what is the latest of each of these nodes?"
+ * - `mark` is the response. It has one mark per node: "This node's latest transaction was number 42, as of 80 ms ago."
+ * - `lapses` follows the response in a large cluster, and passes on other members' expired leases (see `LEASES`).
  */
 import {
   type ByteReader,
@@ -30,9 +30,9 @@ const STUCK = 2;
 /** The sender has just started, so it may not know all of its expired leases yet. */
 const PARTIAL = 4;
 /**
- * Programs that register machines hold a lease at their agent. If the agent cannot write a lease's expiry (a lapse) to
- * its database, as on a full disk, it reports the lapse in the next four bits. There is one bit for each kind of
- * program: the Docker, file and Consul registrars, and schedulers.
+ * The four bits that report lapses. Each program that registers machines holds a lease at its agent. A lapse is an
+ * expired lease that the agent could not record in its database, for example because the disk is full. The Docker, file
+ * and Consul registrars have one bit each, and all schedulers share the fourth bit.
  */
 const LEASES = { shift: 3, mask: 0b1111 } as const;
 
@@ -50,12 +50,14 @@ export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter
   }
 
   writer.u8(markFlags(frame)).varint(frame.marks.length);
-  // `origin` is the writer, and `head` was its latest transaction at most `ageMs` ago. The sender has all up to it.
+  // `origin` identifies a node's database, whose latest transaction was number `head` at most `ageMs` ago. The sender
+  // has all transactions up to that number.
   for (const { origin, head, ageMs, isLate } of frame.marks) {
-    const lateByte = isLate ? 1 : 0; // The sender has asked that writer again since, and is still waiting.
+    const lateByte = isLate ? 1 : 0; // A mark is late while the sender is waiting for a newer mark from that node.
     writer.hex(origin).varint(head).varint(ageMs).u8(lateByte);
   }
-  // Separately from the requested marks, the sender announces the latest transaction of writers that have just written.
+  // `heads` is not part of the requested marks. It announces the latest transaction of some nodes that have just
+  // written.
   writeHeads(writer, frame.heads);
   return writer;
 }
@@ -75,7 +77,7 @@ export function readMarkFrame(kind: MarkFrame["kind"], reader: ByteReader): Mark
   if (kind === "lapses")
     return { kind, stamp, lapses: Array.from({ length: reader.count(LAPSES_MAX) }, () => readLapse(reader)) };
   const flags = reader.u8();
-  // The sender's own mark comes in addition to those for other members.
+  // The limit is one higher, because the sender adds its own mark to the marks of the requested nodes.
   const marks = Array.from({ length: reader.count(MARKS_MAX + 1) }, () => readMark(reader));
   const heads = readHeads(reader, MARKS_MAX);
   const lapses = { leases: (flags >> LEASES.shift) & LEASES.mask, isPartial: (flags & PARTIAL) !== 0 };

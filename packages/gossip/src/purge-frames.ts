@@ -1,9 +1,9 @@
 /**
  * The frames that describe deletions which a member can no longer send. A deleted row leaves a tombstone, which is
- * purged once all members have it. A peer that has missed the deletion nevertheless must fetch a snapshot of all rows,
- * and work out which of its own rows are absent from it because they were deleted.
+ * purged once all members are believed to have it. If a peer has missed the deletion after all, the peer fetches a
+ * snapshot of the member's rows. These frames tell the peer whether a row that the snapshot lacks was deleted.
  *
- * A version is the number of one writer's transaction, and `Heads` gives one version for each writer.
+ * A version is one of a writer's numbered transactions, and `Heads` gives one version for each writer.
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
 
@@ -25,8 +25,8 @@ export type PurgeFrame =
   /**
    * Precedes a piece of a snapshot. When the sender purged, it had received all versions up to `heads`.
    *
-   * Suppose that `heads` says 9, and the snapshot lacks two of the receiver's rows, both older than the `horizon`:
-   * - The row from version 7 was deleted, because the sender once had it.
-   * - The row from version 12 stays, because the sender may simply not have received it.
+   * Suppose that `heads` says 9. The receiver has two rows that the snapshot lacks, both older than `horizon.stamp`:
+   * - One row is from version 7. The sender once had this row and no longer does, so the receiver deletes it too.
+   * - One row is from version 12. The sender may never have received this row, so the receiver keeps it.
    */
   | { readonly kind: "settled"; readonly heads: Heads };

@@ -1,8 +1,8 @@
 /**
- * Shortens the version vector (holdings) that a member reports to its peers. The vector has an entry for every origin,
- * which is a database that has written to the cluster. In an old cluster, most of these databases no longer exist, and
- * all members agree on their entries. A short report therefore lists only the origins that have changed in the current
- * or previous period, and adds one hash of all the others.
+ * Shortens the report in which a member tells its peers which transactions it holds. These holdings are a version
+ * vector with an entry for every origin, which is a database that has written to the cluster. In an old cluster, most
+ * origins no longer exist, and all members agree on their entries. A short report therefore lists only the origins that
+ * have changed in the current or previous period of `recentPeriodMs`, and adds one hash of all other origins.
  */
 import { type HeldVersions, type Holdings, holdingsWithin, NO_HOLDING, type Now } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -10,8 +10,9 @@ import type { GossipConfig } from "./config.js";
 export class RecentOrigins {
   readonly #held: HeldVersions;
   readonly #config: GossipConfig;
-  /** `held.revision` grows with each change of the vector. These are its values at the start of the two periods. */
+  /** `held.revision` at the start of the previous period. The revision grows with each change of the holdings. */
   #previousPeriodRevision: number;
+  /** `held.revision` at the start of the current period. */
   #currentPeriodRevision: number;
   #periodBeganMs: number | undefined;
 
@@ -32,8 +33,9 @@ export class RecentOrigins {
   }
 
   /**
-   * Builds a short report of the current holdings. To report only what is safely on disk, pass that `earlier` copy of
-   * the holdings. Returns undefined if a full report would hardly be larger.
+   * Builds a short report, or returns undefined if a full report would hardly be larger. By default, the report
+   * describes the current holdings. To report only what is safely on disk, pass the `earlier` holdings that have
+   * reached the disk.
    */
   describe(earlier?: {
     readonly revision: number;
@@ -41,15 +43,16 @@ export class RecentOrigins {
   }): { readonly holdings: Holdings; readonly restHash: string } | undefined {
     const { wholeOriginsMax, spansMax } = this.#config;
     if (this.#held.size <= wholeOriginsMax) return undefined;
-    // The hash of the unlisted origins is always the current one. A report of an `earlier` copy must therefore list
-    // every origin that has changed since that copy.
+    // `restHash` is computed from the current holdings. It is right for the `earlier` holdings only if no unlisted
+    // origin has changed since then, so list every origin that has changed.
     let sinceRevision = this.#previousPeriodRevision;
     if (earlier !== undefined) sinceRevision = Math.min(sinceRevision, earlier.revision);
     const origins = this.#held.changedSince(sinceRevision);
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;
     const holdings = new Map(origins.map((origin) => [origin, source.get(origin) ?? NO_HOLDING]));
-    // Each entry is cut to the `spansMax` gaps that a peer accepts. `hash` covers all origins except those passed in.
+    // `holdingsWithin` cuts each entry to the number of gaps that a peer accepts. `hash(origins)` leaves out `origins`,
+    // and hashes all other entries.
     return { holdings: holdingsWithin(holdings, spansMax), restHash: this.#held.hash(origins) };
   }
 }

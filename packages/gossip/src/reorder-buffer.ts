@@ -1,8 +1,7 @@
 /**
  * Buffers the received changes of one writer (origin) until they can be applied in the order of their version numbers.
- * It also holds ranges of empty versions, whose rows have all been overwritten since, so that only their numbers need
- * recording. `Inbox` keeps one buffer per origin, and lets the buffers take turns to fill each batch of changes, called
- * a slice.
+ * The buffer also holds ranges of empty versions. An empty version's rows have all been overwritten, so only its number
+ * needs recording. Changes are applied in batches, called slices, and all origins' buffers take turns to fill a slice.
  *
  * For example, a buffer has the changes 5, 9 and 12, and the empty versions 6–8. A turn that starts at version 5 takes
  * change 5, the range 6–8 and change 9. Change 12 stays until versions 10 and 11 have arrived.
@@ -26,20 +25,22 @@ export interface Turn {
   readonly more: boolean;
 }
 
-/** Bytes left in the current slice. The first change of a slice is taken whatever its size. */
+/** The space that is left in the current slice. */
 export interface SliceRoom {
   readonly roomBytes: number;
+  /** True while the slice has no change yet. Its first change is taken even if it exceeds `roomBytes`. */
   readonly isFirst: boolean;
 }
 
 /** Limits for one origin's turn. */
 export interface TurnLimits extends SliceRoom {
+  /** The turn ends once it has taken this many bytes. */
   readonly turnBytes: number;
 }
 
 export class ReorderBuffer {
   readonly origin: OriginId;
-  /** How many slices the inbox had taken when this buffer was created. */
+  /** The number of the latest slice at the time when this buffer was created. */
   readonly createdInSlice: number;
   /** The number of the last slice that took something from this buffer. */
   servedInSlice: number | undefined;
@@ -125,8 +126,8 @@ export class ReorderBuffer {
   }
 
   /**
-   * Removes and returns consecutive versions to fill the database's first gap, from `next` to `gapEnd`. That gap is 5
-   * to 6 if the database has 1–4 and 7–9, or 5 to Infinity if it has only 1–4.
+   * Takes one turn: removes and returns consecutive versions, from `next` up to at most `gapEnd`. These two bounds are
+   * the first range that the database lacks: 5 to 6 if it has 1–4 and 7–9, or 5 to Infinity if it has only 1–4.
    */
   take(next: number, gapEnd: number, { turnBytes, roomBytes, isFirst }: TurnLimits, latest: Hlc): Turn {
     const arrivals: Arrival[] = [];
@@ -162,7 +163,8 @@ export class ReorderBuffer {
     }
     this.forgetBelow(version);
     const wasCutShort = hitSizeLimit && this.#isBuffered(version);
-    // If the gap is filled, anything left may fit the next gap. If not, another turn helps only after a size limit.
+    // If this turn has filled the gap, any remaining version may fit the database's next gap. Otherwise, another turn
+    // helps only if a size limit ended this turn, rather than a missing version or a future timestamp.
     const more = version > gapEnd ? !this.isEmpty : wasCutShort;
     return { arrivals, bytes, early, next: version, more };
   }

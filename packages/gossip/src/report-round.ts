@@ -1,23 +1,23 @@
 /**
  * Works out which transactions have reached every replica. The record of a deleted row (a tombstone) must be kept until
- * then, or a replica that missed the deletion could bring the row back. In one round, each replica reports once on its
- * holdings: the versions (numbered transactions) that it has from each writer (origin).
+ * every replica has the deletion, or a replica could bring the row back. In one round, each replica reports its
+ * holdings once: the versions (numbered transactions) that it has from each origin (a database that writes).
  *
  * For example, if one replica holds an origin's versions 1–7, and another holds 1–4 and 9, then `heldByAll` is 4 and
- * `heldByAny` is 9. Only these two numbers are kept per origin, because a thousand members may report in one round.
+ * `heldByAny` is 9. Only these two numbers are kept per origin, because a thousand replicas may report in one round.
  */
 import { gaplessHead, type HeldVersions, type Holdings, type OriginId } from "@patina/base";
 
 export class ReportRound {
-  /** For each writer, the version up to which every replica has all versions, without a gap. */
+  /** For each origin, the version up to which every replica has all versions, without a gap. */
   readonly heldByAll = new Map<OriginId, number>();
-  /** For each writer, the highest version (`head`) that any replica has. */
+  /** For each origin, the highest version (`head`) that any replica has. */
   readonly heldByAny = new Map<OriginId, number>();
-  /** The replicas that have reported. Every replica is also a writer, so it has an `OriginId`. */
+  /** The replicas that have reported. Every replica is also an origin, so it has an `OriginId`. */
   readonly #reported = new Set<OriginId>();
-  /** The last full report that was merged, or undefined before the first. */
+  /** The last full report that was merged. Undefined until the first merge. */
   #last: Holdings | undefined;
-  /** A live view of this member's holdings. It is set only if a replica has reported just its differences from them. */
+  /** The local replica's holdings, which keep growing during the round. Undefined until the first partial report. */
   #ownHoldings: HeldVersions | undefined;
 
   /** Records a full report, which lists every origin. */
@@ -27,12 +27,16 @@ export class ReportRound {
     this.#mergeFullReport(holdings);
   }
 
-  /** Records a partial report: the replica has `listed`, and for all other origins the same as this member (`mine`). */
+  /**
+   * Records a partial report, which lists only some origins. For every other origin, the reporting replica holds the
+   * same versions as the local replica (`mine`).
+   */
   noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
-    // Merge `mine` only for the first partial report. Holdings only grow, so later merges could not lower `heldByAll`.
-    // They could raise `heldByAny`, which `end` makes up for.
+    // `mine` stands in for the unlisted origins, but need not be merged for every report. It only grows, so its state
+    // at the first partial report gives the lowest `heldByAll`. Its final state gives the highest `heldByAny`, and
+    // `end` merges that state.
     if (this.#ownHoldings === undefined) this.#mergeFullReport(mine.all());
     this.#ownHoldings = mine;
     for (const [origin, holding] of listed) {
@@ -42,15 +46,16 @@ export class ReportRound {
   }
 
   /**
-   * Completes the result. If any report was partial, this raises `heldByAny` to what this member holds now. That may be
-   * more than any report meant, which is safe, because it can only delay the purge of tombstones.
+   * Completes the result. If any report was partial, this raises `heldByAny` to what the local replica holds now. The
+   * value may then be higher than in any report. A higher value is safe, because it only delays the purge of
+   * tombstones.
    */
   end(): this {
     if (this.#ownHoldings !== undefined) this.#mergeFullReport(this.#ownHoldings.all());
     return this;
   }
 
-  /** Merges a complete report. The first report sets `heldByAll`, and later reports can only lower it. */
+  /** Merges a full report. The first report sets `heldByAll`, and later reports can only lower it. */
   #mergeFullReport(holdings: Holdings): void {
     if (holdings === this.#last) return; // In an idle cluster, every report is the same object.
     const isFirst = this.#last === undefined;

@@ -1,9 +1,11 @@
 /**
- * Resolves three rare conflicts that keep a machine's move between regions from finishing.
+ * Resolves three rare conflicts that keep a machine's move between regions from finishing. Each resolution (`Settling`)
+ * is either a step, which is a transaction in one region, or a question for an operator.
  *
  * The comments assume a move from iad to fra. Each region keeps a note beside its row for the machine, such as "move 3:
- * here, from iad" in fra. Lookups follow the note with the highest number, so a conflict is settled by a newer note.
- * The result (`Settling`) is either the step that writes that note, or a question for an operator.
+ * here, from iad" in fra. Lookups follow the note with the highest number, so a step settles a conflict by writing a
+ * note with the next number. `arrival` is always fra's row and note, and `survey` has those of all regions that
+ * answered.
  */
 import { homeOf, isOpenHere } from "@patina/endpoints";
 import { firstRegionOf } from "./gone-note.js";
@@ -21,26 +23,23 @@ import type { Settling } from "./settling.js";
 import { firstNote, keepMachineAt, step, stepAt } from "./steps.js";
 import type { Survey } from "./survey.js";
 
-// Conflict 1: fra's new row was deleted before the move had deleted iad's old one.
+// Conflict 1: fra's new row was deleted before the move had deleted iad's old row.
 
-/**
- * Keeps iad's row, which may now be the machine's only one. `arrival` is what was read from fra, `source` what was read
- * from iad, and `survey` what was read from every region that answered.
- */
+/** Plans to keep iad's row, which may now be the machine's only row. `source` is iad's row and note. */
 export function keepOldRow(survey: Survey, arrival: NotedAt, source: MachineAt): Settling {
   // This step overrides fra's note: iad notes "move 4: here, from fra", as if the machine had come back.
   const revival = keepMachineAt(survey, arrival, source, arrival.region);
-  // An earlier move into iad may be unfinished too, so that both regions have an open (unfinished) note "here".
-  // Lookups then return iad's row already. The step changes nothing for clients, and so needs no confirmation.
+  // An earlier move into iad may be unfinished too. Both regions then have a note "here" that is open (unfinished), and
+  // lookups already return iad's row. The step changes nothing for clients, so no operator has to confirm it.
   const areBothMovesUnfinished = isNoted(source) && isOpenHere(source) && isOpenHere(arrival);
   if (areBothMovesUnfinished) return revival;
-  // Otherwise an operator must say whether the machine is still running.
+  // Otherwise the step would return a deleted machine to lookups, so an operator must say whether it is still running.
   return { kind: "orphaned", region: source.region, home: arrival.region, revival: revival.step };
 }
 
 // Conflict 2: a concurrent move got the same number, and has taken the same machine to a third region.
 
-/** Whether another region's note records such a move. */
+/** Whether the note in `other` records such a rival move, as "move 3: here, from iad" in syd would. */
 export function isRivalMove(other: NotedAt, arrival: NotedAt): boolean {
   if (other.note.number !== arrival.note.number || !isSameMachine(other, arrival)) return false;
   const hasArrived = other.note.state !== "leaving"; // The other states, "here" and "gone", follow an arrival.
@@ -48,15 +47,15 @@ export function isRivalMove(other: NotedAt, arrival: NotedAt): boolean {
   return hasArrived && rivalDestination !== arrival.region;
 }
 
-/** fra wins by writing its note again with a higher number. */
+/** Makes fra win, by writing fra's note again as "move 4: here, from iad". */
 export function overruleRivalMove(survey: Survey, arrival: NotedAt): Settling {
   const placeToKeep = arrival;
   const sourceRegion = arrival.note.region;
   return keepMachineAt(survey, arrival, placeToKeep, sourceRegion);
 }
 
-// Conflict 3: the region where the machine was created has given its id to a new machine of the same app. Lookups
-// mistake the new row for a leftover of the move, and hide it.
+// Conflict 3: the machine was created in iad, and iad has since reused its id for a new machine of the same app.
+// Lookups mistake the new machine's row for the moved machine's old row, and hide it.
 
 /** Whether the region `place` has such a hidden row. A row is not hidden if it has an unexpired note of its own. */
 export function hasHiddenNewMachine(place: MachineAt, arrival: NotedAt): boolean {
@@ -64,7 +63,10 @@ export function hasHiddenNewMachine(place: MachineAt, arrival: NotedAt): boolean
   return place.region === firstRegionOf(arrival) && hasReusedId && !hasUnexpiredNotedRow(place);
 }
 
-/** Gives the new machine a note of its own. If the moved machine still exists, an operator must choose between them. */
+/**
+ * Gives the hidden machine a note of its own, so that lookups return it. If the moved machine still exists in fra, two
+ * machines share the id, and an operator must choose between them instead.
+ */
 export function revealNewMachine(survey: Survey, arrival: NotedAt, hidden: MachineAt): Settling {
   const movedMachineExists = hasNotedRow(arrival); // fra still has the row that its note is about.
   if (movedMachineExists) return { kind: "ambiguous", regions: [hidden.region, arrival.region] };

@@ -1,13 +1,12 @@
 /**
  * Plans the transaction (a "step") in which a machine's old region records that the machine has moved away. Each region
- * keeps a note about the move beside its row. The comments here assume a move from iad to fra:
+ * keeps a note about the move beside its row. The comments assume a move from iad to fra:
  *
  * - `arrival` is what fra has: the new row, and the note "here, from iad".
- * - `source` is what iad has. The planned step gives it the note "gone to fra".
+ * - `source` is what iad has. The step gives iad the note "gone to fra", which includes a backup of fra's row.
  *
- * iad's note includes a backup of the new row. If fra loses its row and note in a restore, the machine is recreated
- * from that backup. fra's note must therefore outlive the backup, or its expiry would look like such a loss. If it
- * would not, both planners first return a step that prolongs fra's note, and are called again once that has run.
+ * If fra's note would expire before that backup, both planners instead return a step that prolongs fra's note. The
+ * caller runs that step, and then plans again.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 import type { MachineAt } from "./in-region.js";
@@ -17,14 +16,14 @@ import { followingNote as noteAboutSameMachine, step, stepAt, type Stepping } fr
 const WRITE_NOTE = "stay";
 const WRITE_NOTE_AND_DELETE_ROW = "depart";
 
-/** Plans the step if iad still has the machine's old row. */
+/** Plans the step for when iad still has the old row: iad writes its note, and deletes the row. */
 export function planDeparture(arrival: NotedAt, source: MachineAt): Stepping {
   if (wouldArrivalNoteExpireFirst(arrival)) return planProlongingArrivalNote(arrival);
   const { app } = source;
   return step({ ...stepAt(source, app), kind: WRITE_NOTE_AND_DELETE_ROW, note: goneNote(arrival, app) });
 }
 
-/** Plans the step if iad no longer has the row. The app's name then has to come from fra's note. */
+/** Plans the step for when iad's old row is already deleted: iad only writes its note. fra's note names the app. */
 export function planGoneNote(arrival: NotedAt, source: MachineAt): Stepping {
   if (wouldArrivalNoteExpireFirst(arrival)) return planProlongingArrivalNote(arrival);
   const app = appOfNote(arrival);
@@ -32,19 +31,23 @@ export function planGoneNote(arrival: NotedAt, source: MachineAt): Stepping {
 }
 
 /**
- * Normally, fra's note is still marked as unfinished (`open`) at this point, and so cannot expire. But a finished note
- * expires after a week. If fra finished on Monday, a backup that iad writes on Friday would last four days longer.
+ * Whether fra's note would expire before the backup in iad's note. That must not happen. A backup without fra's note
+ * looks as if fra had lost the machine in a restore, so the machine could be recreated from the backup by mistake.
+ *
+ * Normally fra's note is still unfinished (`open`), and cannot expire. But a finished note expires after a week. If fra
+ * finished on Monday, and iad writes the backup on Friday, the backup would outlast fra's note by four days.
  */
 function wouldArrivalNoteExpireFirst(arrival: NotedAt): boolean {
   const isExpiryRunning = arrival.note.open !== true;
   return isExpiryRunning && rowToBackUp(arrival) !== undefined;
 }
 
-/** Plans a step in fra, which marks its note as unfinished again, and so stops it from expiring. */
+/** Plans a step in fra that marks fra's note as unfinished again, so that the note cannot expire. */
 function planProlongingArrivalNote(arrival: NotedAt): Stepping {
   return step({ ...stepAt(arrival, arrival.app), kind: WRITE_NOTE, note: { ...arrival.note, open: true } });
 }
 
+/** Builds iad's note "gone to fra", with the backup in `row`. */
 function goneNote(arrival: NotedAt, app: string | undefined): MoveNote {
   const moveNumber = arrival.note.number;
   const destination = arrival.region;
@@ -54,7 +57,7 @@ function goneNote(arrival: NotedAt, app: string | undefined): MoveNote {
   return row !== undefined && isSameApp(app, arrival.app) ? { ...note, row } : note;
 }
 
-/** Undefined if fra's row has been deleted, or belongs to another machine with the same id. */
+/** Returns fra's row. Undefined if the row has been deleted, or belongs to another machine with the same id. */
 function rowToBackUp(arrival: NotedAt): MachineRow | undefined {
   return hasNotedRow(arrival) ? arrival.row : undefined;
 }

@@ -9,12 +9,15 @@
 import type { MachineAt, RowRead } from "./in-region.js";
 import { hasNotedRow } from "./lives.js";
 
-/** `asRead` is what one region had for the machine: its row, and its record of the move (a note), if they existed. */
+/**
+ * Returns the condition for a step in one region. `asRead` is what the planner read in that region: the machine's row,
+ * and the region's record of the move (its note). `toleratesUpdates`, if defined, overrides the default below.
+ */
 export function expectedRow(asRead: MachineAt, toleratesUpdates: boolean | undefined): RowRead {
   if (asRead.row === undefined) return null;
   const app = asRead.app ?? "";
-  // `hasNotedRow` means that the note is about this very machine, and not about an earlier one with its id. Such a row
-  // may be updated by default, because a worker can keep writing to a machine during its move.
+  // By default, allow updates only if the region's note is about this row's machine, rather than an earlier machine
+  // with the same id. The row then belongs to the moving machine, whose worker may keep writing to it during the move.
   const mayBeUpdated = toleratesUpdates ?? hasNotedRow(asRead);
   return mayBeUpdated ? { app } : { app, writtenMs: asRead.writtenMs };
 }

@@ -1,10 +1,10 @@
 /**
- * Builds the endpoint list (in xDS, an "assignment") that Envoy and gRPC clients in one region get for one name, such
- * as the list of `blog` for clients in `fra`. `assignments.ts` shares it between those clients. When the list may be
- * outdated, this class calls `requestUpdate`, and `assignments.ts` then calls `update`, which:
+ * Builds one endpoint list (in xDS, an "assignment") for Envoy and gRPC clients, such as the list of `blog` for all
+ * clients in fra. When the list may be outdated, this class calls `requestUpdate`. Its owner then calls `update`,
+ * which:
  *
  * 1. Takes a snapshot of the app from the view, the agent's cache of subscribed apps.
- * 2. Groups its endpoints into xDS localities, and waits if new host names must be resolved to IP addresses.
+ * 2. Groups the app's endpoints into xDS localities, and waits if new host names must be resolved to IP addresses.
  * 3. Encodes the list, and notifies the listeners.
  *
  * If the endpoints are unknown or the update fails, clients keep the previous list.
@@ -22,8 +22,8 @@ import { ReturnedRegions } from "./returned-regions.js";
 /** A list that could not be built is retried after this time. */
 const RETRY_MS = 1000;
 /**
- * An agent that has just started may know only some regions. A client that already has a list therefore keeps it for
- * this long, or until this agent's list is complete and current.
+ * The longest warm-up. An agent that has just started may know only some regions, while a reconnecting client still has
+ * a full list. The client keeps its list until this agent's list is complete and current, or the warm-up ends.
  */
 const WARMING_MS = 15_000;
 
@@ -39,7 +39,7 @@ export interface AssignmentContext {
 
 interface RequestedList {
   readonly name: string;
-  /** What the name may mean. `db.service.consul` is either an app of that name, or Consul's name for the app `db`. */
+  /** The apps that the name may mean. `db.service.consul` is an app of that name, or Consul's name for the app `db`. */
   readonly readings: Readings;
   readonly clientRegion: string | undefined;
 }
@@ -57,13 +57,13 @@ export class Assignment {
   /** Remembers which regions were lost and came back, so that clients can be made to reconnect to them. */
   readonly #returnedRegions = new ReturnedRegions();
   #encoded: Uint8Array | undefined;
-  /** The view keeps returning this same object if only irrelevant columns change. */
+  /** The snapshot from which the list was built. The view returns the same object until relevant data changes. */
   #builtFrom: AppSnapshot | undefined;
   readonly #hostNameWait: HostNameWait;
   #hasWarmUpElapsed = false;
-  /** Whether this list may replace one that a client connected with (see `WARMING_MS`). Once true, it stays true. */
+  /** Whether this list may replace the list that a client connected with (see `WARMING_MS`). It is never reset. */
   #mayReplaceEarlierList = false;
-  /** Set if the last update failed. */
+  /** Cancels the scheduled retry. It is defined only if the last update failed. */
   #cancelRetry: Cancel | undefined;
 
   /** Starts watching the name's apps. Throws `bad-request` and `too-many`. */
@@ -80,7 +80,7 @@ export class Assignment {
     });
   }
 
-  /** Returns undefined if there is no list yet, or if the client should keep the list that it connected with. */
+  /** Returns the encoded list. Undefined if no list exists yet, or if the client should keep its own list. */
   latest(clientHasList: boolean): Uint8Array | undefined {
     return clientHasList && !this.#mayReplaceEarlierList ? undefined : this.#encoded;
   }
@@ -124,13 +124,14 @@ export class Assignment {
     const client = { near: clientRegion, ownRegion, places: view.regions, rules, addressesOf };
     const localities = localitiesOf(snapshot, client, reading);
     this.hostNames = hostNames;
+    // Wait for new host names, because a list without their machines could move a region's traffic elsewhere.
     const isWaiting = this.#hostNameWait.postponesUpdate(hostNames);
     if (isWaiting || localities === undefined) return;
 
     // A region that has come back gets a new locality name, which makes clients reconnect to it.
     const renamedLocalities = this.#returnedRegions.named(localities, clock.now().wallMs);
     const encoded = encodeAssignment(name, renamedLocalities);
-    // Keep the old array if the contents are equal, because each client's stream detects changes by its identity.
+    // Keep the old array if the contents are equal. Each client's stream treats a different array object as a change.
     if (this.#encoded === undefined || Buffer.compare(encoded, this.#encoded) !== 0) this.#encoded = encoded;
     this.#mayReplaceEarlierList ||= this.#hasWarmUpElapsed || isCompleteAndCurrent(placement);
     this.#builtFrom = snapshot;
@@ -138,7 +139,7 @@ export class Assignment {
   }
 }
 
-/** Watches every app that a name may mean, or none if any of them fails. */
+/** Watches every app that a name may mean. If one watch throws, the other watches are cancelled. */
 function watchApps(view: View, readings: Readings, listener: () => void): Cancel[] {
   const cancels: Cancel[] = [];
   try {
@@ -150,7 +151,7 @@ function watchApps(view: View, readings: Readings, listener: () => void): Cancel
   }
 }
 
-/** Of a name's possible meanings, picks the first whose app exists or is still loading, or else the last. */
+/** Returns the first reading whose app exists or is still loading, or else the last reading, with its snapshot. */
 function resolveName(view: View, [reading, next, ...more]: Readings): { reading: ConsulName; snapshot: AppSnapshot } {
   const snapshot = view.peek(reading.app, "endpoints");
   if (next === undefined) return { reading, snapshot };

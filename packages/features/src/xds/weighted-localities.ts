@@ -1,9 +1,9 @@
 /**
- * Expresses a traffic split as xDS localities, for `localities.ts`. A locality is a group of addresses (targets) with a
- * priority and a weight. Envoy reads only the targets' weights, and gRPC only the localities', so both are set, and
- * machines with different weights go into different localities.
+ * Expresses a traffic split as xDS localities. A locality is a group of addresses (targets) with a priority and a
+ * weight. Envoy reads only the targets' weights, and gRPC reads only the localities' weights, so both are set. gRPC
+ * treats a locality's targets as equal, so machines with different weights go into different localities.
  *
- * For example, if `iad` gets 60% of the traffic and has three equal machines, each target weighs 200,000 and their
+ * For example, if iad gets 60% of the traffic and has three equal machines, each target weighs 200,000 and their
  * locality 600,000. No weight is ever 0, or Envoy would reject the whole update.
  */
 import { WEIGHTS } from "@patina/endpoints";
@@ -13,7 +13,7 @@ export interface Target {
   readonly ip: string;
   readonly port: number;
   readonly isHealthy: boolean;
-  /** The weight that Envoy uses. It ignores the weight of a locality. */
+  /** The weight that Envoy uses. */
   readonly weight?: number;
 }
 
@@ -22,15 +22,12 @@ export interface Locality {
   readonly subZone?: string;
   /** Priorities must be consecutive from 0, or gRPC rejects the update. */
   readonly priority: number;
-  /**
-   * The weight that gRPC uses; it ignores the weights of targets. If this is missing, it accepts the update but fails
-   * every call.
-   */
+  /** The weight that gRPC uses. Without this weight, gRPC accepts the update, but fails every call. */
   readonly weight: number;
   readonly targets: readonly Target[];
 }
 
-/** A region's targets, each with its machine's own weight. */
+/** A region's targets before scaling: each `weight` is still the machine's configured weight. */
 export interface RegionTargets {
   readonly region: string;
   readonly targets: readonly Required<Target>[];
@@ -40,8 +37,8 @@ export interface RegionTargets {
 const TOTAL_WEIGHT = 1_000_000;
 
 /**
- * The regions that share the traffic all get the first priority, and each other region gets a priority of its own. No
- * locality appears in two priorities, or gRPC for Java would mix them up.
+ * Builds the localities of all regions. The regions that share the traffic get priority 0. Every other region is a
+ * fallback with a priority of its own. No locality appears in two priorities, because gRPC for Java would confuse them.
  */
 export function weightedLocalities(regions: readonly RegionTargets[], list: CallerList): Locality[] {
   // A region gets traffic if it has capacity slots (`seats`).
@@ -55,7 +52,7 @@ export function weightedLocalities(regions: readonly RegionTargets[], list: Call
   );
 }
 
-/** `share` is the region's fraction of its priority's traffic. */
+/** Builds a region's localities, one per machine weight. `share` is the region's fraction of its priority's traffic. */
 function regionLocalities({ region, targets }: RegionTargets, priority: number, share: number): Locality[] {
   const healthy = targets.filter(({ isHealthy }) => isHealthy);
   if (healthy.length === 0) return [{ region, priority, weight: 1, targets: [] }];
@@ -66,15 +63,16 @@ function regionLocalities({ region, targets }: RegionTargets, priority: number, 
     const weight = group.length * (group[0]?.weight ?? 1);
     // The region's unhealthy machines are listed once, in its first locality.
     const listed = at === 0 ? [...group, ...unhealthy] : group;
-    // Machines with the default weight get no sub-zone, so clients keep those connections when a canary comes or goes.
+    // The sub-zone is part of a locality's name. Machines with the default weight never get a sub-zone, so their
+    // locality keeps its name when a canary comes or goes, and clients keep their connections.
     if (machineWeight === WEIGHTS.usual || groups.size === 1) return { region, priority, weight, targets: listed };
     return { region, subZone: `weight-${machineWeight}`, priority, weight, targets: listed };
   });
 }
 
 /**
- * The map's keys are the machines' original weights. Its targets have their xDS weights instead, which add up to the
- * region's share of `TOTAL_WEIGHT`.
+ * Groups the targets by their machines' configured weights, which become the map's keys. Each returned target has a
+ * scaled weight instead. The scaled weights add up to the region's share of `TOTAL_WEIGHT`.
  */
 function scaleAndGroupByMachineWeight(targets: RegionTargets["targets"], share: number): Map<number, Target[]> {
   const scale = (TOTAL_WEIGHT * share) / targets.reduce((sum, it) => sum + it.weight, 0);

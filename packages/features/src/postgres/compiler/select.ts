@@ -1,6 +1,8 @@
 /**
  * Compiles a single SELECT of a PostgreSQL query into SQLite's SQL, in which the result columns are called c0, c1 and
  * so on. A `Scope` holds the names that an expression may refer to, and grows as the clauses are compiled.
+ *
+ * The SELECT of a view is compiled too (`isView`), but only to infer its column types. SQLite runs the view's own SQL.
  */
 import { AppError } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
@@ -37,7 +39,7 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
 
   // 3. The remaining clauses also see the select list's aliases.
   const scopeWithAliases = { ...scope, items: select.items };
-  // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
+  // These clauses cannot change a column's type, so a view skips them.
   const laterClauses = scope.context.isView ? "" : compileClausesAfterFrom(select, order, columns, scopeWithAliases);
   return {
     columns,
@@ -65,11 +67,11 @@ function compileResultColumn({ value, alias }: Extract<Item, { kind: "value" }>,
     // A plain column keeps the spelling that its table declares, even if the query uses another case.
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
     const typed = compile(value, scope);
-    // `inView` removes the type of a column that PostgreSQL has none for, such as text that is used as a number.
+    // `inView` gives the type `any` to a column that has no PostgreSQL type, such as text that is used as a number.
     const result = scope.context.isView ? inView(typed) : typed;
     return { ...result, name: alias ?? declared ?? columnNameOf(value) };
   } catch (thrown) {
-    // A view may use SQL that only SQLite understands. Such a column is left untyped, and the view stays usable.
+    // A view's column may use SQL that only SQLite understands. Give it the type `any`, so that the view stays usable.
     if (!scope.context.isView || !(thrown instanceof AppError)) throw thrown;
     return { sql: "NULL", type: "any", name: alias ?? columnNameOf(value) };
   }
@@ -81,8 +83,8 @@ function compileClausesAfterFrom(
   columns: readonly ResultColumn[],
   scope: Scope,
 ): string {
-  // `requireStable` rejects SQL that calls `random()`. SQLite may turn DISTINCT with ORDER BY into GROUP BY, which
-  // would evaluate such a column twice.
+  // SQLite may turn DISTINCT with ORDER BY into GROUP BY, and then evaluates each column twice. A column that calls
+  // `random()` would get two different values, so `requireStable` rejects it.
   if (select.isDistinct && order.length > 0)
     for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
   // `isFilter` makes a `random()` in the condition run once for each input row.
@@ -100,15 +102,15 @@ function compileClausesAfterFrom(
     .join("");
 }
 
-/** In ORDER BY, a name prefers a result column to an input column. */
+/** Compiles an ORDER BY key. If a result column and an input column share a name, the result column wins. */
 function sortKeySql(node: Expression, columns: readonly ResultColumn[], scope: Scope): string {
   const position = resultPositionOf(node, columns);
   return position === undefined ? keySql(compile(node, scope)) : String(position);
 }
 
 /**
- * In GROUP BY, a name prefers an input column to a result column. JSON values are grouped by their text, and
- * `requireStable` rejects a key that calls `random()`.
+ * Compiles a GROUP BY key. If a result column and an input column share a name, the input column wins. JSON values are
+ * grouped by their text. A key that calls `random()` is rejected.
  */
 function groupKeySql(node: Expression, columns: readonly ResultColumn[], scope: Scope): string {
   const isInputColumn = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
@@ -135,7 +137,7 @@ export function resultPositionOf(node: Expression, columns: readonly Column[]): 
   throw refusal("42P10", `position ${node.text} is not in the select list`, "Count the columns from 1.");
 }
 
-/** The index may be out of range. A name with the exact spelling is preferred to one that differs in case. */
+/** Returns the zero-based index that a number or name refers to, which may be out of range. An exact spelling wins. */
 function indexOfResultColumn(node: Expression, columns: readonly Column[]): number {
   if (node.kind === "number") return Number(node.text) - 1;
   if (node.kind !== "column" || node.table !== undefined) return NOT_FOUND;

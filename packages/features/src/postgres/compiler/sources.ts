@@ -14,7 +14,7 @@ import { type Column, compile, deeper, type Field, newName, type Scope, type Tab
 import { coerce, withDefaultType, type Typed, typeOf } from "./typed.js";
 import { fenced } from "./volatile.js";
 
-/** In SQLite, a comma binds as tightly as JOIN. That would change a RIGHT or FULL join, so those get parentheses. */
+/** Compiles the comma-separated sources of a FROM clause. */
 export function compileFrom(sources: readonly Source[], scope: Scope): From {
   const hasRightOrFullJoin = (source: Source): boolean =>
     source.kind === "join" && (source.side === "right" || source.side === "full" || hasRightOrFullJoin(source.left));
@@ -22,12 +22,14 @@ export function compileFrom(sources: readonly Source[], scope: Scope): From {
   const sqls = sources.map((source, i) => {
     const from = compileSource(source, { ...scope, fields });
     fields.push(...from.fields);
+    // PostgreSQL reads `a, b RIGHT JOIN c` as `a, (b RIGHT JOIN c)`, whereas SQLite joins `a` and `b` first. The order
+    // changes the result of a RIGHT or FULL join, so such a join gets parentheses.
     return i > 0 && hasRightOrFullJoin(source) ? `(${from.sql})` : from.sql;
   });
   return { sql: sqls.length === 0 ? "" : ` FROM ${sqls.join()}`, fields };
 }
 
-/** `scope` holds the columns of the sources to the left, which only a table function may refer to. */
+/** Compiles one source. `scope` has the columns of the sources to its left. Only a table function may use them. */
 function compileSource(source: Source, scope: Scope): From {
   return deeper(scope, () => {
     if (source.kind === "join") return compileJoin(source, scope);
@@ -55,8 +57,9 @@ function compileNamedTable(schema: string, name: string, alias: Alias, scope: Sc
 }
 
 /**
- * Gives a source a unique alias. The columns of a `compiled` query are called c0, c1 and so on. A `stored` source,
- * which is a table, view or table function, has real column names and raw SQLite values.
+ * Gives a source a unique alias, and lists its fields. `kind` says how to read the source's columns:
+ * - "stored": a table, view or table function. Its columns have their real names, and hold raw SQLite values.
+ * - "compiled": a subquery or WITH query. Its columns are called c0, c1 and so on, and are already converted.
  */
 function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, kind: "stored" | "compiled"): From {
   const table = newName(scope);
@@ -85,8 +88,8 @@ function columnValue(column: Omit<Column, "name">, rawSql: string, isStored: boo
     return { ...typeInfo, stored: rawSql, sql: `patina_time(${rawSql}, '${typeInfo.type}')` };
   }
   if (needsCast) {
-    // A view's column such as `meta ->> 'cpus'` is text for PostgreSQL, but SQLite may compute a number. Like any JSON
-    // member, it has two forms: `sql` reads it as text, and `native` without the cast, for use with numbers.
+    // A view's column such as `meta ->> 'cpus'` must be text for PostgreSQL, but SQLite may compute the number 2. So
+    // `sql` casts the value to '2'. `native` keeps the 2, in case the query uses the column as a number.
     return { ...typeInfo, sql: `CAST(${rawSql} AS TEXT)`, loose: "member", native: rawSql };
   }
   const isStoredText = isStored && typeInfo.type === "text";

@@ -15,9 +15,9 @@ export interface Typed extends Shape {
   readonly sql: string;
   /** The text of a string literal, or null for the literal NULL. */
   readonly literal?: string | null;
-  /** Shared by all uses of a parameter. The first use that needs a type sets it. */
+  /** A parameter's type, in an object that all its uses share. The first use that needs a type sets the type. */
   readonly parameter?: { type: SqlType };
-  /** For a time column, the SQL of the bare column. In `sql`, a function converts it to a uniform time format. */
+  /** For a time column, SQL that reads the time as it was written. `sql` converts the time to a uniform format. */
   readonly stored?: string;
   /**
    * Set if the value may be mixed with numbers as in SQLite, although PostgreSQL would reject that. It is one of:
@@ -35,11 +35,12 @@ export interface Typed extends Shape {
   readonly isElapsed?: boolean | undefined;
 }
 
-/** A numeric with more decimal places than this is treated as having an unknown number of them. */
+/** The largest scale (number of decimal places) that the compiler tracks. A larger scale counts as unknown. */
 export const SCALE_MAX = 100;
 
 /**
- * Each type converts implicitly to those after it. `bool` is included because SQLite queries use booleans as numbers.
+ * Chains of implicit conversions: a type converts to every later type in its chain. `bool` is included because queries
+ * written for SQLite use booleans as numbers.
  */
 const WIDENING: readonly (readonly SqlType[])[] = [
   ["bool", "regclass", "int8", "numeric", "float8"],
@@ -47,6 +48,7 @@ const WIDENING: readonly (readonly SqlType[])[] = [
   ["json", "text"],
 ];
 
+/** Writes a value as a SQLite literal. */
 export function sqlOf(value: SqlValue): string {
   if (typeof value === "string") return `'${value.replaceAll("'", "''")}'`;
   if (value instanceof Uint8Array) return `x'${Buffer.from(value).toString("hex")}'`;
@@ -79,17 +81,18 @@ export function widens(from: SqlType, to: SqlType): boolean {
 /** Converts a value implicitly, or throws. */
 export function coerce(value: Typed, type: SqlType): Typed {
   const { sql, literal, parameter } = value;
-  // This fixes the type of an untyped parameter for the whole statement.
+  // An untyped parameter takes the requested type, and keeps that type for the whole statement.
   if (parameter?.type === "unknown") parameter.type = type;
   const from = typeOf(value);
-  // A quoted literal is converted right now, so that '5' becomes 5. NULL stays as it is.
+  // A quoted literal is converted at compile time, so that '5' becomes 5. NULL stays as it is.
   if (from === "unknown") return { sql: typeof literal === "string" ? sqlOf(fromText(literal, type)) : sql, type };
   if (from === type) return { ...value, type };
 
-  // Three conversions need SQL at run time. Text may become a time, since SQLite tables often store times as text.
+  // The next three conversions happen at run time. Text converts to a time because SQLite often stores times as text.
   if (isTime(type) && ["date", "text", "any"].includes(from)) return { sql: `patina_time(${sql}, '${type}')`, type };
   if (from === "any" && type === "text") return { sql: `CAST(${sql} AS TEXT)`, type };
-  // A JSON member gets its own type back. One from a subquery lacks `native`, so its type is inferred from its text.
+  // A JSON member gets its JSON type back, so '2' becomes 2. A member that comes from a subquery has no `native` SQL,
+  // so `patina_scalar` infers the type from the text.
   if (type === "any" && value.loose === "member") return { sql: value.native ?? `patina_scalar(${sql})`, type };
 
   // Any other widening, as from an integer to a float, only relabels the value.

@@ -1,10 +1,10 @@
 /**
- * Runs the queries of PostgreSQL clients, inside one of the agent's query processes. It installs PostgreSQL's functions
- * and catalogs on the SQLite connection, compiles each query into SQLite's SQL, and binds its parameters. Each result
- * cell is formatted as the text that PostgreSQL would send.
+ * Runs the queries of PostgreSQL clients, inside one of the agent's query processes. The process calls:
  *
- * The query process calls `open` for its connection. For a query, it uses `translate` for the check on secrets, `start`
- * to get the rows, and `line` to encode each row.
+ * 1. `open`, once, to install PostgreSQL's functions and catalogs on its SQLite connection.
+ * 2. `translate`, to get the names in a query, so that it can check whether the query reads secrets.
+ * 3. `start`, to compile the query into SQLite's SQL and run it. Each cell is the text that PostgreSQL would send.
+ * 4. `line`, to encode each row.
  */
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -23,7 +23,7 @@ import { CATALOG, readsEmptyCatalog } from "./catalog.js";
 import { addFunctions } from "./functions.js";
 import { Schema } from "./schema.js";
 
-/** The type ids with which a client leaves a parameter's type unspecified. */
+/** The type ids (oids) with which a client leaves a parameter's type unspecified. */
 const UNTYPED = [0, 705];
 
 /** SQLite's error messages for queries that PostgreSQL would reject too. */
@@ -45,14 +45,15 @@ export class PostgresDialect {
   }
 
   /**
-   * Reduces a query to the names in it, for the agent's check of whether it reads secrets. The names must be extracted
-   * with PostgreSQL's tokeniser, because SQLite disagrees about where strings and comments end.
+   * Returns the names in a query, quoted for SQLite, for the check on secrets. The check cannot read the original
+   * query, because SQLite and PostgreSQL disagree about where strings and comments end.
    */
   translate(sql: string): string {
     let names = "";
     let before: Token | undefined;
     for (const token of tokensOf(sql)) {
-      // A string may also be used as a name, so strings are kept unless they follow `=`, where they can only be values.
+      // A string can serve as a name, so keep strings too. The exception is a string after `=`, which is always a
+      // value.
       const isValue = token.kind === "string" && before?.kind === "symbol" && before.value === "=";
       if (token.kind !== "symbol" && !isValue) names += `${quoteName(token.value)} `;
       before = token;
@@ -93,23 +94,26 @@ export class PostgresDialect {
   }
 }
 
-/** `oids` are the PostgreSQL type ids that the client has declared for the query's parameters. */
+/** Compiles a query into SQLite's SQL. `oids` are the type ids that the client has declared for the parameters. */
 function compileForSqlite(db: Database, schema: Schema, text: string, oids: readonly number[]) {
   schema.refresh();
-  // For `\d`, psql queries catalogs that are empty here, in syntax that the compiler does not support.
+  // For `\d`, psql queries some catalogs in unsupported syntax. Those catalogs are empty here, so return no rows.
   const query = readsEmptyCatalog(text) ? "SELECT NULL WHERE false" : text;
   const compiled = compileStatement(
     query,
     oids.map((oid) => (UNTYPED.includes(oid) ? "unknown" : (typeWithOid(oid) ?? "text"))),
     { tableOf: (name) => schema.tableOf(name), now: nowIn(db) },
   );
-  // The column catalogs call `patina_type`, which cannot query the database, so load all tables beforehand.
+  // The column catalogs call `patina_type`, which can read only cached tables. Load all tables into the cache first.
   if (/pg_attribute|_columns/i.test(compiled.sql)) schema.readAll();
   assertReadStatement(compiled.sql);
   return compiled;
 }
 
-/** The compiler has already checked names and types, so most remaining errors are reported as limitations of SQLite. */
+/**
+ * Prepares the compiled SQL. The compiler has already checked names and types, so a rejection by SQLite is reported as
+ * an unsupported query, unless the error matches `MISTAKE`.
+ */
 function prepared(db: Database, sql: string): PreparedStatement {
   try {
     return db.prepare(sql);
@@ -126,7 +130,8 @@ function nowIn(db: Database): string {
 }
 
 /**
- * Formats each row as text. This is not a generator, which would not forward a `return` that precedes the first row.
+ * Formats each row as text. The iterator is written by hand so that `return` always closes `rows`. A generator would
+ * leave `rows` open if the caller stopped before the first row.
  */
 function formatRows(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Iterator<unknown> {
   return {

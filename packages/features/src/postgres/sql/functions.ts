@@ -15,17 +15,19 @@ import { NULL_AWARE_FUNCTIONS, VALUE_FUNCTIONS } from "./value-functions.js";
 type Functions<Argument> = Readonly<Record<string, (...args: Argument[]) => SqlValue | boolean>>;
 
 interface CallingRules<Argument> {
-  /** This need not check the argument's type, because the compiler has done that. */
+  /** Converts an argument from its SQLite value. The compiler has already checked the argument's type. */
   readonly convertArgument: (value: SqlValue) => Argument;
   /** By default, any NULL argument gives a NULL result, and the function is not called. */
   readonly acceptsNull?: boolean;
+  /** Whether a result of NaN or infinity fails the query. */
   readonly needsFiniteResult?: boolean;
 }
 
 export function addFunctions(db: Database): void {
   register<string>(db, { ...CATALOG_FUNCTIONS, ...TEXT_FUNCTIONS, ...TIME_FUNCTIONS }, { convertArgument: String });
   register(db, NUMBER_FUNCTIONS, { convertArgument: toFiniteNumber, needsFiniteResult: true });
-  // These take their arguments unchanged. NULL never gets this far, so `?? ""` only narrows the type.
+  // The last two groups take their arguments unchanged. `?? ""` is only for TypeScript: without `acceptsNull`,
+  // `register` returns NULL before it would convert a NULL argument.
   register(db, VALUE_FUNCTIONS, { convertArgument: (value) => value ?? "" });
   register(db, NULL_AWARE_FUNCTIONS, { convertArgument: (value) => value, acceptsNull: true });
   registerGenerateSeries(db);

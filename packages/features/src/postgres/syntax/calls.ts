@@ -3,8 +3,10 @@
  * `count(DISTINCT app) FILTER (WHERE …) OVER (…)`. Special syntax becomes ordinary arguments, so `extract(year FROM t)`
  * is read as `extract('year', t)`. The query parser also uses this file for its ORDER BY and WINDOW clauses.
  *
- * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
- * `read` and then requires the token `end`.
+ * `parser.read()` parses one expression. The token cursor has these methods:
+ * - `word()` returns the next token without consuming it.
+ * - `take(...tokens)` consumes the tokens if they come next, and returns whether it did.
+ * - `until(end, read)` calls `read`, and then requires the token `end`.
  */
 import { unsupported } from "../refusals.js";
 import type { ExpressionParser } from "./expression-parser.js";
@@ -32,7 +34,8 @@ function readArguments(parser: ExpressionParser, name: string): Call {
   if (cursor.take("*") || cursor.word() === ")") return call(name);
   if (name === "extract")
     return call(name, { kind: "string", text: cursor.until("from", () => cursor.name()) }, parser.read());
-  // In `position('a' IN name)`, the first argument is read above IN's precedence, so that it ends before the IN.
+  // In `position('a' IN name)`, IN separates the arguments, and must not be parsed as an operator. The level
+  // `miscellaneous` binds more tightly than IN, so the first argument ends before the IN.
   if (name === "position")
     return call(
       name,
@@ -55,7 +58,7 @@ function readTrim(parser: ExpressionParser): Call {
   const side = cursor.takeOne("leading", "trailing", "both") ?? "both";
   const name = { leading: "ltrim", trailing: "rtrim", both: "btrim" }[side];
   const first = cursor.word() === "from" ? [] : parser.list();
-  // In `trim('x' FROM name)` the characters come first, whereas the function takes them last.
+  // `trim('x' FROM name)` becomes `btrim(name, 'x')`, with the arguments swapped.
   return cursor.take("from") ? call(name, parser.read(), ...first) : call(name, ...first);
 }
 
@@ -70,7 +73,7 @@ export function readOrder(parser: ExpressionParser): Sort[] {
   });
 }
 
-/** Parses `(w PARTITION BY … ORDER BY … ROWS …)`. Each part is optional. `w`, the base, is a named window to extend. */
+/** Parses `(base PARTITION BY … ORDER BY … ROWS …)`, where `base` names a window to extend. Each part is optional. */
 export function readWindow(parser: ExpressionParser): Window {
   const { cursor } = parser;
   return cursor.inParentheses(() => {

@@ -1,7 +1,7 @@
 /**
- * Parses SQL expressions for the PostgreSQL listener into the tree defined in `tree.ts`, by precedence climbing. It
- * reads an operand, and then each following operator with its right side, which may contain only operators that bind
- * more tightly. In `a + b * c - d`, the right side of `+` is therefore `b * c`.
+ * Parses SQL expressions for the PostgreSQL listener into a syntax tree, by precedence climbing. The parser reads an
+ * operand, and then each following operator with its right side. A right side may contain only operators that bind more
+ * tightly (have a higher level). In `a + b * c - d`, the right side of `+` is therefore `b * c`.
  */
 import type { Cursor } from "./cursor.js";
 import type { ExpressionParser } from "./expression-parser.js";
@@ -29,7 +29,8 @@ export class ExpressionReader implements ExpressionParser {
     // `deeper` limits the depth of nesting.
     return this.cursor.deeper(() => {
       let left = readOperand(this);
-      // As an exception to precedence, `meta` in `1 + meta ->> 'k'` takes the JSON operator before the addition.
+      // By PostgreSQL's precedence, `1 + meta ->> 'k'` means `(1 + meta) ->> 'k'`, which is never valid. So if `left`
+      // is an operand of arithmetic and a JSON arrow follows, apply the arrow first: `1 + (meta ->> 'k')`.
       while (this.#jsonArrows.bindsEarly(levelMin)) left = this.#operations.read(left, ABOVE_ARITHMETIC);
 
       for (let level = nextOperatorLevel(this.cursor); level >= levelMin; level = nextOperatorLevel(this.cursor)) {

@@ -19,12 +19,12 @@ export function parameterOf(given: Uint8Array | null, oid: number, isBinary: boo
   // Binary data of unspecified type is passed on as a blob.
   if (type === undefined && isBinary && oid === 0) return bytes;
 
-  // First, decode the bytes. This gives undefined if they are invalid, or are binary data of an unsupported type.
+  // First, decode the bytes. `value` is undefined for invalid bytes, and for binary data of an unsupported type.
   const value = isBinary ? type && fromBinary(bytes, oid, type) : textOf(bytes);
   if (value === undefined)
     throw refusal("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
 
-  // Second, parse text such as "42" into a value of its type. A binary value is already finished.
+  // Second, parse text such as "42" into a value of its type. A binary value needs no parsing.
   if (isBinary || typeof value !== "string") return value;
   return oid === 0 ? numberIfNumeric(value) : fromText(value, type ?? "text");
 }
@@ -34,15 +34,15 @@ function textOf(bytes: Buffer): string | undefined {
 }
 
 /**
- * Treats an untyped parameter as a number if it looks like one. Compared with an untyped column, SQLite would otherwise
- * consider the text greater than any number.
+ * Converts an untyped parameter to a number if its text is a number. Suppose that a query compares the parameter with
+ * an untyped column. If the parameter stayed the text '5', SQLite would consider it greater than every number.
  */
 function numberIfNumeric(text: string): Value {
   if (/^(0|-?[1-9]\d{0,17})$/.test(text)) return BigInt(text);
   return /^-?\d+\.\d+$/.test(text) && String(Number(text)) === text ? Number(text) : text;
 }
 
-/** Returns undefined if the bytes are not a valid value of this type. */
+/** Decodes a value in the binary format. Returns undefined if the bytes are not a valid value of this type. */
 function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefined {
   const { length } = bytes;
   if (itemOf(type) !== undefined) return binaryArray(bytes); // Only an array type has an item type.
@@ -62,7 +62,8 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
   if (type === "int8") return integer;
   if (type === "bool") return BigInt(integer !== 0n);
   if (type === "float8" && length >= 4) {
-    // SQLite's REAL columns are doubles, so a four-byte 0.1 must become 0.1 rather than 0.10000000149.
+    // Round a four-byte float to seven digits. Otherwise 0.1 would become 0.10000000149, and would not equal the 0.1 in
+    // a REAL column, which is a double.
     return fromText(length === 8 ? String(bytes.readDoubleBE()) : bytes.readFloatBE().toPrecision(7), type);
   }
   if (type === "date" && length === 4) return timeText(YEAR_2000 + integer * DAY).slice(0, 10);
@@ -70,8 +71,9 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
 }
 
 /**
- * Decodes a binary numeric: the digit count, the first digit's weight, the sign and the scale, then digits in base
- * 10,000. For example, 12345.6 has the digits 1, 2345 and 6000 with weight 1, and is read as `123456000e-4`.
+ * Decodes a binary numeric. Four two-byte fields come first: the digit count, the weight, the sign and the scale. The
+ * digits follow in base 10,000, and the weight is the first digit's exponent. For example, 12345.6 has the digits 1,
+ * 2345 and 6000 with the weight 1, and is read as `123456000e-4`.
  */
 function binaryNumeric(bytes: Buffer): Value | undefined {
   if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) return undefined;
@@ -97,7 +99,7 @@ function binaryNumeric(bytes: Buffer): Value | undefined {
 function binaryArray(bytes: Buffer): Value | undefined {
   if (bytes.length < 12 || bytes.readUInt32BE() > 1) return undefined;
   const oid = bytes.readUInt32BE(8);
-  // Reject items that are arrays themselves. An unknown type is treated as an array, so that it is rejected too.
+  // Reject an item type that is an array or is unknown. The fallback "any[]" makes one test cover both cases.
   if (itemOf(typeWithOid(oid) ?? "any[]") !== undefined) return undefined;
   const items: SqlValue[] = [];
   for (let at = 20; at < bytes.length;) {

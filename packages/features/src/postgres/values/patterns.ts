@@ -47,12 +47,12 @@ export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
   // A leading `(?i)` makes the pattern ignore case. It is removed here, and becomes a flag below.
   const body = pattern.replace(/^\(\?i\)/, "");
   const source = body.replace(PIECE, (piece) => {
-    // Any piece other than a bracket expression is translated as a whole. A lone `[` is one that was never closed.
+    // Translate a piece outside brackets as a whole. A lone `[` is a bracket that was never closed.
     if (!piece.startsWith("[") || piece === "[") return OUTSIDE_BRACKETS.get(piece) ?? translateEscape(piece);
-    // Between the brackets, find each class (`[:digit:]`), other opener (`[.`, `[=`, `[:`), escape and literal bracket.
+    // Inside brackets, translate each class (`[:digit:]`), each escape and each literal bracket.
     const inner = piece.slice(1, -1).replace(/\[:\w+:\]|\[[.=:]|\\.|[[\]]/gsu, (part) => {
       if (part.length === 1) return `\\${part}`; // A literal bracket.
-      // Unknown classes and the forms `[.x.]` and `[=x=]` are rejected.
+      // Reject an unknown class, and the openers `[.` and `[=` of the POSIX forms `[.x.]` and `[=x=]`.
       return INSIDE_BRACKETS.get(part) ?? (part.startsWith("[") ? refuse(part) : translateEscape(part));
     });
     return `[${inner}]`;
@@ -71,7 +71,8 @@ export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
 function translateEscape(piece: string): string {
   // Keep plain text, and the escapes that JavaScript shares, such as `\d` and `\n`.
   if (!piece.startsWith("\\") || /^\\[dDsSnrtf]?$/.test(piece)) return piece;
-  // Reject other letters and digits. `\-` becomes `\u{2d}`, because JavaScript's Unicode mode forbids needless escapes.
+  // Reject any other escaped letter or digit. Write escaped punctuation as its code point, such as `\u{2d}` for `\-`,
+  // because JavaScript's Unicode mode forbids needless escapes.
   return /^\\[a-z\d]/i.test(piece) ? refuse(piece) : `\\u{${piece.codePointAt(1)?.toString(16)}}`;
 }
 
@@ -79,18 +80,22 @@ function refuse(piece: string): never {
   throw unsupported(`${piece} in a regular expression`, String.raw`Use \d, \s, \w, \y or a list in brackets.`);
 }
 
-/** Rewrites a LIKE pattern to use a backslash as its escape character. SQLite's ESCAPE clause cannot be empty. */
+/**
+ * Rewrites a LIKE pattern to use a backslash as its escape character. The client's `escape` cannot simply be passed on,
+ * because it may be empty, which SQLite does not allow.
+ */
 export function likePatternOf(pattern: string, escape: string): string {
   if (Array.from(escape).length > 1) throw refusal("22025", "invalid escape string", "Give one character, or none.");
   let result = "";
   let followsEscape = false;
   for (const character of pattern) {
     const startsEscape: boolean = !followsEscape && character === escape;
-    // With ESCAPE '!', `!%` becomes `\%`. A backslash was an ordinary character there, so it becomes `\\`.
+    // With ESCAPE '!', `!%` becomes `\%`. A backslash in that pattern is an ordinary character, so it becomes `\\`.
     if (!startsEscape) result += followsEscape || character === "\\" ? `\\${character}` : character;
     followsEscape = startsEscape;
   }
-  // PostgreSQL fails or finds no match, depending on how far it gets in the text.
+  // Reject a trailing escape character, because PostgreSQL has no single behaviour to copy. Depending on the text,
+  // PostgreSQL either fails or finds no match.
   if (followsEscape)
     throw unsupported("a LIKE pattern that ends in its escape character", "Write that character twice.");
   return result;

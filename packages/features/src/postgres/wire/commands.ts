@@ -1,7 +1,6 @@
 /**
- * Splits the SQL from a PostgreSQL client into statements, and classifies each one for `session.ts`. Queries are run
- * against the database. Session commands that drivers send around them, such as BEGIN, SET and COMMIT, are handled by
- * the session alone. SHOW is rewritten as a query.
+ * Splits the SQL from a PostgreSQL client into statements, and classifies each statement. A query runs against the
+ * database. A session command, such as BEGIN, SET or COMMIT, never reaches the database. SHOW is rewritten as a query.
  */
 import { quoteName } from "@patina/database/threads";
 import { PostgresError } from "./errors.js";
@@ -9,15 +8,13 @@ import { type Outline, outlineStatements } from "./outlines.js";
 
 export type Command =
   | { readonly kind: "query"; readonly sql: string; readonly parameters: number }
-  /**
-   * `tag` is the command tag for the response. `name` is the command's last word, such as the name after DEALLOCATE.
-   */
+  /** `tag` names the command in the response. `name` is the command's last word, such as `s1` in `DEALLOCATE s1`. */
   | { readonly kind: "session"; readonly tag: string; readonly name: string }
   | { readonly kind: "empty" };
 
 /**
- * The session commands and their tags. They need no database, because each query reads its own snapshot, as under READ
- * COMMITTED.
+ * Maps each session command's first word to its tag. Even BEGIN and COMMIT need no database, because each query reads
+ * its own snapshot, as under READ COMMITTED.
  */
 const TAGS: ReadonlyMap<string, string> = new Map([
   ...["BEGIN", "COMMIT", "ROLLBACK", "SET", "RESET", "DEALLOCATE", "SAVEPOINT", "RELEASE"].map(
@@ -41,7 +38,10 @@ const SPELLED_OUT_SETTINGS = new Map([
   ["time", "TimeZone"],
 ]);
 
-/** `first`, `second` and `last` are tokens of the statement, and `parameters` is its highest `$n`. */
+/**
+ * Classifies a statement by its outline, which has its `first`, `second` and `last` tokens, its highest `$n`
+ * (`parameters`), and whether it contains the word TO (`hasTo`).
+ */
 function commandOf(sql: string, { first, second, last, parameters, wantsOneSnapshot, hasTo }: Outline): Command {
   const tag = first.kind === "word" ? TAGS.get(first.value.toUpperCase()) : undefined;
   if (tag !== undefined) {

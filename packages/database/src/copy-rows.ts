@@ -19,9 +19,8 @@ import { parseSchema } from "./tables/schema.js";
 import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
 
 /**
- * Yields the rows one page at a time, without those of the tables in `except`. `select` runs a query on the source.
- * The encoder needs the hidden and unknown columns in a local database, so they are first copied to an empty `scratch`.
- * Deletions come last, so that a row which is deleted during the copy stays deleted.
+ * Yields the source's rows, one page at a time, and skips the tables in `except`. `select` runs a query on the source.
+ * `scratch` is an empty local database for temporary data.
  */
 export async function* readRowsToCopy(
   select: Select,
@@ -29,6 +28,7 @@ export async function* readRowsToCopy(
   scratch: Database,
 ): AsyncGenerator<RowChange[]> {
   const isWanted = (table: string): boolean => !isReserved(table) && !except.includes(table);
+  // `tablesOf` and `UnknownColumns` can only read a local database, so copy their input from the source to `scratch`.
   await copyHiddenAndUnknownColumns(select, scratch);
   const unknown = new UnknownColumns(scratch);
   for (const table of tablesOf(scratch, parseSchema(await schemaAt(select)))) {
@@ -39,12 +39,14 @@ export async function* readRowsToCopy(
     const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
     for await (const page of readPages(select, source)) {
       const rows = page.map((values) => encodeRow(table, values, scratch, unknown));
-      // Schema versions are applied one by one, so that the tables and columns which a version hid become hidden in the
-      // copy too, and can still be dropped.
+      // Yield each schema version separately, so that the copy goes through the same migrations as the source. If
+      // version 2 removed a column of version 1, the copy then has that hidden column too, and an operator can still
+      // drop it.
       yield* isSchemaHistory ? rows.map((row) => [row]) : [rows];
     }
   }
-  // Rows of unknown tables (`_patina_aside`) and deletions are already stored in encoded form.
+  // The source stores rows of unknown tables (`_patina_aside`) and deletions in encoded form already. Deletions come
+  // last, so that a row which is deleted during the copy stays deleted.
   const where = `tbl NOT IN (${except.map((name) => `'${name}'`).join()})`;
   const encodedSources = [
     { from: "_patina_aside", columns: ["epoch", "hlc", "state"] },
@@ -56,10 +58,7 @@ export async function* readRowsToCopy(
   }
 }
 
-/**
- * Copies what is needed to encode complete rows into the scratch database: the definitions of hidden tables
- * and columns, and the values of unknown columns.
- */
+/** Copies the definitions of hidden tables and columns, and the values of unknown columns, into `scratch`. */
 async function copyHiddenAndUnknownColumns(select: Select, scratch: Database): Promise<void> {
   createEngineTables(scratch);
   const hiddenDefinitions = { from: "_patina_hidden", key: ["tbl", "name"], columns: ["definition"] };

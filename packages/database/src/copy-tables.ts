@@ -1,9 +1,9 @@
 /**
- * Copies a cluster's applied schema and user tables into a new database. A rebuild of the global index uses this to
- * preserve the users' own global tables, which no region could publish again.
+ * Copies a cluster's schema and user tables into a new database. This is needed when the global index is rebuilt: the
+ * regions publish their apps again, but no region could publish the users' own global tables.
  *
- * The source's rows are grouped into changes (transactions), and applied as if a peer had sent them. Rows and deletions
- * keep their timestamps (`hlc`), so copying from several agents gives the same result as replication between them.
+ * The new database receives the rows in changes (transactions), as if a peer had sent them. Rows and deletions keep
+ * their timestamps (`hlc`), so copying from several agents gives the same result as replication between those agents.
  */
 import { AppError, originId } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -14,7 +14,7 @@ import { readRowsToCopy } from "./copy-rows.js";
 import type { Select } from "./copy-source.js";
 import { openImage } from "./image-access.js";
 
-/** The size at which a new change is started. A change can exceed it by one row, and still fit in a transaction. */
+/** A change is full at this size. Its last row may go over, and the change still fits in a transaction. */
 const CHANGE_BYTES = 1 << 20;
 const ERASED_AT_ONCE = 5000;
 
@@ -63,6 +63,7 @@ function splitIntoChanges(page: readonly RowChange[]): RowChange[][] {
   return changes;
 }
 
+/** Applies the rows as one change. Throws if the database refuses (quarantines) the change. */
 function applyRows(
   database: ReplicatedDatabase,
   id: { origin: string; version: number },

@@ -1,11 +1,12 @@
 /**
- * Controls the purging of tombstones, the records of deleted rows. A tombstone is always kept while some member may
- * still need it. It then stays for a while if there is room, because incremental checkpoints (backups) and replicas
- * that start from a checkpoint need it. The class also reports what has been purged, and whether this replica may have
- * missed deletions itself.
+ * Controls the purging of tombstones, the records of deleted rows. It also reports what has been purged, and whether
+ * this replica may have missed deletions.
  *
- * Each writer (origin) numbers its transactions (versions). `Heads` describes a set of transactions: `{a: 7}` means the
- * first seven of the writer `a`.
+ * A tombstone stays until every member has received the deletion. If there is room, the tombstone stays longer, because
+ * incremental checkpoints (backups) and replicas that start from a checkpoint need it too.
+ *
+ * Each writer (origin) numbers its transactions (versions). `Heads` is a set of transactions: `{a: 7}` means the first
+ * seven transactions of the writer `a`.
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
@@ -23,8 +24,8 @@ const PURGE_NOTHING: Hlc = 0n;
 export class Deletions {
   readonly collector: TombstoneCollector;
   /**
-   * While this is set, tombstones are purged only when there are too many, and not because of their age. The backup
-   * service sets it while lost writes may still be recovered, since those could bring a deleted row back.
+   * Whether old tombstones stay until there are too many. The backup service sets this while lost writes may still be
+   * recovered. Without the tombstone, a recovered write could bring a deleted row back.
    */
   keepsOldTombstones = false;
   readonly #context: DatabaseContext;
@@ -45,17 +46,18 @@ export class Deletions {
 
   /** Starts to purge each tombstone whose deletion is in `receivedByAll`, and is older than a cutoff time. */
   noteStable(
-    /** Every member has these transactions, and every older write that could bring one of their deleted rows back. */
+    /** The transactions that every member has, along with all older writes that could undo their deletions. */
     receivedByAll: Heads,
     usualCutoff: Hlc,
     /** Replaces `usualCutoff` when there are too many tombstones. */
     cutoffIfMany: Hlc,
-    /** What this replica itself has received. It is saved with the purge, so that peers can be told later. */
+    /** The transactions that this replica has. A purge saves them for `settled`. */
     receivedHere = receivedByAll,
   ): void {
     const { origins, quarantine } = this.#context;
-    // A quarantined change could not be applied yet, and a retry must not bring back a row that was deleted since.
-    // Neither cutoff may therefore be later than the oldest such change.
+    // A change that could not be applied waits in quarantine for a retry. Suppose that it wrote a row at 9:00, and the
+    // row was deleted at 10:00. Only the tombstone stops the retry from bringing the row back. Both cutoffs are
+    // therefore capped at the time of the oldest quarantined change.
     const safeCutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : usualCutoff);
     const safeCutoffIfMany = quarantine.capAtOldest(cutoffIfMany);
     const localState = { heads: receivedHere, unheld: this.#rowsExemptFromPurge() };
@@ -63,8 +65,9 @@ export class Deletions {
   }
 
   /**
-   * While this replica copies all rows of a peer, a row can arrive before its transaction counts as received. If that
-   * row is deleted, its tombstone must stay, because nothing else shows that this replica ever had the row.
+   * Returns the rows whose tombstones must stay because a full copy from a peer is unfinished. The copy stores rows as
+   * they arrive, but records their transactions as received only at the end. If such a row is deleted in between, its
+   * tombstone is the only sign that this replica ever had the row.
    */
   #rowsExemptFromPurge(): Set<string> {
     const rowsAheadOfTheirTransactions = this.#context.engine.log.unheld();
@@ -85,11 +88,11 @@ export class Deletions {
   // a row at 10:00, and that this replica purged the tombstone when it had all of that writer's versions up to 40.
 
   /**
-   * Each writer's latest version with a purged tombstone: `{a: 9}`. This includes the purges of peers whose rows this
-   * replica has merged. The same map is returned until more is purged.
+   * Returns each writer's latest version with a purged tombstone: `{a: 9}`. A peer that lacks version 9 can no longer
+   * receive the deletion, and must merge a full copy of this replica's rows instead.
    *
-   * Peers are told this before they are sent changes. A peer that has missed a purged deletion would keep the row for
-   * ever, so it has to merge a full copy of this replica's rows (`merge/merges.ts`).
+   * The result includes the purges of peers whose rows this replica has merged. The same map is returned until more is
+   * purged.
    */
   forgotten(): Heads {
     const { revision } = this.collector;
@@ -110,8 +113,9 @@ export class Deletions {
   }
 
   /**
-   * The transactions that this replica had received when it purged: `{a: 40}`. If one of them wrote a row that
-   * this replica now lacks, a peer can conclude that the row was deleted, rather than never received.
+   * Returns the transactions that this replica had received when it purged: `{a: 40}`. Suppose that a peer has a row
+   * from version 5, and this replica lacks the row. This replica did receive version 5, so the row must have been
+   * deleted.
    */
   settled(): Heads {
     return this.#context.guard.read(() => this.collector.settled());

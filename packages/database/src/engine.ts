@@ -1,7 +1,6 @@
 /**
- * The engine is the set of a database's components that depend on its schema, because they hold prepared statements or
- * triggers. This file only constructs them. After each schema change, `ReplicatedDatabase` builds a new `Engine` from
- * the same `EngineParts`.
+ * Builds the engine: the components of a database that hold prepared statements or triggers, and so depend on the
+ * schema. After each schema change, `ReplicatedDatabase` builds a new `Engine` from the same `EngineParts`.
  */
 import type { HlcClock, OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -67,13 +66,13 @@ export interface EngineParts {
   /** The machines that have moved between regions. Their old hosts must not recreate their rows. */
   readonly moves: MoveNotes;
   readonly limits: DatabaseLimits;
-  /** Called before each remote row is merged, for the watchdog. */
+  /** Called before each row from a peer is merged, so that a watchdog can name the row if the merge hangs. */
   readonly onRow: RowWatch;
   /** Whether a row needs a new timestamp even if a write changes none of its values. */
   readonly needsStamp: NeedsStamp;
 }
 
-/** The state that all parts of a database share. They must not cache `engine`, because a schema change replaces it. */
+/** The state that a database's components share. Do not cache `engine`, because a schema change replaces it. */
 export interface DatabaseContext extends EngineParts {
   readonly guard: WriteGuard;
   engine: Engine;
@@ -96,7 +95,7 @@ export class Engine {
   readonly quarantineSweep: QuarantineSweep;
   /** Transactions of the `plain` connection. */
   readonly transactions: Transactions;
-  /** All tables on the `plain` connection, hidden ones included. */
+  /** Reads and writes each table's rows on the `plain` connection, by table name. Hidden tables are included. */
   readonly rows: ReadonlyMap<string, TableRows>;
   /** Decides whether a user's SQL is cheap enough to run on the main thread. */
   readonly cheap = new CheapWrites((name) => this.findTable(name));
@@ -116,6 +115,7 @@ export class Engine {
     const userTables = schema.tables.flatMap(({ name }) => tablesByName.get(name) ?? []);
     this.#tables = byName(userTables);
 
+    // A prepared statement belongs to one connection, so each connection gets its own set.
     const userAccess = prepareRowsAndTransactions(userDb, allTables, parts);
     const plainAccess = prepareRowsAndTransactions(plainDb, allTables, parts);
     this.rows = plainAccess.rows;
@@ -127,7 +127,7 @@ export class Engine {
     // What every write needs, whether it is local or replicated.
     const writeParts = { log: this.log, origins, digest, clock, owners, dropped, limits };
 
-    // Local writes: whole rows (objects), changes of owner (handoffs), and users' SQL (statements).
+    // A local write consists of whole rows (`objects`), changes of owner (`handoffs`), or users' SQL (`statements`).
     const triggers = new Capture(userDb, userTables, limits.touchesMax);
     this.writer = new LocalWriter({
       ...writeParts,
@@ -179,7 +179,7 @@ export class Engine {
 /** Prepares one connection's statements for running transactions, and for reading and writing each table's rows. */
 function prepareRowsAndTransactions(db: Database, tables: Table[], parts: EngineParts) {
   const { origins, digest, quarantine, sync, unknownData } = parts;
-  // These objects cache tables in memory. Each transaction saves them on commit, and reloads them on rollback.
+  // These objects cache tables in memory. A transaction saves the caches on commit, and reloads them on rollback.
   const caches = [origins, digest, quarantine];
   return { transactions: new Transactions(db, caches, sync), rows: rowsOf(db, tables, unknownData) };
 }

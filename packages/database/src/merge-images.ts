@@ -14,7 +14,7 @@ import type { ReplicatedDatabase } from "./replicated-database.js";
 /** Merges everything, with the same result as replication between two agents. */
 export function mergeImages(targetPath: string, sourcePath: string): void {
   mergeWith(targetPath, sourcePath, copyAllChanges);
-  // The source may have more tables or columns. Their data stays hidden until the target has the same schema.
+  // The source may have more tables or columns. Give the target the source's schema, so that their data is visible.
   const { schema } = withConnection(sourcePath, readFacts);
   migrateToSchema(targetPath, schema.sql);
 }
@@ -28,13 +28,15 @@ export function mergeOrigins(
   const rows = queryImage(sourcePath, "SELECT origin, CAST(hlc AS TEXT) FROM _patina_origins") as [string, string][];
   const admitted = new Set(rows.filter(([origin, hlc]) => admits(origin, BigInt(hlc))).map(([origin]) => origin));
   mergeWith(targetPath, sourcePath, (target, source) => {
-    // A deletion cannot be copied once its tombstone is purged. If the target has missed one, its writer is skipped.
+    // A deletion is copied as a tombstone, but the source purges old tombstones. If the target lacks a purged deletion,
+    // that writer's changes cannot be copied completely, so the writer is skipped.
     const purgedUpTo = source.deletions.forgotten();
     for (const origin of originsWithMissedDeletions(target, purgedUpTo)) admitted.delete(origin);
     copyMissingVersions(target, source, (origin) => admitted.has(origin));
   });
 }
 
+/** Opens both files, and runs `copyChanges` on them. */
 function mergeWith(
   targetPath: string,
   sourcePath: string,
@@ -49,7 +51,7 @@ function mergeWith(
   );
 }
 
-/** A database migrates itself when it is opened with a new schema. */
+/** Migrates the file. Opening a database with a new schema is enough to do that. */
 function migrateToSchema(path: string, schemaSql: string): void {
   openImage(path, PLACEHOLDER_NODE_ID, schemaSql).close();
 }

@@ -22,9 +22,9 @@ import { deletionOf } from "./workers/worker-rows.js";
 export interface CarriedOverState extends Editor {
   /** The nodes that remain members. The next generation does not wait for any other node. */
   readonly members: ReadonlySet<string>;
-  /** The rows of all valid tokens; undefined to keep those of the image. */
+  /** The rows of all valid tokens, or undefined to keep the image's tokens. */
   readonly tokens: readonly RowWrite["values"][] | undefined;
-  /** The current orders, which are drains and removals of workers, or undefined to keep those in the image. */
+  /** The current orders (such as drains and removals of workers), or undefined to keep the image's orders. */
   readonly orders?: readonly RowWrite["values"][] | undefined;
   /** The rows of the current event log, including the event for this restore. */
   readonly events?: readonly RowWrite[];
@@ -40,15 +40,15 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
 function carryOver(database: ReplicatedDatabase, state: CarriedOverState): string {
   const { members, events = [], isCopy, wallMs } = state;
   const { validTokenIds, tokenWrites } = compareTokens(database, state);
-  // Each absent member gets a record which says that the restore dropped it. Find these members now, because the first
-  // commit deletes their rows.
+  // Members that are not running get a record which says that the restore removed them from the cluster. Find these
+  // members now, because the first commit deletes their rows.
   const absentNodes = isCopy ? [] : nodesLostSinceCheckpoint(database, members);
   commitRows(database, wallMs, [
     ...deletionsOfObsoleteRecords(database, state, validTokenIds),
     ...tokenWrites,
     ...replacementOfOrders(database, state),
   ]);
-  // This is a second commit, because the removed workers are looked up in the orders that were just written.
+  // A second commit is needed, because `deletionsForRemovedWorkers` reads the orders that the first commit wrote.
   const absenceRecords = absentNodes.map((node) => database.members.dropping(node));
   commitRows(database, wallMs, [...absenceRecords, ...deletionsForRemovedWorkers(database), ...events]);
   return database.origin;
@@ -89,8 +89,8 @@ function deletionsOfObsoleteRecords(
     "in-same-store": () => !isCopy, // For example, the record of the latest checkpoint.
     "if-running": (node) => members.has(node), // A member's row.
     deleted: () => false, // For example, the record of a member's departure.
-    // Tokens and revocations are taken from today's replicas: from the latest (`present`), or from any (`in-any-copy`).
-    // The caller has already collected both kinds in `tokens`, so they are treated alike here.
+    // These two policies cover tokens and revocations. They differ only in which replicas the caller has read to
+    // collect `tokens`, so the test is the same.
     present: (id) => validTokenIds.has(id),
     "in-any-copy": (id) => validTokenIds.has(id),
   };
@@ -117,8 +117,8 @@ function replacementOfOrders(database: ReplicatedDatabase, { orders, wallMs }: C
 }
 
 /**
- * Returns deletions for the rows of removed workers. Their machines would otherwise count as healthy again as soon as a
- * new host took the worker's name.
+ * Returns deletions for the rows of removed workers. If iad-2 was removed today, yesterday's checkpoint still has its
+ * machines. Those machines would count as healthy again as soon as a new host took the name iad-2.
  */
 function deletionsForRemovedWorkers(database: ReplicatedDatabase): RowWrite[] {
   return [...database.orders.all()].flatMap(([worker, { removal }]) => {

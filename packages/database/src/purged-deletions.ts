@@ -1,7 +1,7 @@
 /**
  * Carries old deletions over when one database file (the source) is merged into another (the target). A deletion is
  * normally copied as a tombstone. Once the source has purged the tombstone, the deletion can only be inferred from the
- * row's absence. A merge does that with the four steps below.
+ * row's absence. To apply such deletions, the caller runs the four steps below in order.
  *
  * Each writer (origin) numbers its transactions (versions). A database's `holdings` list the versions that it has.
  */
@@ -21,7 +21,10 @@ export function purgeRecordOf({ deletions }: ReplicatedDatabase): PurgeRecord {
   };
 }
 
-/** Step 2: checks whether the other steps are needed. A target with only A's 1-6 has missed the deletion in 8. */
+/**
+ * Step 2: returns the origins with a purged deletion that the target has missed. A target with only A's versions 1-6
+ * has missed the deletion in version 8. If the result is empty, steps 3 and 4 are not needed.
+ */
 export function originsWithMissedDeletions(target: ReplicatedDatabase, purgedUpTo: PurgeRecord["heads"]): string[] {
   const holdings = target.holdings();
   return [...purgedUpTo]
@@ -45,8 +48,8 @@ export function applyPurgedDeletions(
     target.merges.mark(changes);
     after = next;
   } while (after !== undefined);
-  // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged: A's 1-10,
-  // without any that failed to apply. For other versions, a row's absence does not prove a purged deletion.
+  // Then remove the target's unmarked rows, but only if the source had applied the row's version when it purged: A's
+  // 1-10, except for versions that failed to apply. The source may lack any other row because it never stored that row.
   const appliedAtPurge = new Map(
     [...source.holdings()].map(([origin, holding]) => {
       const failedToApply = source.quarantinedIn(origin);
@@ -54,12 +57,15 @@ export function applyPurgedDeletions(
       return [origin, heldVersions(holding).subtract(failedToApply).intersect(heldAtPurge)];
     }),
   );
-  // The sweep also spares a row that was written after every purged deletion.
+  // A purged deletion cannot have removed a row that was written later, so the sweep spares such rows.
   let isDone = false;
   while (!isDone) isDone = target.merges.sweep(appliedAtPurge, newestPurgedDeletion, ROWS_AT_ONCE).isDone;
 }
 
-/** Step 4, after the caller has copied the missing versions: records that the target lacks these tombstones too. */
+/**
+ * Step 4: records the source's purges in the target, which now lacks the same tombstones. Call it after copying the
+ * missing versions.
+ */
 export function adoptPurgeRecord(target: ReplicatedDatabase, purgeRecord: PurgeRecord): void {
   const noFurtherVersions = new Map<string, Ranges>(); // `finish` can also mark versions as held, but copying did that.
   target.merges.finish(noFurtherVersions, purgeRecord);

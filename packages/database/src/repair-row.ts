@@ -1,6 +1,7 @@
 /**
  * Repairs one row that may have been changed directly in the SQLite file, for `patina verify --scrub --repair`.
- * Such a change shows in the row's `clock`, the timestamp and hash that Patina stores with every row that it writes.
+ * Patina stores a `clock` (timestamp and hash) with every row. An edited row no longer matches its hash, and a row that
+ * was inserted directly has no clock.
  */
 import { type ChangedRow, compareStamps, holds, must, type Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -20,7 +21,7 @@ export interface RepairContext {
   readonly log: ChangeLog;
 }
 
-/** `peerRow` is the peer's intact copy, if it has one. Returns the change that was made, or why there was none. */
+/** Returns the change that repaired the row, or why nothing changed. `peerRow` is a peer's intact copy, if any. */
 export function repairRow(
   { db, origins, digest, log }: RepairContext,
   rows: TableRows,
@@ -47,9 +48,10 @@ export function repairRow(
     const clock = { ...peerStamp, origin: writerNumber, hash };
     const values = rows.putState(key, keyBytes, decodeState(table, state, state.length), clock, local);
 
-    // List the row under its transaction (`version`) again, since the log may have dropped it while it was missing.
+    // The change log lists each transaction's keys. It may have dropped the key of a missing row, so add the key again.
     log.appendMore(db, writerNumber, peerStamp.version, [{ table: table.name, key: keyBytes }]);
-    // Swap the old hash for the new one. If the row or its clock had vanished, the sum still has its hash, so add 0.
+    // Replace the row's old hash in the digest. If the row or its clock was deleted directly in the file, nothing
+    // subtracted the hash. The digest then still includes the row, so add 0.
     digest.add(table.name, keyBytes, local?.clock === undefined ? 0n : hash - local.clock.hash);
     return { table: table.name, key, kind: "upsert", appBefore, app: rows.appOf(key, values) };
   }
@@ -57,7 +59,7 @@ export function repairRow(
   // 3. There is no usable copy.
   if (local === undefined) return "nothing-to-do"; // Replication has yet to deliver the row.
   if (local.clock !== undefined) return "unresolved"; // The damaged row stays as it is.
-  // Patina never wrote a row without a clock, so remove it, along with any values for columns outside the schema.
+  // The row has no clock, so Patina never wrote it. Remove the row, and any values for columns outside the schema.
   rows.delete(key);
   rows.clearUnknown(keyBytes);
   return { table: table.name, key, kind: "delete", appBefore, app: undefined };
@@ -74,7 +76,7 @@ function isIntact(
   return rowHash(rows.table.name, key, stamp, encodeState(rows.table, values, unknownColumns)) === clock.hash;
 }
 
-/** A peer's row is usable if it is not older than the local one, and this replica has already received its version. */
+/** Whether the peer's row is at least as new as the local row, and is from a transaction that this replica has. */
 function isUsableCopy(peer: NonNullable<BucketRow["stamp"]>, local: Stamp | undefined, origins: Origins): boolean {
   const isAtLeastAsNew = local === undefined || compareStamps(peer, local) >= 0;
   const hasReceivedVersion = holds(origins.holding(peer.origin), peer.version);

@@ -1,15 +1,12 @@
 /**
- * Rebuilds past versions (transactions) from the current rows, for peers that missed them and for incremental
- * checkpoints. The change log names the rows that each version wrote, and those that have not been overwritten since
- * are sent. A version with no such rows left is reported as empty. For example, if version 5 wrote rows A and B,
- * version 6 wrote B and version 7 wrote B again, then 5 is sent with A alone, 6 is empty, and 7 is sent whole.
+ * Rebuilds past transactions from the current rows, for peers that missed them and for incremental checkpoints. Each
+ * writer (origin) numbers its transactions (versions), and the change log lists the keys that each version wrote.
  *
- * Each writer (origin) numbers its own versions. A version that this database received but could not apply has no rows
- * here, so it is read from the quarantine, the table of rejected changes.
+ * A rebuilt version contains only the rows that are still current. Suppose that version 5 wrote rows A and B, and
+ * versions 6 and 7 each wrote B again. Then 5 is sent with A alone, 6 is reported as empty, and 7 is sent whole.
  *
- * Overwritten or deleted rows must never be sent. If a row was deleted and its tombstone purged, an old change that
- * still contained the row would bring it back at a new peer. A change's original bytes are therefore reused only while
- * all its rows are current.
+ * Overwritten or deleted rows must never be sent. Once a deleted row's tombstone is purged, a new peer cannot learn of
+ * the deletion. If that peer received the old row, it would keep the row.
  */
 import { type Change, heldVersions, type LookupBudget, type OriginId, type Range, Ranges } from "@patina/base";
 import type { GenerationFence } from "./generation-fence.js";
@@ -25,11 +22,11 @@ const ROW_BYTES_USUAL = 400;
 interface RebuiltVersion {
   readonly version: number;
   readonly change: Change | undefined;
-  /** The cost of rebuilding it: the number of rows that were looked up. */
+  /** The number of rows that were looked up to rebuild the version. */
   readonly lookups: number;
 }
 
-/** Each requested range costs one lookup of its own, so that many empty ranges also use up the budget. */
+/** Returns a placeholder that costs one lookup, so that a request for many empty ranges also uses up the budget. */
 function chargeForRange(lastVersion: number): RebuiltVersion {
   return { version: lastVersion, change: undefined, lookups: 1 };
 }
@@ -65,9 +62,9 @@ export class Extractor {
   }
 
   /**
-   * Returns those of the `wanted` versions that the database holds, oldest first. It stops after the version that
-   * reaches `bytesMax` or uses up the budget of row `lookups`. A byte limit alone would not bound the work, because an
-   * overwritten row costs a lookup but adds no bytes. The cost is subtracted from `lookups.left`.
+   * Returns the `wanted` versions that the database holds, oldest first, and subtracts their row lookups from
+   * `lookups.left`. It stops after the version that reaches `bytesMax` or uses up the lookups. A byte limit alone would
+   * not bound the work, because an overwritten row costs a lookup but adds no bytes.
    */
   extract(
     origin: OriginId,
@@ -94,7 +91,10 @@ export class Extractor {
     return { changes, empty: availableVersions.intersect(Ranges.of(1, lastIncluded)).subtract(sent) };
   }
 
-  /** Yields versions in order. Those without keys in the log are skipped, and `extract` reports them as empty. */
+  /**
+   * Yields the versions in order, and skips any version that has no keys left in the log. A version that this database
+   * could not apply is read from the quarantine, the table of rejected changes.
+   */
   *#rebuildVersions(
     origin: OriginId,
     availableVersions: Ranges,
@@ -134,15 +134,15 @@ export class Extractor {
 
   #toChange(origin: OriginId, originIndex: number, version: number, rows: RowChange[], readCached: ReadCached): Change {
     const change = readCached(version);
-    // If the original has as many rows as are still current, none of its rows has been overwritten.
+    // Reuse the original change if none of its rows has been overwritten, which the equal row counts show.
     if (change !== undefined && bodyRowCount(change.body) === rows.length) return change;
-    // The change gets the timestamp of its latest row. If a writer has backdated the rows to before the last restore,
-    // peers would reject that timestamp, so the fence raises it just enough.
+    // The change normally gets the timestamp of its latest row. But a writer may have backdated the rows to before the
+    // last restore, and peers reject such old changes. `stampOf` then returns the earliest timestamp that peers accept.
     const hlc = this.#restoreFence.stampOf(originIndex, rows);
     return { origin, version, hlc, body: encodeBody(rows, hlc) };
   }
 
-  /** A quarantined change may be malformed, so its cost is estimated from its size instead of its number of rows. */
+  /** Reads a quarantined version. The change may be malformed, so its number of rows is estimated from its size. */
   #fromQuarantine(origin: OriginId, originIndex: number, version: number): RebuiltVersion {
     const change = this.#quarantine.read(origin, originIndex, version);
     const lookups = 1 + (change?.body.length ?? 0) / ROW_BYTES_USUAL;

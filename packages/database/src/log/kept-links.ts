@@ -1,8 +1,9 @@
 /**
- * Remembers recent hashes of this database's history, so that a cloned database can be detected. A database numbers its
- * transactions as versions. A _link_ is a version number together with `chain`, a hash of that transaction and all
- * before it. Members compare links when they connect. If a peer has another hash for one of our versions, a second copy
- * of this database has been writing under the same id.
+ * Remembers recent hashes of this database's history, so that a cloned database can be detected.
+ *
+ * A database numbers its transactions (versions). A _link_ pairs a version with `chain`, a hash of that transaction and
+ * all earlier ones. Members compare links when they connect. If a peer has a different hash for our version 7, a clone
+ * of this database has written its own version 7 under our id.
  */
 import type { OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -43,8 +44,9 @@ export class Chains {
   }
 
   /**
-   * Returns the link of an origin's latest version. The hash covers the transaction's original bytes, so the link is
-   * undefined if we missed the original, and a peer later sent us only the rows that remained of it.
+   * Returns the link of an origin's latest version, or undefined if the hash is unknown. Hashing needs the
+   * transaction's original bytes. We lack those bytes if we missed the transaction, and a peer later sent only its
+   * surviving rows.
    */
   latest(origin: OriginId): Link | undefined {
     const link = this.#parts.origins.link(origin);
@@ -52,7 +54,7 @@ export class Chains {
     return link?.version === 0 ? undefined : link;
   }
 
-  /** The hash at a version that this database issued; undefined if its link is no longer kept. */
+  /** Returns the hash of one of this database's own versions, or undefined if the link is no longer kept. */
   own(version: number): bigint | undefined {
     const { plain, self } = this.#parts;
     const latest = this.latest(self);

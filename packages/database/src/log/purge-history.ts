@@ -1,30 +1,35 @@
 /**
- * Stores what a database must remember about the tombstones (records of deleted rows) that it has purged.
+ * Stores three facts about the tombstones (records of deleted rows) that a database has purged.
  *
- * Each writer (origin) numbers its transactions as versions. `Heads` maps each origin to its latest version.
+ * Each writer (origin) numbers its transactions (versions). Suppose that a writer's version 9 deleted a row at 10:00,
+ * and that this database had the writer's versions 1-40 when it purged the tombstone. The _horizon_ is then 10:00, the
+ * writer's _purged version_ is 9, and its _settled version_ is 40.
  */
 import { coversHeads, greatestHeads, type Heads, type Hlc, type OriginId } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { readMeta, writeMeta } from "../tables/layout.js";
 
 /**
- * The metadata key for the latest timestamp of any purged tombstone. A recreated row must get a later timestamp than
- * its deletion, even if the tombstone is gone.
+ * The metadata key of the horizon, the latest timestamp of any purged tombstone. A recreated row must get a later
+ * timestamp than its deletion, even if the tombstone is gone.
  */
 const HORIZON = "horizon";
-/** The metadata key for the versions of each origin that this database had received in full when it purged. */
+/**
+ * The metadata key of the settled versions. If a settled version wrote a row that this database now lacks, a peer can
+ * conclude that the row was deleted.
+ */
 const SETTLED = "settled";
 
 /**
- * `_patina_collected` has each origin's latest version with a purged tombstone. A replica that lacks this version can
- * no longer receive the deletion, and has to merge all rows instead. Origins are stored by their local index, `idx`.
+ * Selects each origin's latest purged version. A replica that lacks this version can no longer receive the deletion,
+ * and has to merge all rows instead. The join converts an origin's local index, `idx`, to its id.
  */
 const PURGED_VERSIONS =
   "SELECT known.origin, gone.version FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin";
 
 /**
  * Fills in the horizon for a file from the first release, which purged tombstones without recording their timestamps.
- * None of them can be later than the latest timestamp that the database has seen.
+ * No purged tombstone can be later than the latest timestamp that the database has seen.
  */
 const BACKFILL_HORIZON = `
   INSERT INTO _patina_meta SELECT '${HORIZON}', coalesce(max(hlc), 0) FROM _patina_origins
@@ -49,7 +54,7 @@ export class PurgeHistory {
     this.#db = db;
     db.exec(BACKFILL_HORIZON);
     const purged = new Map(db.prepare(PURGED_VERSIONS).raw().all() as [OriginId, number][]);
-    // Every purged version should be among the settled ones. If it is not, an earlier release did the purging.
+    // This release never lets a purged version exceed the settled version. An excess shows an earlier release's purge.
     if (!coversHeads(this.settled(), purged)) db.exec(BACKFILL_SETTLED);
     this.#storePurgedVersion = db.prepare(
       "INSERT INTO _patina_collected VALUES (?, ?) ON CONFLICT DO UPDATE SET version = max(version, excluded.version)",
@@ -67,7 +72,7 @@ export class PurgeHistory {
     return horizonOf(this.#db);
   }
 
-  /** Returns the versions that the replica held in full when it purged tombstones. */
+  /** Returns each origin's settled version. */
   settled(): Heads {
     return new Map(Object.entries(JSON.parse(readMeta(this.#db, SETTLED) ?? "{}") as Record<OriginId, number>));
   }

@@ -1,8 +1,9 @@
 /**
- * Runs the queries for `SnapshotReader`, which sends all rows of the database to a peer. Depending on the cursor's
- * phase, the rows come from one of the schema's tables, from `_patina_aside` (rows of tables that the schema lacks), or
- * from `_patina_tombstones` (deleted rows). Each row is returned in its replicated form, with its values encoded as
- * `state`, and with its clock, which names the time and the transaction of its last change.
+ * Reads all rows of the database for a snapshot that is sent to a peer. A snapshot has three phases: the rows of the
+ * schema's tables, "unknown" rows of tables that the schema lacks, and tombstones (deleted rows).
+ *
+ * Each row is returned with its values encoded as `state`. Its `clock` names the time and the transaction of its last
+ * change.
  */
 import type { SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -37,11 +38,11 @@ export class SnapshotRows {
     this.#parts = parts;
   }
 
-  /** The rows of the cursor's table or phase, from its key on. The caller must not write until it has read them all. */
+  /** Yields the rest of the cursor's table or phase. The caller must not write until it has read all these rows. */
   *after(cursor: Cursor): Generator<SnapshotRow, void, void> {
     const { marks, db } = this.#parts;
     for (const { row, clock } of this.#readPhase(cursor)) {
-      // The ownership mark (the hand-over timestamp and the last owner) is replicated together with the row.
+      // A row may have a mark, which describes its last change of owner or, if it is deleted, names its last owner.
       const mark = marks.read(db, row.table, row.key, row.epoch);
       yield { row: mark === undefined ? row : { ...row, ...mark }, clock };
     }
@@ -67,9 +68,10 @@ export class SnapshotRows {
       const keyBytes = encodeKey(cells.slice(0, table.key.length));
       const valuesThenClock = cells.slice(table.key.length);
       const clock = clockOf(valuesThenClock, table.values.length);
-      // A peer may have written columns that our schema lacks. Those are stored separately, and are sent too.
+      // A peer may have written columns that our schema lacks. Their values are in a side table, and are sent too.
       const state = encodeState(table, valuesThenClock, unknownData.columns.read(db, table.name, keyBytes));
-      // `epoch` counts the row's changes of owner, and `hlc` is its timestamp. The zeros are never sent.
+      // `epoch` counts the row's changes of owner, and `hlc` is its timestamp. The caller skips a row without a clock,
+      // so the zeros are only placeholders.
       const { epoch, hlc } = clock ?? { epoch: 0, hlc: 0n };
       yield { row: { table: table.name, key: keyBytes, epoch, hlc, state }, clock };
     }
@@ -81,7 +83,7 @@ export class SnapshotRows {
     }
   }
 
-  /** A deletion has no values, but names the row's app, because the peer may never have had the row. */
+  /** Yields the deletions. Each deletion names the row's app, which a peer that never had the row could not look up. */
   *#tombstones(cursor: Cursor): Generator<SnapshotRow, void, void> {
     for (const { row, extra: app, clock } of this.#sideTableRows("_patina_tombstones", "app", cursor)) {
       yield { row: { ...row, state: undefined, app: typeof app === "string" ? app : undefined }, clock };

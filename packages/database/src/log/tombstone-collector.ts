@@ -97,8 +97,9 @@ export class TombstoneCollector extends PurgeHistory {
     let latestPurged: Hlc = 0n;
     for (const row of rows) {
       const [tbl, key, hlc, origin, version, , hasChangedOwner] = row;
-      // Each change of owner raises a row's `epoch`, and the higher epoch wins any conflict. Without the tombstone,
-      // this member would recreate the row at epoch 0, and lose to the others' tombstones. So it is kept forever.
+      // A row that has changed its owner keeps its tombstone forever. Each new owner raises the row's `epoch`, say to
+      // 2, and the higher epoch wins any conflict. Without the tombstone, this member would recreate the row at epoch
+      // 0. The new row would then lose at every member that still had the tombstone of epoch 2.
       if (hasChangedOwner !== 0n) this.#quota.countPermanent();
       else if (this.#isNeeded(tbl, key, hlc, origin, version)) this.#quota.countNeeded();
       else if (!this.#isPastRetention(hlc)) this.#quota.countUnneeded(hlc);
@@ -121,25 +122,26 @@ export class TombstoneCollector extends PurgeHistory {
     }
   }
 
-  /** A tombstone is needed while it is very recent, or while some member lacks the deletion. */
+  /** Whether a tombstone must stay, however many there are. The main reason is that some member lacks the deletion. */
   #isNeeded(tbl: string, key: Uint8Array, deletedAt: Hlc, origin: bigint, version: bigint): boolean {
     if (deletedAt >= this.#alwaysKeepFrom) return true;
-    // A row that is copied from a peer's snapshot arrives before its transaction counts as received. Until then, its
-    // tombstone must stay, because nothing else shows that this replica ever had the row.
+    // A copy of a peer's snapshot stores rows early: their transactions count as received only when the copy ends. If
+    // an early row is deleted in between, its tombstone is the only sign that this replica ever had the row.
     const { unheld: earlyRowIds } = this.#receivedHere;
     if (earlyRowIds.size > 0 && earlyRowIds.has(rowId(tbl, key))) return true;
     const latestVersionAtAllMembers = this.#versionsAtAllMembers.get(Number(origin)) ?? 0;
     return Number(version) > latestVersionAtAllMembers;
   }
 
-  /** Even an unneeded tombstone is kept until it is old, for replicas that start from a checkpoint. */
+  /** Whether an unneeded tombstone is old enough to purge. Younger ones serve replicas that start from a checkpoint. */
   #isPastRetention(hlc: Hlc): boolean {
     return hlc < this.#purgeBefore || this.#quota.isPastRetention(hlc, this.#alwaysKeepFrom);
   }
 
   #purge([tbl, key, hlc, origin, version, app]: Row): void {
     this.recordPurged(origin, version);
-    // Keep the timestamp for the row's app, so that the app's entry in the global index never seems to become older.
+    // This deletion may be the app's latest change, whose time orders the app's updates in the global index. That time
+    // must never decrease, so save it before the tombstone goes.
     if (app !== null) raiseAppHigh(this.#db, tbl, app, hlc);
     dropTombstone(this.#db, tbl, key);
     dropMark(this.#db, tbl, key);

@@ -1,9 +1,12 @@
 /**
- * Implements the database's side of a full merge, in which a replica catches up by reading all rows of a peer. The hard
- * part is deletions: once the peer has purged a deletion's record (tombstone), the row's absence is the only sign of
- * it. Such rows are found by mark and sweep. The replication code calls `reset`, `mark`, `sweep` and then `finish`.
+ * Implements the database's side of a full merge, in which a replica catches up by reading all rows of a peer. The
+ * replication code calls `reset`, `mark`, `sweep` and then `finish`.
  *
- * Each row comes from a numbered transaction (a version) of one writer (an origin).
+ * These steps find old deletions. Once the peer has purged a deleted row's tombstone, it sends nothing about the row.
+ * So `mark` notes the rows that the peer sends, and `sweep` removes the rows that the peer once had but did not send.
+ *
+ * Each row comes from a numbered transaction (a version) of one writer (an origin). A replica _holds_ the versions that
+ * it has received. Outside a merge, `giveUp` stops the wait for versions that will never arrive.
  */
 import {
   type Change,
@@ -30,7 +33,7 @@ export class Merges {
   readonly #tombstones: TombstoneCollector;
   readonly #onRemoved: (rows: readonly ChangedRow[]) => void;
   #rowsSentByPeer = new ReceivedRows();
-  /** The versions whose changes could not be decoded. Their rows are unknown, so the sweep removes none of them. */
+  /** The versions whose changes could not be decoded. Their rows cannot be marked, so the sweep spares those rows. */
   readonly #undecodableVersions = new Set<string>();
   #sweep: RowSweep | undefined;
 
@@ -85,8 +88,8 @@ export class Merges {
     // The callback returns true for a row that is to be removed.
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
-      // `horizon` is the time of the last deletion that the peer has purged. If the row's timestamp (`hlc`) is later,
-      // any deletion of it still has its tombstone.
+      // `horizon` is the time of the peer's last purged deletion. A row with a later timestamp (`hlc`) can only have
+      // been deleted later still. The peer would still have that tombstone, and would send it.
       if (hlc > horizon) return false;
       const didPeerHaveRow = versions.get(origin)?.has(version) === true;
       if (!didPeerHaveRow) return false;
@@ -107,7 +110,7 @@ export class Merges {
     this.#write("NORMAL", () => {
       for (const [origin, versions] of peerVersions) {
         const alreadyHeld = heldVersions(origins.holding(origin));
-        this.#countAsReceived(origin, versions.subtract(alreadyHeld));
+        this.#recordAsHeld(origin, versions.subtract(alreadyHeld));
       }
       if (purgeRecord === undefined) return;
       this.#adoptPurgeRecord(purgeRecord);
@@ -116,7 +119,7 @@ export class Merges {
     clock.observe(purgeRecord?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
   }
 
-  /** This replica cannot pass on the deletions that the peer has purged, so it records them as purged here too. */
+  /** Records the peer's purges as this replica's own, since this replica cannot pass on those tombstones either. */
   #adoptPurgeRecord(record: PurgeRecord): void {
     const { heads: lastPurgedVersions, horizon: lastPurgedTimestamp, settled: versionsHeldAtPurge } = record;
     const { origins, plain } = this.#context;
@@ -133,8 +136,8 @@ export class Merges {
     const { origins, engine } = this.#context;
     this.#write("FULL", () => {
       for (const origin of lost) {
-        // With versions 1-3 and 6-9, count the gap 4-5 as received. Otherwise 6-9 could never be forwarded to peers.
-        this.#countAsReceived(origin, origins.holding(origin).gaps);
+        // With versions 1-3 and 6-9, record the gap 4-5 as held. Otherwise 6-9 could never be forwarded to peers.
+        this.#recordAsHeld(origin, origins.holding(origin).gaps);
         origins.dropDependency(origin); // Also stop waiting for any versions after 9.
       }
     });
@@ -143,8 +146,8 @@ export class Merges {
   }
 
   /**
-   * The quarantine keeps changes that could not be applied, for a later retry. This discards those of merged versions:
-   * the merge has brought all their surviving rows, so a retry could only bring deleted rows back.
+   * Discards the merged versions from the quarantine, where changes that could not be applied wait for a retry. The
+   * merge has brought all surviving rows of these versions, so a retry could only bring deleted rows back.
    */
   #discardQuarantined(origin: OriginId, merged: Ranges): void {
     const { quarantine } = this.#context;
@@ -154,10 +157,10 @@ export class Merges {
   }
 
   /**
-   * Records versions as held although their changes never arrived. The running hash of the origin's changes (the
-   * "link") cannot be computed without them, so it becomes unknown.
+   * Records versions as held although their changes never arrived. The origin's `link`, a running hash of all its
+   * changes, then becomes unknown.
    */
-  #countAsReceived(origin: OriginId, versions: Ranges): void {
+  #recordAsHeld(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;
     const { origins, plain } = this.#context;
     origins.hold(origin, versions, NO_TIMESTAMP, plain);

@@ -1,9 +1,10 @@
 /**
- * Makes sure that every member learns of a dropped table or column, even if two schema changes race.
+ * Adds a _record_ to a schema change for each name that it drops and each column that it adds. A record is an extra row
+ * in the replicated table of schema versions.
  *
- * Each schema version is a row in a replicated table. Suppose that two members write version 5 at the same time, and
- * only the losing write drops `machines.zone`. Members that saw the loser have erased that data, while the others would
- * keep it. Each drop therefore also gets a _record_: an extra row in the same table, which no version can replace.
+ * A version's own row is not enough. Suppose that two members write version 5 at the same time, and only the losing
+ * write drops `machines.zone`. Members that saw the losing write erase the column's data, while the others would keep
+ * the data. No version can overwrite the record, so every member learns of the drop.
  */
 import type { RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -13,7 +14,7 @@ import { addedColumns } from "./added-columns.js";
 import { prepareDroppedList } from "./dropped-list.js";
 import { additionRecord, dropRecord } from "./record-rows.js";
 
-/** If a local write contains schema versions, this adds their records to it. */
+/** Returns a local write, extended by the records of any schema versions that it contains. */
 export function withRecords(db: Database, current: Schema, write: Write): Write {
   if (write.kind !== "rows" || !write.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return write;
   const rows = write.rows.flatMap((row) =>
@@ -36,8 +37,9 @@ function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWr
 
   const dropRecords = newDrops.map((name) => dropRecord(name, version, author));
 
-  // If `machines.zone` is dropped on Monday and added again on Tuesday, members must know that values written since
-  // Tuesday are valid. This member may not have heard of Monday's drop yet, so it records every column that it adds.
+  // If `machines.zone` is dropped on Monday and added again on Tuesday, members need Tuesday's time to tell the new
+  // column's values from the old column's. This member may not have heard of Monday's drop, so it cannot tell which
+  // columns are returning. It therefore records every column that it adds.
   const isFirstVersion = schemaHistory(db).length === 0; // Nothing can have been dropped before it.
   const additions = isFirstVersion ? [] : addedColumns(current, text("sql"));
   const additionRecords = additions.map((name) => additionRecord(name, version, author));

@@ -1,7 +1,9 @@
 /**
  * Prepares a schema version's `dropped` column, the comma-separated list of all tables and columns dropped so far.
- * Older releases know only this list. The current release also writes a separate row (a record) for each new drop,
- * with its time. The list must show which drops have a record, because the others are dated from the list instead.
+ *
+ * Members need the time of each drop. The current release stores that time in a separate row, a _record_. Older
+ * releases write no records, so members infer the time of their drops from the list. To tell the two cases apart, the
+ * stored list names a drop twice if the drop has a record.
  */
 
 /** Maps each name that the previous schema version lists as dropped to whether its drop has a record. */
@@ -14,7 +16,7 @@ interface DroppedList {
 }
 
 /**
- * The input and the output are each two lists joined together. Suppose that an older release dropped `a`, the current
+ * Finds the new drops, and builds the list to store. Suppose that an older release dropped `a`, the current
  * release dropped `b`, and `c` is being dropped now:
  *
  *   requestedList = earlier drops + new drops             "a,b" + "c"
@@ -34,7 +36,7 @@ function isDroppedNow(name: string, requested: readonly string[], hasRecordByOld
   return requested.indexOf(name) !== requested.lastIndexOf(name);
 }
 
-/** Older releases ignore repeated names, so they read the result as just `allDrops`. */
+/** Joins the two lists. Older releases ignore repeated names, so they read the result as just `allDrops`. */
 function encodeList(allDrops: readonly string[], dropsWithRecord: readonly string[]): string {
   return [...allDrops, ...dropsWithRecord].join(",");
 }

@@ -1,6 +1,6 @@
 /**
  * Erases one batch of a dropped table's rows, or of a dropped column's values, on behalf of `Eraser`. A drop's name is
- * `table` or `table.column`. Only rows written `before` the drop are touched, because the name may be in use again.
+ * `table` or `table.column`. `before` is the time of the drop. Newer rows stay, because the name may be in use again.
  *
  * Each row's `clock` holds its timestamp and its hash. Replicas compare the sum of these hashes, the digest, so every
  * erasure also corrects the digest: it subtracts the row's old hash, and adds the new hash if the row remains.
@@ -24,7 +24,7 @@ export interface EraserParts {
   /** Side tables for "unknown" data: whole rows, or single columns, that peers have sent but the local schema lacks. */
   readonly unknownData: UnknownData;
   readonly digest: Digest;
-  /** A clock names the row's writer by a local number. This converts it to the writer's id, which the hash covers. */
+  /** Converts a writer's local number, which a clock stores, to the writer's id, which a row's hash covers. */
   readonly origins: Origins;
 }
 
@@ -54,7 +54,7 @@ export class BatchEraser {
     return keys;
   }
 
-  /** Does the same for the whole rows in the side table. Each has its column values encoded in one blob, `state`. */
+  /** Erases data in unknown rows, whose values are encoded in one blob, `state`. Returns the keys that it visited. */
   eraseUnknownRows({ name, before }: Drop, { after, rowsMax }: Batch): Uint8Array[] {
     const [table, column] = splitName(name);
     const { db, digest, origins } = this.#parts;
@@ -75,7 +75,7 @@ export class BatchEraser {
     return page.map(({ key }) => key);
   }
 
-  /** Runs, for example, `SELECT id FROM … WHERE _patina_hlc < ? AND (id) > (?) ORDER BY id LIMIT ?`. */
+  /** Returns the next batch of keys whose rows were written before the drop. */
   #nextKeys({ table }: TableRows, before: Hlc, { after: lastKey, rowsMax }: Batch): Uint8Array[] {
     const key = table.key.map(quoteName).join(", ");
     const after = lastKey && decodeKey(lastKey, lastKey.length);
@@ -105,7 +105,7 @@ export class BatchEraser {
     const values = table.values.map(({ name, defaultValue }, i) =>
       name === column ? defaultValue : (row.values[i] ?? null),
     );
-    // If the local schema lacks the column, its value is in the side table instead.
+    // If the local schema lacks the column, the value is among the row's unknown columns instead.
     const unknownToKeep = row.unknownColumns.filter(([name]) => name !== column);
     const clockWithWriterId = { ...row.clock, origin: this.#parts.origins.originOf(row.clock.origin) };
     const hash = rowHash(table.name, keyBytes, clockWithWriterId, encodeState(table, values, unknownToKeep));
@@ -113,7 +113,7 @@ export class BatchEraser {
     // This is empty if the table lacks the column. The update then stores only the new hash.
     const changedColumnIndexes = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
     rows.update(key, changedColumnIndexes, values, { ...row.clock, hash });
-    rows.clearUnknown(keyBytes, unknownToKeep);
+    rows.clearUnknown(keyBytes, unknownToKeep); // Leaves only `unknownToKeep` in the side tables.
     this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);
   }
 }

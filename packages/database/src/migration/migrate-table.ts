@@ -27,8 +27,8 @@ interface MigrationContext {
 }
 
 /**
- * Creates a table, or alters it from `before` to `wanted`. A whole table is also only hidden when it leaves the schema.
- * If it is now coming back, `before` is its last definition.
+ * Creates a table, or alters it from `before` to `wanted`. The table may be hidden, because an earlier schema removed
+ * it. In that case, `before` is its last definition, and the table becomes visible again.
  */
 export function migrateTable(
   db: Database,
@@ -39,7 +39,7 @@ export function migrateTable(
   deleteHiddenRecord(db, wanted.name, WHOLE_TABLE);
   if (before === undefined) return createTable(db, wanted);
   const hidden = hiddenColumns(db, before);
-  // ALTER TABLE cannot make this change, so the table is recreated. `migrate` moves the rows back in afterwards.
+  // ALTER TABLE cannot change a table's key, options or checks. Move the rows out, and recreate the table.
   if (unalterableParts(before) !== unalterableParts(wanted)) {
     moveTableOut(db, tableOf(before, hidden), unknownData);
     for (const { name } of hidden) deleteHiddenRecord(db, before.name, name);
@@ -63,7 +63,8 @@ function alterColumns(db: Database, change: TableChange, { unknownData, indexes 
   if (recreatesColumn) dropIndexes(db, wanted, indexes);
   // Generated columns are computed from others, so their values need not be saved.
   for (const { name } of generatedToDrop.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
-  // Hiding is not enough for a column with a CHECK, which could still reject the writes of members without the column.
+  // A removed column with a CHECK is moved out too. If the column were only renamed, SQLite would still enforce the
+  // CHECK, and could reject rows from members that do not have the column.
   const removedWithCheck = removed.filter(hasCheck);
   moveColumnsOut(db, tableOf(before, hidden), [...redefined, ...removedWithCheck], unknownData);
 
@@ -71,12 +72,12 @@ function alterColumns(db: Database, change: TableChange, { unknownData, indexes 
   for (const column of removed) hideColumn(db, wanted, column);
 }
 
-/** `migrate` recreates the indexes afterwards. */
+/** Drops the table's indexes. `migrate` recreates them afterwards. */
 function dropIndexes(db: Database, table: TableSchema, indexes: Schema["indexes"]): void {
   for (const index of indexes) if (index.table === table.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(index.name)}`);
 }
 
-/** `reusable` are the existing columns, visible or hidden, that already have their wanted definition. */
+/** Makes each wanted column visible. `reusable` are the existing columns, hidden or not, with the right definition. */
 function addOrUnhideColumns(db: Database, { hidden, wanted }: TableChange, reusable: readonly Column[]): void {
   for (const column of wanted.columns) {
     const existing = reusable.find(({ name }) => name === column.name);
@@ -105,8 +106,9 @@ function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], 
 }
 
 /**
- * Refuses a default that its column's type would convert. SQLite gives existing rows the default as written and new
- * rows the converted value, as with `TEXT DEFAULT 1.10`, so members would have different rows.
+ * Adds a column, and throws if the column's type would convert its default. With `TEXT DEFAULT 1.10`, SQLite gives
+ * existing rows the default as written, but gives new rows the converted value. A row's value would then depend on
+ * whether a member received the row before or after the migration.
  */
 function addColumn(db: Database, table: TableSchema, column: Column): void {
   alter(db, table, `ADD COLUMN ${column.definition}`);

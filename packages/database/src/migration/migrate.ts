@@ -25,8 +25,8 @@ import { migrateTable } from "./migrate-table.js";
 const MIGRATED_DROPS = "past";
 
 /**
- * Migrates in one transaction, so either the whole schema is adopted or nothing changes. The engine's triggers must be
- * dropped before, since a renamed column would break them.
+ * Migrates in one transaction, so either the whole schema is adopted or nothing changes. The caller must first remove
+ * the triggers that capture users' writes, since a renamed column would break them.
  */
 export function migrate(db: Database, schema: Schema, unknownData: UnknownData): void {
   const missingSystemTables = SYSTEM_TABLES.filter((table) => !tableExists(db, table));
@@ -37,7 +37,8 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
     .map(({ name, before: droppedAt, shownFrom: addedAgainAt }) => `${name}@${droppedAt}@${addedAgainAt}`)
     .join(",");
   const isUnchanged = (): boolean => storedSql === schema.sql && dropsFingerprint === readMeta(db, MIGRATED_DROPS);
-  // A new system table needs a migration too, because rows from a member with a later release may be waiting for it.
+  // A new system table needs a migration even if the schema is unchanged. A member with a later release may already
+  // have sent rows for that table, and only a migration moves those rows in from the side tables.
   if (missingSystemTables.length === 0 && isUnchanged()) return;
   const old = storedSql === undefined ? undefined : parseSchema(storedSql);
   const change = db.transaction(() => {
@@ -45,10 +46,10 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
     changeTables(db, old ?? { tables: [], indexes: [] }, schema, unknownData);
     for (const view of schema.views) db.exec(view.sql);
     const tables = rowsOf(db, tablesOf(db, schema), unknownData);
-    // If a column was dropped and then added again, the new column must not show the old column's values.
+    // A column that was dropped and added again must not show its old values, so move those values to the side tables.
     moveStaleDataOut(db, tables, unknownData, drops.names);
-    // Move in the waiting data that now fits. It arrived before its table or column existed here, or was set aside when
-    // `changeTables` had to recreate that table or column.
+    // Move in the data from the side tables that now fits. Such data either arrived before its table or column existed,
+    // or was moved out by `changeTables`, which had to recreate the table or column.
     moveDataIn(db, tables, unknownData, new DroppedNames(drops));
     writeMeta(db, MIGRATED_DROPS, dropsFingerprint);
     writeMeta(db, "schema", schema.sql);
@@ -59,7 +60,7 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
 /** Some or all tables of a schema, with their indexes. */
 export type Tables = Pick<Schema, "tables" | "indexes">;
 
-/** Changes the definitions of tables and indexes. A table whose text is the same costs nothing. */
+/** Changes the definitions of tables and indexes, and skips the unchanged tables. */
 export function changeTables(db: Database, old: Tables, wanted: Tables, unknownData: UnknownData): void {
   const before = byName(old.tables);
   const after = byName(wanted.tables);

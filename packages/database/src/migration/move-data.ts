@@ -1,11 +1,11 @@
 /**
- * Takes data out of users' tables during a schema migration, without deleting it. Replicas compare the hashes of their
- * rows, so each row must keep its content and its `clock` (timestamp and hash). The data therefore moves to side tables
- * that users do not see (`UnknownData`). The row archive (`_patina_aside`) takes whole rows, and the value archive
- * (`_patina_extras`) takes single values.
+ * Moves data out of users' tables during a schema migration. This happens when a table or column has to be recreated,
+ * or when a dropped name is in use again. For example, if the column `port` is dropped and later added again, the old
+ * values are _stale_, and must not appear in the new column.
  *
- * Data moves out when its table or column has to be recreated, or when a dropped name is in use again. For example, if
- * the column `port` is dropped and later added again, the old column's values must not appear in the new one.
+ * Replicas compare the hashes of their rows, so each row must keep its content and its `clock` (timestamp and hash).
+ * The data therefore moves to the two side tables for "unknown" data, which users do not see. One side table stores
+ * whole rows, and the other stores the values of single columns.
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -20,31 +20,31 @@ import type { Drop } from "../tables/schema-history.js";
 import { quoteName } from "../sql/tokens.js";
 import { prepareColumnStatements } from "./column-statements.js";
 
-/** Moves all rows to the row archive, and drops the table. */
+/** Moves all rows to the side table for rows, and drops the table. */
 export function moveTableOut(
   db: Database,
   table: Table,
-  { columns: valueArchive, rows: rowArchive }: UnknownData,
+  { columns: sideColumns, rows: sideRows }: UnknownData,
 ): void {
-  for (const { keyBytes, values, clock, unknownColumns: archivedValues } of [...eachRow(db, table, valueArchive)]) {
+  for (const { keyBytes, values, clock, unknownColumns } of [...eachRow(db, table, sideColumns)]) {
     const rowClock = must(clock, "the clock of a row that the engine wrote");
-    rowArchive.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, archivedValues) });
-    valueArchive.put(db, table.name, keyBytes, []); // These values are now part of the encoded row.
+    sideRows.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, unknownColumns) });
+    sideColumns.put(db, table.name, keyBytes, []); // These values are now part of the encoded row.
   }
   db.exec(`DROP TABLE ${quoteName(table.rowsTable)}`);
 }
 
-/** Moves a column's values to the value archive, and drops the column. */
-export function moveColumnOut(db: Database, table: Table, name: string, { columns: valueArchive }: UnknownData): void {
+/** Moves a column's values to the side table for columns, and drops the column. */
+export function moveColumnOut(db: Database, table: Table, name: string, { columns: sideColumns }: UnknownData): void {
   const index = table.values.findIndex((column) => column.name === name);
   const stored = table.values[index];
   // `table.values` omits generated columns, which have no values to keep.
   if (stored !== undefined) {
-    const allRows = [...eachRow(db, table, valueArchive)];
-    for (const { keyBytes, values, unknownColumns: archivedValues } of allRows) {
+    const allRows = [...eachRow(db, table, sideColumns)];
+    for (const { keyBytes, values, unknownColumns } of allRows) {
       const value = values[index] ?? null;
       if (isSameValue(value, stored.defaultValue)) continue; // An encoded row omits defaults.
-      valueArchive.put(db, table.name, keyBytes, withValue(archivedValues, [name, value]));
+      sideColumns.put(db, table.name, keyBytes, withValue(unknownColumns, [name, value]));
     }
   }
   // The name in the SQLite file differs from `name` if the column is hidden: no longer in the schema, but still stored.
@@ -53,8 +53,8 @@ export function moveColumnOut(db: Database, table: Table, name: string, { column
 }
 
 /**
- * Moves out rows that were written before their table was dropped, and values that were written before their dropped
- * column was added again. This member may have shown them until it learned of the drop.
+ * Moves out stale data, which this member may have shown until it learned of a drop. A row is stale if it was written
+ * before its table was dropped. A value is stale if it was written before its dropped column was added again.
  */
 export function moveStaleDataOut(
   db: Database,
@@ -72,15 +72,15 @@ export function moveStaleDataOut(
   }
 }
 
-function moveStaleRowsOut(db: Database, rows: TableRows, before: Hlc, { rows: rowArchive }: UnknownData): void {
+function moveStaleRowsOut(db: Database, rows: TableRows, droppedAt: Hlc, { rows: sideRows }: UnknownData): void {
   const { table } = rows;
-  for (const key of keysBefore(db, table, before)) {
+  for (const key of keysBefore(db, table, droppedAt)) {
     const keyBytes = encodeKey(key);
-    const { values, clock, unknownColumns: archivedValues } = must(rows.read(key, keyBytes), "a row just found");
+    const { values, clock, unknownColumns } = must(rows.read(key, keyBytes), "a row just found");
     if (clock === undefined) continue; // The row was inserted directly into the file. An integrity check reports it.
     rows.delete(key);
     rows.clearUnknown(keyBytes);
-    rowArchive.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, archivedValues) });
+    sideRows.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, unknownColumns) });
   }
 }
 
@@ -88,17 +88,17 @@ function moveStaleValuesOut(
   db: Database,
   table: Table,
   name: string,
-  before: Hlc,
-  { columns: valueArchive }: UnknownData,
+  addedAgainAt: Hlc,
+  { columns: sideColumns }: UnknownData,
 ): void {
   const column = table.values.find((it) => it.name === name && !it.isHidden);
   if (column === undefined) return;
   const statements = prepareColumnStatements(db, table, column);
-  for (const key of keysBefore(db, table, before, column)) {
+  for (const key of keysBefore(db, table, addedAgainAt, column)) {
     const keyBytes = encodeKey(key);
     const value = statements.read.get(...key) as SqlValue;
-    const archivedValues = valueArchive.read(db, table.name, keyBytes);
-    valueArchive.put(db, table.name, keyBytes, withValue(archivedValues, [name, value]));
+    const unknownColumns = sideColumns.read(db, table.name, keyBytes);
+    sideColumns.put(db, table.name, keyBytes, withValue(unknownColumns, [name, value]));
     statements.write.run(column.defaultValue, ...key);
   }
 }
@@ -115,7 +115,7 @@ function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn):
   return written.raw().safeIntegers(true).all(hlc, value, value) as SqlValue[][];
 }
 
-/** Adds a value, or replaces the one of the same name. */
-function withValue(archivedValues: readonly UnknownColumn[], extra: UnknownColumn): UnknownColumn[] {
-  return [...archivedValues.filter(([name]) => name !== extra[0]), extra].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+/** Returns a row's unknown columns with one value added or replaced, sorted by column name. */
+function withValue(unknownColumns: readonly UnknownColumn[], added: UnknownColumn): UnknownColumn[] {
+  return [...unknownColumns.filter(([name]) => name !== added[0]), added].sort((a, b) => (a[0] < b[0] ? -1 : 1));
 }

@@ -1,7 +1,8 @@
 /**
- * A row belongs to one worker at a time, but another worker can take it over. Suppose that worker A keeps updating its
- * row behind a network partition, while worker B takes the row over. When the two writes meet, B's wins, and A's is
- * _fenced_: overruled by another owner who never saw it. This file tells that case from an ordinary overwrite.
+ * Decides whether a write that has lost to another write was _fenced_: overruled by another owner who never saw it.
+ *
+ * A row belongs to one worker at a time. Suppose that worker A keeps updating its row behind a network partition, while
+ * worker B takes the row over. When the partition ends, B's write wins, and A's updates are fenced.
  */
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -14,21 +15,24 @@ export interface OwnedWrite {
   readonly cut: HandoverStamp | undefined;
 }
 
-/** `ourNode` is this agent's unique id, which stamps its writes. `ourWorker` is the name under which it owns rows. */
+/** Whether `loser` was fenced. This agent stamps its writes with the id `ourNode`, and owns rows as `ourWorker`. */
 export function wasFenced(winner: OwnedWrite, loser: OwnedWrite, ourNode: NodeId, ourWorker: string): boolean {
   if (wasMissedByNextOwner(winner, loser)) return true;
-  // Other cases are less certain, because a row records only its latest takeover. They count only for our own writes,
-  // as a worker must not miss that it has lost a row.
+  // A row records only its latest takeover, so the remaining cases are uncertain. We report them only for our own
+  // writes, because our worker must learn of every row that it has lost.
   const isOurWrite = originNode(loser.stamp.origin) === ourNode;
   return isOurWrite && mayHaveLostRow(winner, loser, ourNode, ourWorker);
 }
 
-/** A writes at times 10 and 20, and B takes the row over after seeing only the first write. The second is fenced. */
+/**
+ * Whether the next owner took the row without seeing the losing write. For example, A writes at times 10 and 20, and B
+ * takes the row over after seeing only the write at 10.
+ */
 function wasMissedByNextOwner(winner: OwnedWrite, loser: OwnedWrite): boolean {
   const isNextOwner = winner.stamp.epoch === loser.stamp.epoch + 1;
   const lastSeen = winner.cut;
   if (!isNextOwner || lastSeen === undefined) return false;
-  // Is the losing write (20) later than the last one seen (10)? Equal epochs keep takeovers out of the comparison.
+  // `compareStamps` compares epochs first. Give both stamps the same epoch, so that it compares the times 20 and 10.
   return compareStamps(loser.stamp, { ...lastSeen, epoch: loser.stamp.epoch }) > 0;
 }
 
@@ -46,15 +50,15 @@ function mayHaveLostRow(winner: OwnedWrite, ourWrite: OwnedWrite, ourNode: NodeI
   }
 
   const lastSeen = winner.cut;
-  // A real takeover records what it saw. Without that, a client has merely raised the epoch by an explicit timestamp.
+  // Every takeover sets `cut`. If `cut` is missing, a client has only sent an explicit timestamp with a higher epoch.
   if (lastSeen === undefined) return false;
 
-  // We believed that we owned the row, so the new owner should have taken it from us. If the last write that it saw
-  // came from another node, we had already lost the row to that node.
+  // We wrote as the owner, so the last write that the new owner saw should be ours. If that write came from another
+  // node, we had lost the row to that node even before the takeover.
   if (takeoversSince === 1) return wroteAsOwner && originNode(lastSeen.origin) !== ourNode;
 
-  // After several takeovers, we cannot tell whether our successor saw our write. Assume that it did not, unless this
-  // very write gave the row away.
+  // After several takeovers, `cut` no longer shows what our successor saw. Assume that the successor missed our write,
+  // unless our write itself gave the row away.
   const gaveRowAway = ourWrite.owner !== undefined && ourWrite.owner !== ourWorker;
   return !gaveRowAway;
 }

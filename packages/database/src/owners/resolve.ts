@@ -13,7 +13,10 @@ export interface RowState extends OwnedWrite {
   readonly isDeleted: boolean;
 }
 
-/** This member. A node keeps its id when it gets a new database, so its older writes count as its own. */
+/**
+ * This member's identity: the node id that stamps its writes, and the worker name under which it owns rows. A node
+ * keeps its id when it gets a new database, so it still recognises its older writes.
+ */
 export interface Self {
   readonly node: NodeId;
   readonly worker: string;
@@ -43,7 +46,7 @@ export function resolve(local: RowState | undefined, incoming: RowState, self: S
   return { incomingWins, conflict: isFenced || isContested ? { winner, loser, isFenced, isContested } : undefined };
 }
 
-/** An epoch should have one owner, so two live states with the same epoch and different owners are competing claims. */
+/** Whether two workers have claimed the row at once: both states are live, with one epoch but different owners. */
 function areCompetingClaims(a: RowState, b: RowState): boolean {
   if (a.isDeleted || b.isDeleted) return false;
   return a.stamp.epoch === b.stamp.epoch && a.owner !== b.owner;

@@ -49,6 +49,7 @@ export class WriteRules {
     return row;
   }
 
+  /** Authorises a write that changes or deletes a live row. */
   #authorizeExisting(db: Database, row: PendingRow, lastWrite: Clock): PendingRow {
     const storedMark = this.#marks.read(db, row.rows.table.name, row.keyBytes, lastWrite.epoch);
     // Patina itself may delete any row on its owner's behalf, for example when it removes the worker.
@@ -61,8 +62,8 @@ export class WriteRules {
   }
 
   /**
-   * Nobody owns a deleted row, so any worker may recreate it. Its mark still names the last owner, because recreating
-   * the row for a different worker is a change of owner.
+   * Authorises a write to a deleted row. Nobody owns such a row, so any worker may recreate it. Recreating the row for
+   * a worker other than its last owner counts as a change of owner.
    */
   #authorizeDeleted(db: Database, row: PendingRow, lastWrite: Clock): PendingRow {
     const storedMark = this.#marks.read(db, row.rows.table.name, row.keyBytes, lastWrite.epoch);
@@ -83,13 +84,15 @@ export class WriteRules {
     return withMark({ ...row, epoch: lastWrite.epoch + 1, beginsEpoch: true }, { cut: lastWriteSeen });
   }
 
-  /** A deletion leaves the owner as it is, unless it is also a claim. */
+  /** Returns the row's owner after the write. A deletion keeps `owner`, unless the deletion is also a claim. */
   #ownerAfter(row: PendingRow, owner: string | undefined): string | undefined {
     if (!isDeletion(row)) return row.rows.ownerOf(row.values);
     return row.isClaim === true ? this.#self.worker : owner;
   }
 
-  /** `currentOwner` is undefined if the row has no owner, or does not exist. */
+  /**
+   * Throws `not-owner` for a forbidden write. `currentOwner` is undefined if the row has no owner or does not exist.
+   */
   #assertAllowed(row: PendingRow, currentOwner: string | undefined, nextOwner: string | undefined): void {
     const { worker } = this.#self;
     if (currentOwner === worker) return; // The owner may do anything.
@@ -104,7 +107,7 @@ function isDeletion(row: PendingRow): boolean {
   return row.state === undefined;
 }
 
-/** Attaches the given `cut` to a write and, for a deletion, the last owner. With neither, the row needs no mark. */
+/** Returns the write with its mark: the given `cut` and, for a deletion, the last owner. An empty mark is omitted. */
 function withMark(row: PendingRow, mark: Pick<OwnershipMark, "cut"> | undefined): PendingRow {
   const owner = isDeletion(row) ? row.ownerBefore : undefined;
   const lastWriteSeen = mark?.cut;

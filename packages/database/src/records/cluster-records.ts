@@ -45,7 +45,7 @@ export function eventField(name: string): string {
 // the column `node` has the form `<node>/gone`. A placeholder that ends in dots may contain slashes.
 const inMembersTable = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
 const inWorkersTable = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
-/** A cancelled order keeps its row, which is marked as inactive. */
+/** Declares a kind of order (see `ORDER_RECORDS`). A cancelled order keeps its row, which is marked as inactive. */
 const inOrdersTable = (form: string) => ({
   table: RECORD_TABLES.orders,
   key: new KeyForm("kind", form),
@@ -54,8 +54,8 @@ const inOrdersTable = (form: string) => ({
 const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
 
 /**
- * The cluster's members and its event log. The checksum of the cluster's data leaves this table out, so recording an
- * event does not change it. A new kind is harmless to earlier releases, which take its rows for evicted members.
+ * The cluster's members and its event log. The checksum of the cluster's data omits this table, so an event does not
+ * change the checksum. It is safe to add a kind here, because earlier releases treat its rows as evicted members.
  */
 export const MEMBER_RECORDS = {
   event: {
@@ -64,7 +64,7 @@ export const MEMBER_RECORDS = {
     lifetime: "the latest 2,000",
     restore: "in-same-store",
   },
-  /** How the operation that an event records has ended. */
+  /** The outcome of an event's operation, such as `done` or `failed`. */
   eventEnd: {
     ...inMembersTable("event/<key>/<outcome>"),
     details: eventCodec,
@@ -72,10 +72,9 @@ export const MEMBER_RECORDS = {
     restore: "in-same-store",
   },
   /**
-   * A period in which workers or regions were down.
-   *
-   * The key begins with `event/` for the sake of version 0.3.0. That release does not count such rows as members,
-   * preserves them in a restore, and does not list a key with this many parts as an event.
+   * A period in which workers or regions were down. The key's form suits release 0.3.0, which does not know outages.
+   * The prefix `event/` makes that release keep the row in a restore, and not count it as a member. The extra parts
+   * keep that release from listing the row as an event.
    */
   outage: {
     ...inMembersTable("event/outage/<kind>/<key>"),
@@ -83,10 +82,11 @@ export const MEMBER_RECORDS = {
     lifetime: "the latest 500",
     restore: "in-same-store",
   },
-  /** A node that has joined. The column `db`, which other kinds use for their details, has its database id. */
+  /** A node that has joined the cluster. The column `db` holds the id of the node's database. */
   member: { ...inMembersTable("<node>"), lifetime: "for ever", restore: "if-running" },
+  /** A node that has left or died. */
   departure: { ...inMembersTable("<node>/gone"), details: departureCodec, lifetime: "for ever", restore: "deleted" },
-  /** The node was running at the time of the backup, but not of the restore. The record lasts until the next one. */
+  /** A node that was a member in the backup, but was not running during the restore. The next restore deletes this. */
   absentAtRestore: { ...inMembersTable("<node>/dropped"), lifetime: "one generation", restore: "deleted" },
 } as const satisfies Record<string, RecordKind>;
 
@@ -114,21 +114,21 @@ export const ORDER_RECORDS = {
   tenure: { ...inOrdersTable("tenure/<node>"), details: timesCodec, lifetime: "for ever" },
   /** How long a host has been away, and how far its automatic removal has progressed. */
   absence: { ...inOrdersTable("absence/<node>"), details: absenceCodec, lifetime: "until its host returns" },
-  /** Tells a removed node to delete the rows that only it knows of. */
+  /** Tells a removed node to delete its remaining rows, which no other member knows of. */
   clearing: {
     ...inOrdersTable("clearing/<node>"),
     details: emptyCodec,
     lifetime: "until its host has obeyed, or a resume",
   },
-  /** Tells a node to take over the rows of former hosts with its worker name. It is ignored after an hour. */
+  /** Tells a node to take over the rows of former hosts with the same worker name. The order expires after an hour. */
   adoption: {
     ...inOrdersTable("adoption/<node>"),
     details: emptyCodec,
     lifetime: "until its host has obeyed; counts for an hour",
   },
   /**
-   * Lists the rows that a host's automatic removal deleted, so that the host can write them back if it returns. It is
-   * always written as inactive, so agents do not keep it in memory. It is unrelated to `<node>/dropped` above.
+   * Lists the rows that a host's automatic removal deleted, so that the host can write them back if it returns. The
+   * record is always marked as inactive, so that agents do not keep it in memory.
    */
   drop: {
     ...inOrdersTable("dropped/<write...>"),

@@ -21,7 +21,7 @@ export interface RegionalParts extends LookupParts {
   readonly border: BorderDriver;
 }
 
-/** The `handlers` bypass the HTTP framework. They are the fast path for common lookups, and the WebSockets. */
+/** Returns the `routes`, and the `handlers` that bypass the HTTP framework: a fast path for lookups, and WebSockets. */
 export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
   const regionStreams = newRegionStreams(parts);
   const app = new Hono();
@@ -47,7 +47,7 @@ function addListAndExplainRoutes(app: Hono, parts: RegionalParts): void {
   );
 }
 
-/** Serves an app's placement (the regions in which it runs) and its endpoints. Returns a fast path for both. */
+/** Adds the routes for an app's placement (its regions) and its endpoints. Returns one fast path for both routes. */
 function addLookupRoutes(app: Hono, parts: RegionalParts): DirectRoute {
   const { daemon, endpointRules: rules } = parts;
   const appCache = parts.worker.view;

@@ -1,7 +1,7 @@
 /**
- * A worker keeps the apps that a router has sent it in memory (`link.mirror`), and saves them to a cache file for its
- * next start. This class queues the changed apps, and writes each one's state (its `part`) when `FollowedFile` asks.
- * The file also records up to when it is current, so that the next process knows how old the data is.
+ * Queues a worker's changed apps, and writes them to the cache file that the worker loads at its next start. Each app's
+ * state (`part`) comes from `link.mirror`, the in-memory copy of what a router has sent. Each save also records the
+ * time up to which the file is current, so that the next process knows how old the data is.
  */
 import type { Database } from "@patina/sqlite";
 import { monotonicMs, systemNow } from "@patina/system";
@@ -10,11 +10,11 @@ import { type FollowedTables, prepareStatements, type Statements, writeContact }
 
 export class SaveQueue {
   readonly #source: WorkerSource;
-  /** Writes the file's rows. Its `apps` are those that the file currently has. */
+  /** Writes the file's rows. `tables.apps` lists the apps that the file currently has. */
   readonly #tables: FollowedTables;
   readonly #unsaved = new Set<string>();
   /** The monotonic time up to which the file has all of the router's changes. */
-  #savedContactMs = -Infinity;
+  #fileCurrentAtMs = -Infinity;
 
   constructor(source: WorkerSource, tables: FollowedTables) {
     this.#source = source;
@@ -27,8 +27,9 @@ export class SaveQueue {
 
   get hasAnythingToSave(): boolean {
     const lastContactMs = this.#source.link.mirror.currentAtMs;
-    // Even without changes, contact with a router is worth saving, because it shows that the saved apps are current.
-    const hasNewContact = this.#tables.apps.size > 0 && lastContactMs !== this.#savedContactMs;
+    // Even if no app has changed, a new contact with a router is worth saving: it shows that the apps are still
+    // current.
+    const hasNewContact = this.#tables.apps.size > 0 && lastContactMs !== this.#fileCurrentAtMs;
     return this.#unsaved.size > 0 || hasNewContact;
   }
 
@@ -40,8 +41,8 @@ export class SaveQueue {
   }
 
   /**
-   * The app's state, or undefined if it is not worth saving. An app that runs nowhere is saved only if its `names` lead
-   * to other apps, as `shop` leads to `Shop` in DNS.
+   * Returns the app's state, or undefined if the state is not worth saving. An app that runs nowhere is saved only if
+   * its `names` list other apps, which lets a DNS lookup of `shop` find `Shop`.
    */
   #partToSave(app: string): FleetPart | undefined {
     const part = this.#source.link.mirror.get(app)?.part;
@@ -59,12 +60,12 @@ export class SaveQueue {
     db.transaction(() => {
       this.#drainUntil(untilMs, (app) => this.#writeOrRemoveApp(app, statements, toWallMs));
       // Advance the file's time only when all changes are saved, or an unsaved app would look current after a crash.
-      if (this.#unsaved.size === 0) this.#savedContactMs = this.#allAppsCurrentAtMs();
-      writeContact(db, toWallMs(this.#savedContactMs), locations);
+      if (this.#unsaved.size === 0) this.#fileCurrentAtMs = this.#allAppsCurrentAtMs();
+      writeContact(db, toWallMs(this.#fileCurrentAtMs), locations);
     })();
   }
 
-  /** Stops at `untilMs`, but only after saving at least one app. */
+  /** Saves queued apps until the deadline `untilMs`, but always at least one app. */
   #drainUntil(untilMs: number, save: (app: string) => void): void {
     let hasSavedAny = false;
     for (const app of this.#unsaved) {
@@ -80,7 +81,7 @@ export class SaveQueue {
     const entry = mirror.get(app);
     const part = this.#partToSave(app);
     if (entry === undefined || part === undefined) return this.#tables.remove(statements, app);
-    // An app that has stopped getting updates is older than the file as a whole, so it records when they stopped.
+    // If this app's updates have stopped, the app is older than the file as a whole, so record when they stopped.
     const staleSinceMs = entry.staleSinceMs === undefined ? null : toWallMs(entry.staleSinceMs);
     const state = { app, part, arrivedMs: toWallMs(entry.atMs), staleSinceMs };
     // If possible, write only the difference from the state that the file already has.
@@ -90,7 +91,7 @@ export class SaveQueue {
     this.#tables.writeInFull(statements, state, lastUpToDateMs);
   }
 
-  /** The time up to which all of the router's changes have arrived, even for the apps whose updates are delayed. */
+  /** Returns the time up to which every app's changes have arrived, including the apps whose updates are delayed. */
   #allAppsCurrentAtMs(): number {
     const { mirror } = this.#source.link;
     const lastContactMs = mirror.currentAtMs;
@@ -98,7 +99,7 @@ export class SaveQueue {
     return Math.min(lastContactMs, ...delayedAppsCurrentAtMs);
   }
 
-  /** Call it when the file is discarded. */
+  /** Queues all saved apps again. Call it when the file is discarded. */
   requeueForEmptyFile(): void {
     for (const app of this.#tables.apps.keys()) this.#unsaved.add(app);
     // The next file starts empty, so queued removals are no longer needed.

@@ -48,16 +48,13 @@ export interface WorkerViewOptions {
 }
 
 export interface WorkerView {
-  /** Reads this region's part of each app from the replica. */
+  /** Reads each app's state in this region from the replica. */
   readonly parts: RegionParts;
   /** Lets a lookup wait until the replica has the client's own write. */
   readonly waiting: WriteWaiter;
   /** The feed to which routers subscribe. */
   readonly feed: Feed;
-  /**
-   * The feed for clients that watch one app in this region. Unlike `feed`, it serves a router's data while this worker
-   * is stale.
-   */
+  /** The feed for clients that watch an app in this region. While the replica is stale, a router supplies the data. */
   readonly watchFeed: Feed;
   /** Combines this region's machines with those of the other regions. */
   readonly source: WorkerSource;
@@ -144,7 +141,8 @@ function ownRegion(
     name: daemon.database.cluster.name,
     worker: daemon.database.owners.self.worker,
 
-    // A standalone worker is configured without routers. Its region is the "whole fleet" once that has been verified.
+    // `isStandalone` says that the worker is configured without routers, and knows none. `isWholeFleet` says that the
+    // worker's peers have confirmed this, so no other region exists.
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
 
@@ -155,8 +153,8 @@ function ownRegion(
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.database.refusesWrites, // The replica cannot be updated, as on a full disk.
 
-    // The next three concern a worker that is "cut off", which means that it reaches less than half of its region.
-    hasRollCall: () => workers.hasRollCall, // The routers tell it which hosts are running.
+    // A worker is "cut off" while it reaches less than half of its region. The next three facts describe such a worker.
+    hasRollCall: () => workers.hasRollCall, // The routers tell the worker which hosts are running.
     reachesNoPeer: () => probe.reachesNone, // Not even the peers' HTTP ports respond.
     cutOffSinceMs: () => workers.cutOffSinceMs,
 
@@ -169,7 +167,7 @@ function ownRegion(
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
           listener(ALL_APPS, "age"); // The machines are the same, and only their staleness has changed.
       });
-      // These two report single apps.
+      // A change of a spelling or of an app's state is reported with the affected name.
       spellingListeners.add(listener);
       parts.onChanged(listener);
     },

@@ -1,10 +1,11 @@
 /**
- * Polls the routers (the global index servers) for agents of this region that gossip cannot see. The routers know them
- * because one agent of the region, its publisher, sends heartbeats that list the agents it can reach. This lets us:
+ * Polls the routers (the global index servers) for agents of this region that gossip cannot see. One agent of the
+ * region, its publisher, sends the routers heartbeats that list the agents it can reach. A listed agent with which this
+ * agent has no contact is an "unknown peer". The polls serve three purposes:
  *
- * - Join an "unknown peer": a listed agent with which we have no contact, as after all our seeds have been replaced.
- * - Keep a new, empty agent from founding a second copy of a running region.
- * - Tell a network partition from dead hosts.
+ * - This agent joins unknown peers, for example after all its seeds have been replaced.
+ * - An agent that started empty does not create a second copy of a running region.
+ * - Callers can tell a network partition from dead hosts (`isUndivided` and `roll`).
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -19,9 +20,7 @@ import type { RouterReports } from "../machines/host-agent.js";
 import type { Routers } from "./routers.js";
 
 const PAUSE_MIN_MS = 1000;
-/**
- * The average interval between requests from the whole region. Each agent multiplies it by the number of live agents.
- */
+/** The average interval between the whole region's polls. With 10 live agents, each agent polls every 50 s. */
 const PAUSE_MS = 5000;
 const TIMEOUT_MS = 2000;
 
@@ -31,7 +30,7 @@ const regionsDocument = z.object({
       region: z.string(),
       generation: z.number(),
       ageMs: z.number(), // The age of the last heartbeat.
-      apis: z.array(z.string()), // The URLs of the agents that it lists.
+      apis: z.array(z.string()), // The URLs of the agents that the heartbeat lists.
       solePublisherMs: z.number().optional(), // How long all heartbeats have come from one publisher.
       rival: z.string().optional(), // A second publisher, which indicates a partition.
     }),
@@ -40,20 +39,20 @@ const regionsDocument = z.object({
 });
 const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ address: z.string() }) });
 
-/** Also true for a member that gossip suspects. */
+/** Whether gossip has the member as alive or suspected. */
 const mayBeRunning = (state: string | undefined): boolean => isUpFor("presence", state);
 
 export class RegionFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
-  /** Holds the conclusions from the last heartbeat, which `#compareWithMembers` updates. */
+  /** Compares the last heartbeat with this agent's members, and keeps the conclusions. */
   readonly #otherAgents: OtherAgents;
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
   /** Each router's "roll call", which lists the agents that have contacted it recently. */
   readonly #rollCalls = new Rolls();
-  /** Polls are normally rare. A caller that needs recent responses sets this, and the next poll clears it. */
+  /** Shortens the pause before the next poll. `isUndivided` and `roll` set this, because they need recent responses. */
   #isEarlyPollRequested = false;
 
   constructor(daemon: Daemon, routers: Routers) {
@@ -62,24 +61,24 @@ export class RegionFinder implements RouterReports {
     this.#otherAgents = new OtherAgents(daemon.joining.beganEmpty);
   }
 
-  /** This agent started empty, and no router has yet shown that the region has no unknown peers. */
+  /** Whether this agent started empty, and no router has yet ruled out that the region already runs without it. */
   get #mightDuplicateRegion(): boolean {
     return this.#otherAgents.isUnproven;
   }
 
-  /** This agent started empty, and a router has listed an unknown peer, which this agent must now join. */
+  /** Whether this agent started empty, and must join an unknown peer that a router has listed. */
   get #isWaitingToJoin(): boolean {
     return this.#otherAgents.mustJoin;
   }
 
-  /** Starts polling. An empty agent first waits for one response or its timeout, before it serves and publishes. */
+  /** Starts polling. If this agent started empty, the promise resolves only once the first poll has finished. */
   async start(): Promise<void> {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("divided-region", () => this.#dividedRegionText());
     this.#daemon.onEvent((event) => {
       if (event.kind === "synced" && this.#isWaitingToJoin) setImmediate(() => this.#recheckUnknownPeers());
       if (event.kind !== "member") return;
-      // Record the last contact with each member. If it keeps publishing after that, it is cut off rather than dead.
+      // Record the last contact with each member. A member that publishes after that time is cut off rather than dead.
       const isOrWasLive = mayBeRunning(event.member.state) || mayBeRunning(event.previous);
       if (!isOrWasLive) return;
       const api = usableApi(event.member.meta.api);
@@ -90,8 +89,8 @@ export class RegionFinder implements RouterReports {
   }
 
   /**
-   * For an agent that started empty, throws until a router has responded without listing an unknown peer. Otherwise,
-   * this agent's first heartbeat could overwrite the heartbeat that leads to the existing region.
+   * Throws while this agent might duplicate a running region. An empty agent's first heartbeat could overwrite the
+   * running region's heartbeat, and with it the list of peers that this agent has to join.
    */
   async assertMayPublish(): Promise<void> {
     const failure = this.#mightDuplicateRegion ? await this.#askRouters() : undefined;
@@ -107,8 +106,8 @@ export class RegionFinder implements RouterReports {
   }
 
   /**
-   * The roll call, from which an agent that reaches less than half of its region learns which hosts are still running.
-   * Undefined if no router has responded, or if too many agents would be polling for it.
+   * Returns the roll call, which tells an agent that reaches less than half of its region which hosts still run.
+   * Undefined if no router has responded, or if too many agents would be polling for the roll call.
    */
   roll(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
@@ -130,15 +129,15 @@ export class RegionFinder implements RouterReports {
         polledMs = nowMs;
         this.#isEarlyPollRequested = false;
         await this.#askRouters();
-        // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
-        // routers' roll call.
+        // Do not await this call. A request to a peer behind a partition takes the whole timeout. That would delay the
+        // next poll, and this agent could drop out of the routers' roll call.
         void this.#contactUnknownPeer();
       }
       await delay(PAUSE_MIN_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
     }
   }
 
-  /** Asks all routers, and uses the first response. If none responds, it returns the first router's error. */
+  /** Asks all routers, and processes the first response. Returns an error only if no router responds. */
   async #askRouters(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.database.cluster;
     const asking = this.#routers.inOrder(name).map(async (api) => {
@@ -160,13 +159,13 @@ export class RegionFinder implements RouterReports {
   }
 
   /**
-   * Rechecks the peers that the routers listed last. An empty agent thus stops waiting as soon as it meets them, even
-   * while the routers are down.
+   * Checks whether the unknown peers from the last response have become members. An empty agent can thus stop waiting
+   * as soon as it has joined them, even while the routers are down.
    */
   #recheckUnknownPeers(): void {
     if (!this.#isWaitingToJoin) return;
-    // Pass the remembered list in place of a new heartbeat. Its durations are zero, so that it neither declares the
-    // peers gone nor rules out a partition.
+    // Pass the remembered peers in place of a new heartbeat. Both durations are 0 so that they prove nothing: a high
+    // `ageMs` would mean that the peers are gone, and a high `solePublisherMs` could rule out a partition.
     this.#compareWithMembers({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
@@ -177,10 +176,7 @@ export class RegionFinder implements RouterReports {
     if (this.#isWaitingToJoin !== wasWaiting) this.#daemon.joining.setMustJoin(this.#isWaitingToJoin);
   }
 
-  /**
-   * Tries to join one of the unknown peers. A new agent with seeds does not do this: it stays unready until its seeds
-   * are right, so that the operator notices the mistake.
-   */
+  /** Tries to join one of the unknown peers. */
   async #contactUnknownPeer(): Promise<void> {
     const { config, hasSynced, joining, database } = this.#daemon;
     const ownAddress = config.gossip.advertise ?? config.gossip.address;
@@ -188,6 +184,7 @@ export class RegionFinder implements RouterReports {
     const isNewAgent = joining.beganEmpty && !hasSynced;
     const api = this.#rng.pick(this.#otherAgents.unknownAgents);
     if (api === undefined) return;
+    // If a new agent's seeds are wrong, the agent should stay unready, so that the operator notices the mistake.
     if (isNewAgent && hasSeeds) return;
     // After a failure, the next poll tries another peer.
     const peer = await this.#ask(api, API.listMembers, membersDocument).catch(() => undefined);

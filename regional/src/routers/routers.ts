@@ -1,7 +1,9 @@
 /**
  * Keeps a worker's list of routers ("global agents" in the log) up to date, so that all routers can be replaced without
- * changing the setting `global.apis`. The worker asks the routers that it knows for their members, or asks a peer while
- * no router responds. It saves the list in `routers.json` for its next start.
+ * changing the setting `global.apis`. In each "round", the worker asks the known routers which routers are running. If
+ * no router responds, the worker asks a peer. The list is saved in `routers.json` for the next start.
+ *
+ * The class also tracks whether the fleet has no routers at all (`isStandalone` and `isWholeFleet`).
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -15,10 +17,7 @@ import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
 
 /** The shortest pause between two rounds of requests. */
 const PAUSE_MIN_SECONDS = 5;
-/**
- * The pause grows with the region's size, so that each router normally gets one request from the whole region in this
- * time.
- */
+/** Each peer adds this much to the average pause, so a router gets about one request per region in this time. */
 const PAUSE_PER_MEMBER_MS = 5000;
 const PAUSE_MAX_MS = 3_600_000;
 const AS_SOON_AS_POSSIBLE = -Infinity;
@@ -34,7 +33,7 @@ export class Routers {
   /** `global.standalone` declares a fleet without routers. The setting becomes outdated if routers are added later. */
   readonly #isConfiguredStandalone: boolean;
   #isWholeFleet = false;
-  /** The `configured` URLs, the `learned` ones, and as `silent` those that failed in the last round of requests. */
+  /** The routers' URLs: `configured` in the settings, `learned` since then, and `silent` in the last round. */
   #list: RouterList;
   #nextRoundMs = AS_SOON_AS_POSSIBLE;
 
@@ -52,14 +51,14 @@ export class Routers {
     this.#listeners.push(listener);
   }
 
-  /** This worker believes that the fleet has no routers: its settings say so, and it has heard of none. */
+  /** Whether this worker believes that the fleet has no routers: `global.standalone` is set, and no router is known. */
   get isStandalone(): boolean {
     return this.#isConfiguredStandalone && this.#list.configured.length + this.#list.learned.length === 0;
   }
 
   /**
-   * That belief is confirmed: the worker's replica is current, and its peers know no router either. Its region is then
-   * the whole fleet, so the worker may report an app as absent by itself.
+   * Whether `isStandalone` is confirmed: the worker's replica is current, and its peers know no router either. This
+   * region is then the whole fleet, so the worker may report an app as absent without asking a router.
    */
   get isWholeFleet(): boolean {
     return this.#isWholeFleet;
@@ -117,8 +116,8 @@ export class Routers {
     this.#setList(afterAnswers(this.#list, answers));
     const peers = agent.members().filter(({ state }) => isUpFor("work", state));
     if (answers.size > 0) {
-      // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
-      // list. On average it is half of `longestPauseMs`, hence the factor 2.
+      // The pause is random, so that a region's workers do not all ask at once, and some worker always has a recent
+      // list. The average pause is half of `longestPauseMs`, hence the factor 2.
       const longestPauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
       this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * longestPauseMs;
       return;
@@ -139,7 +138,7 @@ export class Routers {
     this.#nextRoundMs = AS_SOON_AS_POSSIBLE;
   }
 
-  /** Handles the URLs that a router has sent unasked. They are used only while no known router is responding. */
+  /** Handles a router that announces itself. The announced URLs are added only while no known router is responding. */
   onIntroduced(apis: readonly string[]): void {
     const { configured, learned, silent } = this.#list;
     this.#nextRoundMs = AS_SOON_AS_POSSIBLE;
@@ -154,7 +153,7 @@ export class Routers {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Keeps asking the peers whether the fleet really has no routers, and warns once if it has some. */
+  /** Keeps asking the peers whether the fleet really has no routers, and logs one warning if a router turns up. */
   #startStandaloneChecks(agent: Agent): void {
     let hasWarned = false;
     const warn = (): void => {

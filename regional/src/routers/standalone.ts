@@ -1,8 +1,8 @@
 /**
- * Verifies the setting `global.standalone`, which states that the fleet has one region and no routers. Each worker has
- * the setting in its own configuration, so it is out of date on a worker that was down while the fleet gained routers.
- * Such a worker would report every app of another region as absent. A worker therefore asks its peers for routers
- * before it trusts the setting: after it starts, and again whenever its replica has been stale.
+ * Verifies the setting `global.standalone`, which states that the fleet has one region and no routers. Suppose that the
+ * fleet gains routers and a second region while a worker is down. The worker returns with its outdated setting, and
+ * would report every app of the second region as absent. A worker therefore asks its peers for routers before it trusts
+ * the setting: after a start, and whenever its replica has been stale.
  */
 import { isUpFor, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -11,7 +11,7 @@ import { isLagMeasured, isSoleMember, isUpToDate, type Peer } from "./replica-kn
 
 /** How many peers one check asks. */
 const PEERS_ASKED_MAX = 4;
-/** A confirmed setting is rechecked this often, because a new router introduces itself to only some of the workers. */
+/** How often the peers are asked again. A new router announces itself to only some workers, so the others must ask. */
 const CHECK_EVERY_MS = 5000;
 
 export interface StandaloneCheckOptions {
@@ -21,13 +21,16 @@ export interface StandaloneCheckOptions {
   >;
   /** False once the worker knows a router, which ends the checks. */
   readonly isStandalone: () => boolean;
-  /** Learns the routers that a peer knows. Returns false if the peer does not answer. */
+  /** Adds the routers that a peer knows to this worker's list. Returns false if the peer does not respond. */
   readonly learnFrom: (api: string) => Promise<boolean>;
-  /** Receives true once the peers have been consulted. If the worker still knows no router then, there is none. */
+  /**
+   * Receives whether the worker's list of routers can be trusted, because the peers have been consulted. A peer may
+   * have named a router, so the fleet is standalone only if `isStandalone` is still true as well.
+   */
   readonly onResult: (isConfirmed: boolean) => void;
 }
 
-/** Runs until the agent stops. */
+/** Starts the checks, which run until the agent stops. */
 export function checkStandalone(options: StandaloneCheckOptions): void {
   const { agent } = options;
   const check = new StandaloneCheck(options);
@@ -53,7 +56,7 @@ class StandaloneCheck {
     const { agent, isStandalone, onResult } = this.#options;
     if (!isStandalone()) return;
     if (!isUpToDate(agent)) {
-      // This worker has been out of touch, so earlier responses no longer count.
+      // Routers may have been added while this worker was out of touch, so earlier responses no longer count.
       this.#confirmation = undefined;
       return onResult(false);
     }
@@ -61,8 +64,8 @@ class StandaloneCheck {
 
     const runningPeers = agent.members().filter(({ state }) => isUpFor("presence", state)); // Includes suspected ones.
     if (this.#confirmation === undefined) {
-      // Until a peer has responded, the result is false, unless the region has no other member to ask. It is not
-      // enough that all peers seem stopped, because they may be running behind a network partition.
+      // No peer has responded yet, so report a provisional result, which is true only if the region has no other
+      // member. Members that merely seem stopped still count, because they may be running behind a network partition.
       const isAloneInRegion = runningPeers.length === 0 && isSoleMember(agent);
       onResult(isAloneInRegion);
     }
@@ -83,8 +86,9 @@ class StandaloneCheck {
     if (!responded.includes(true)) return;
     if (!isUpToDate(agent)) return; // The replica became stale during the requests.
 
-    // `isUpToDate` can be true too early: a region's first host has no seeds to wait for when it starts. The first
-    // confirmation therefore also needs a real measurement of the replication lag. Without it, a later run tries again.
+    // `isUpToDate` can be true too early: a region's first host has no seeds to wait for, so it counts as caught up as
+    // soon as it starts. The first confirmation therefore also requires that the replication lag has been measured.
+    // Until then, each run tries again.
     const isFirstConfirmation = this.#confirmation === undefined;
     if (isFirstConfirmation && !isLagMeasured(agent, peers)) return;
     this.#confirmation = { recheckAtMs: systemNow().monotonicMs + CHECK_EVERY_MS };

@@ -1,6 +1,7 @@
 /**
- * Removes hosts that stay away for longer than the region's `auto-remove` limit. A removal has several steps over three
- * days. Every second, the region's coordinator asks `AbsenceTracker` which steps are due, and writes them.
+ * Removes hosts that stay away for longer than the region's `auto-remove` limit. A removal first hides the host's
+ * machines, and deletes their rows three days later. Every second, the region's coordinator asks `AbsenceTracker` which
+ * steps are due, and writes those steps.
  */
 import { AbsenceTracker, type AbsenceRecord, WHOLE_REGION } from "@patina/endpoints";
 import type { HostAgent, RouterReports } from "../machines/host-agent.js";
@@ -13,7 +14,7 @@ const HOSTS_AT_ONCE_MAX = 20;
 /** After a failed write, a host is skipped for this long, so that it does not block the others. */
 const RETRY_AFTER_MS = 30_000;
 
-/** A host, and the new content of the replicated record that says how far its removal has got. */
+/** One step of a removal: the host, and the new value of the replicated record that tracks the host's absence. */
 type Step = [host: AbsentWorkerHost, nextRecord: AbsenceRecord];
 
 export class AutoRemoval {
@@ -23,8 +24,8 @@ export class AutoRemoval {
   readonly #absenceTracker: AbsenceTracker;
   readonly #lastFailureMsByHost = new Map<string, number>();
   /**
-   * When this agent was last in a minority. Absences count only from then on, because an isolated agent cannot tell who
-   * is really away.
+   * When this agent was last isolated, meaning that it reached less than half of its region. An isolated agent cannot
+   * tell which hosts are really away, so absences count only from this time.
    */
   #lastIsolatedMs = -Infinity;
   #isWriting = false;
@@ -34,11 +35,11 @@ export class AutoRemoval {
     this.#workers = workers;
     this.#routerReports = routerReports;
     this.#absenceTracker = new AbsenceTracker(daemon.database.cluster.generation);
-    // The listener is also called when the isolation ends, so its last call records that end.
+    // The listener is called both when an isolation begins and when it ends, so the last call records the end.
     workers.onCutOff(() => (this.#lastIsolatedMs = this.#daemon.now().monotonicMs));
   }
 
-  /** Call it every second. */
+  /** Starts writing the due steps, if this agent is the coordinator. Call it every second. */
   tick(isCoordinator: () => boolean): void {
     const regionSettings = this.#daemon.database.orders.of(WHOLE_REGION);
     const limitSeconds = regionSettings["auto-remove"]?.detail;
@@ -57,7 +58,7 @@ export class AutoRemoval {
 
   #dueSteps(limitMs: number, nowMs: number): Step[] {
     const hosts = absentHosts(this.#daemon, this.#workers, this.#lastIsolatedMs);
-    // The tracker needs this because the absent hosts could be running on the other side of a partition.
+    // The absent hosts could be running on the other side of a partition, so the tracker consults the routers.
     const routersSeeNoPartition = () => this.#routerReports.isUndivided();
     return this.#absenceTracker
       .due(hosts, limitMs, nowMs, routersSeeNoPartition)

@@ -20,8 +20,8 @@ export interface DrainProgress {
   /** No router could be asked. */
   readonly unconfirmed?: true;
   /**
-   * The members that count as dead. They may be running behind a partition, where the client can still reach them. A
-   * request for `path` shows whether they know of the drain.
+   * The members that count as dead, and so are not polled. They may be running behind a partition, where the client can
+   * still reach them. The client can request `path` at each of the `apis` to see whether they know of the drain.
    */
   readonly silent: { readonly apis: readonly string[]; readonly path: string };
 }
@@ -39,11 +39,11 @@ export interface DrainWait {
 const TIMEOUT_MS = 3000;
 const POLL_EVERY_MS = 100;
 const ROUTER_RETRY_AFTER_MS = 1000;
-/** How often to retry if no router responds. Routers that are down must not delay a shutdown for long. */
+/** The most retries if no router responds. Routers that are down must not delay a shutdown for long. */
 const ROUTER_RETRIES_MAX = 2;
 /**
- * The most apps that are checked at the routers. A sample is enough, because a router receives the changes of all apps
- * together, over one connection.
+ * The most apps that are checked at the routers. A router receives all apps' changes together, over one connection.
+ * Once the sampled apps show the drain, the other apps are therefore assumed to show it too.
  */
 const APPS_MAX = 200;
 
@@ -66,8 +66,8 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     const stillPending = await mapLimited(pending, (check) => runCheck(check, deadlineMs, errorsByAgent));
     pending = pending.filter((_, at) => stillPending[at]);
     if (pending.length === 0 && haveAllRoutersFailed() && mayRetryRouters(routerRetries, deadlineMs)) {
-      // The wait would end without any router's confirmation, and only routers know what other regions are listing.
-      // They may just have been busy, so forget their errors, and start their checks again.
+      // No router has confirmed the drain, and only routers know what other regions are listing. The routers may just
+      // have been busy, so forget their errors, and start their checks again.
       routerRetries++;
       await delay(ROUTER_RETRY_AFTER_MS);
       for (const api of wait.routers) errorsByAgent.delete(api);
@@ -108,18 +108,19 @@ function drainStatePath(worker: string): string {
 }
 
 /**
- * An agent's endpoint lists reflect its database immediately, so it is enough to check that it has the drain's record.
+ * Returns a check for each running member. The check looks only for the drain's record, because a member's endpoint
+ * lists reflect its database immediately.
  */
 function checksOfMembers({ daemon, worker }: DrainWait): DrainCheck[] {
   const path = drainStatePath(worker);
-  // A member that does not know the worker yet responds with 404. It lacks the drain's record too, so polling
-  // continues.
+  // A member that does not know the worker yet responds with 404, which counts as still listing.
   const isListing = async (client: PatinaClient): Promise<boolean> =>
     (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
   const running = daemon.members().filter(({ state }) => isUpFor("presence", state));
   return running.map(({ meta }) => ({ api: meta.api, isListing }));
 }
 
+/** Returns a check for each pair of router and app, which looks for drained machines in the app's endpoint list. */
 function checksOfRouters({ daemon, routers, worker, apps }: DrainWait): DrainCheck[] {
   const region = daemon.database.cluster.name;
   const isDrained = (it: Endpoint): boolean =>

@@ -1,7 +1,7 @@
 /**
- * A registrar, the process that health-checks a worker's machines, holds a lease at its agent. If the registrar dies,
- * the agent writes the lease's expiry to the database. An agent with a full disk cannot do that, so agents also tell
- * each other directly about the expiries that they have not written.
+ * Exchanges unwritten lease expiries with this agent's peers. A registrar, the process that health-checks a worker's
+ * machines, holds a lease at its agent. If the registrar dies, the agent writes the lease's expiry to the database,
+ * which makes the machines unhealthy. An agent with a full disk cannot write, so it reports the expiry directly.
  */
 import { UnwrittenLapses } from "@patina/endpoints";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -9,22 +9,26 @@ import type { HostAgent } from "../machines/host-agent.js";
 interface UnwrittenExpiries {
   /** A bit mask with one bit for each kind of registrar. For example, 1 means that the lease `docker` has expired. */
   readonly leases: number;
-  /** More expiries may follow, because a registrar still has time to reconnect to its restarted agent. */
+  /** Whether more expiries may follow, because the agent has restarted and a registrar still has time to reconnect. */
   readonly isPartial: boolean;
 }
 
 export class ExpiryExchange {
   readonly #daemon: HostAgent;
-  /** Decodes the masks. It ignores them if most nodes send one, as the whole region would lose its healthy machines. */
+  /**
+   * Decodes the bit masks into lease names. If most running nodes report an expiry, the filter ignores all reports,
+   * because the whole region would otherwise lose its healthy machines.
+   */
   readonly #reportFilter = new UnwrittenLapses();
 
   constructor(daemon: HostAgent) {
     this.#daemon = daemon;
   }
 
-  /** Call it every second. Returns, for each node, the names of the leases that count as expired. */
+  /** Sends this agent's report, and returns each node's leases that count as expired. Call it every second. */
   exchange(ownReport: UnwrittenExpiries): ReadonlyMap<string, readonly string[]> {
-    // Replication sends `mailbox.own` to the peers, and fills in the other fields.
+    // The replication layer sends `mailbox.own` to the peers. It lists the peers that could report an expiry in
+    // `asked`, and stores their bit masks in `heard`.
     const { lapses: mailbox, nodeId } = this.#daemon;
     mailbox.own = ownReport;
     const { heard: peerMasks, asked: runningDirectPeers } = mailbox;

@@ -58,7 +58,7 @@ function watchRenamed(daemon: HostAgent, workers: Workers, availability: Machine
   daemon.watchFinding("renamed-worker", () => {
     const formerNames = (): string[] =>
       database.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
-    // A former name counts as down unless another host is now running with it.
+    // Keep the former names that are down. A former name that is up now belongs to another host.
     const [name] = withMachines.among(() => formerNames().filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
@@ -67,8 +67,8 @@ function watchRenamed(daemon: HostAgent, workers: Workers, availability: Machine
 }
 
 /**
- * Registers `unconfirmed-worker`, for running workers whose latest writes this agent may lack. Every agent that avoids
- * a worker uses the same text, so `status` prints one line for all of them.
+ * Warns of "unconfirmed" workers, which are running, but whose latest writes this agent may lack. All agents that avoid
+ * a worker produce the same text, so `patina status` prints one line for all those agents.
  */
 function watchUnconfirmed(daemon: HostAgent, availability: MachineAvailability): void {
   const withMachines = new WorkersWithMachines(daemon, availability);
@@ -93,6 +93,7 @@ function watchUnfinishedShutdown(daemon: HostAgent): void {
   daemon.watchFinding("unfinished-shutdown", () => {
     const { shutdown } = daemon.database.orders.of(self);
     if (shutdown === undefined) return undefined;
+    // After a reboot, count from this agent's start, so that the host has time to resume.
     const sinceMs = Math.max(startedMs, shutdown.atMs);
     return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined

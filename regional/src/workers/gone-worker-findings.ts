@@ -1,9 +1,11 @@
 /**
- * Defines two health warnings (findings) about workers that are gone, but whose machines still have rows. Only one
- * agent, the region's coordinator, reports them. Both can apply to the same worker.
+ * Defines two health warnings (findings) about workers that are gone, but whose machines still have rows. Only the
+ * region's coordinator reports these findings. Both can apply to the same worker.
  *
- * - `abandoned-rows` asks for a clean-up: nothing will delete these rows unless an operator does.
- * - `hidden-machines` warns of a possible outage: nobody took the worker out, so its machines may still be running.
+ * - `abandoned-rows` asks for a clean-up: the rows will stay until an operator deletes them.
+ * - `hidden-machines` warns of a possible outage: the worker vanished unplanned, so its machines may still be running.
+ *
+ * An eviction only drops a worker's agent from the region's members. A removal also deletes the worker's rows.
  */
 import { MEMBERS_TABLE_NAME } from "@patina/database";
 import { absenceOf, WHOLE_REGION } from "@patina/endpoints";
@@ -33,8 +35,7 @@ export function watchAbandoned(
   const workersWithMachines = new WorkersWithMachines(daemon, availability);
   const needsOperator = (worker: string): boolean => {
     if (awaitsAutoDeletion(worker, daemon, workers, availability)) return false;
-    // An eviction only drops the agent from the region's members, and leaves its rows. A removal should have deleted
-    // the rows as well, so any that remain are leftovers.
+    // An evicted worker keeps its rows. A removed worker should have none, so any remaining rows are leftovers.
     const whyNoTraffic = availability.exclusionOf(worker);
     return whyNoTraffic === "evicted" || whyNoTraffic === "removed";
   };
@@ -47,7 +48,7 @@ export function watchAbandoned(
   });
 }
 
-/** A region can be set to remove absent workers by itself. It then deletes their rows too, in a later step. */
+/** Whether the region has removed the worker automatically, and is still going to delete its rows in a later step. */
 function awaitsAutoDeletion(
   worker: string,
   { database }: HostAgent,
@@ -57,15 +58,15 @@ function awaitsAutoDeletion(
   const adminState = database.orders;
   const isAutoRemovalOn = adminState.of(WHOLE_REGION)["auto-remove"] !== undefined;
   if (!isAutoRemovalOn || !availability.isAutoRemoved(worker)) return false;
-  // Several hosts (nodes) may have had the worker's name. `droppedIn` is set for each once that step has run.
+  // Several hosts (nodes) may have had the worker's name. A node's `droppedIn` is set once its rows have been deleted.
   const areRowsDeleted = (node: string): boolean => absenceOf(adminState.of(worker), node)?.droppedIn !== undefined;
   return !workers.nodesOf(worker).every(areRowsDeleted);
 }
 
 /**
- * Registers `hidden-machines`. `status` reports a dead worker only until the region evicts it, although the host may
- * merely be behind a network partition. This finding takes over at the moment of the eviction, so that the problem
- * never disappears from `status`.
+ * Registers `hidden-machines`. `patina status` reports a dead worker only until the region evicts the worker, although
+ * the host may merely be behind a network partition. This finding begins at the moment of the eviction, so that the
+ * problem stays visible.
  */
 export function watchHidden(
   daemon: HostAgent,
@@ -76,11 +77,11 @@ export function watchHidden(
   const { members } = daemon.database;
   const workersWithMachines = new WorkersWithMachines(daemon, availability);
   const hasVanished = (worker: string): boolean => {
-    // A removed worker is meant to be gone, whether an operator or the region's own setting removed it.
+    // A removed worker is meant to be gone, whether the removal was automatic or came from an operator.
     if (availability.exclusionOf(worker) === "removed") return false;
     const wasDrainedOrShutDown = availability.requestedExclusionOf(worker) !== undefined;
     if (wasDrainedOrShutDown) return false;
-    // Every host with this name must be evicted, and at least one of them because it had been dead for a day.
+    // Every host with this name must have been evicted, and at least one eviction must have been automatic.
     const nodes = workers.nodesOf(worker);
     if (!nodes.every((node) => members.isNodeEvicted(node))) return false;
     return nodes.some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > AUTO_EVICTION_MIN_MS);

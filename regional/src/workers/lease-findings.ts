@@ -1,7 +1,10 @@
 /**
- * Defines the findings (health warnings) about leases. A program that writes machine rows renews a lease to show that
- * it is still running. The program is Patina's registrar for one host, its registrar for a Kubernetes cluster, or a
- * user's scheduler. A lease has a name (`source`), and covers the rows whose ids begin with its `rowPrefix`.
+ * Defines the findings (health warnings) about leases. A process that writes machine rows renews a lease to show that
+ * it is still running. A lease has a name (`source`), and covers the rows whose ids begin with its `rowPrefix`. There
+ * are three kinds of lease:
+ * - a host lease, from the registrar (`patina register`) of one host;
+ * - a Kubernetes lease, from the registrar of a Kubernetes cluster;
+ * - a scheduler lease, from a user's own scheduler.
  *
  * Each `describe…` function returns a finding's text, or undefined if all is well.
  */
@@ -49,35 +52,31 @@ function describeHostLeases({ database }: HostAgent, availability: MachineAvaila
   return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
 }
 
-/**
- * The names of this worker's expired (`isLapsed`) leases of one kind that still cover rows. `withMachines` returns
- * those of the given workers that have a row with the prefix.
- */
+/** Returns the names of this worker's leases of one kind that have expired (`isLapsed`), and still cover rows. */
 function expiredLeasesWithRows(
   database: HostAgent["database"],
   availability: MachineAvailability,
   isOfKind: (source: string) => boolean,
 ): string[] {
   const { worker } = database.owners.self;
+  // `withMachines` returns `[worker]` if the worker has a row with the lease's prefix, and otherwise `[]`.
   return availability
     .registrarsOf(worker)
     .flatMap(({ source, isLapsed }) => (isLapsed && isOfKind(source) ? source : []))
     .filter((source) => withMachines(database, [worker], rowPrefix(worker, source)).length > 0);
 }
 
-/**
- * Describes the Kubernetes clusters whose registrar has stopped renewing its lease. Exactly one agent reports each
- * cluster: the lease's holder, or the coordinator once the lease has expired or the holder is unreachable. All releases
- * in a region must agree on this rule.
- */
+/** Describes the Kubernetes clusters whose registrar has stopped renewing its lease. */
 function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
   // Kubernetes leases are stored under `NO_WORKER`, and their `boot` field names the worker whose agent holds them.
   const leases = database.registrars.of(NO_WORKER);
+  // Exactly one agent reports each lease. That is normally the holder, but the region's coordinator takes over if the
+  // lease has expired or the holder is unreachable. All releases in a region must agree on this rule.
   const isReportedHere = ({ isLapsed, boot: holder }: RegistrarState): boolean => {
     if (isLapsed || workers.reachableNodesOf(holder).length === 0) return lifeCycle.isCoordinator;
     return holder === database.owners.self.worker;
   };
-  // A silent lease is one that is not being renewed. It is either in its grace period, or has already expired.
+  // A "silent" lease is no longer being renewed. A silent lease first has a grace period, and then expires.
   const renewedPrefixes = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   // Leases can overlap, as with `k8s/prod/` for a cluster and `k8s/prod/web/` for one namespace. A silent lease matters
   // only if it has a row that no renewed lease covers.
@@ -100,7 +99,7 @@ function describeKubernetesLeases({ database }: HostAgent, workers: Workers, lif
   return `no registrar is sending heartbeats for the pods of ${phrases.join(", or of ")}. Check that the registrar is running and can reach Kubernetes, or delete its rows with \`${leave}\``;
 }
 
-/** For example, the source `k8s:prod:web` becomes "the Kubernetes cluster prod in the namespace web". */
+/** Names the leases' clusters. The source `k8s:prod:web` becomes "the Kubernetes cluster prod in the namespace web". */
 function clustersPhrase(leases: readonly RegistrarState[], consequence: string): string {
   const clusters = leases.map(({ source }) => source.split(":").slice(1).join(" in the namespace "));
   return `the Kubernetes cluster ${joinNames(clusters, ", ")}, so they ${consequence}`;
@@ -124,6 +123,7 @@ function describeSchedulerLeases({ database }: HostAgent, availability: MachineA
   return `${subject} expired, so the machines whose ids begin with ${prefixes} count as unhealthy. ${remedy}`;
 }
 
+/** Describes the problems that running registrars have reported to this agent. */
 function describeRegistrarProblems({ database }: HostAgent): string | undefined {
   const { worker } = database.owners.self;
   const leasesHeldHere = [

@@ -24,7 +24,9 @@ const NEVER_REMOVED_MS = 0;
 interface Removal {
   readonly nodes: readonly string[];
   readonly rows: readonly WorkerRow[];
-  /** The worker's rows from before this time are deleted again if a restore from a backup brings them back. */
+  /**
+   * The time of the removal. If a restore from a backup brings back older rows of the worker, they are deleted again.
+   */
   readonly atMs: number;
   /** Further writes for the first transaction. */
   readonly extraWrites?: readonly RowWrite[];
@@ -35,7 +37,7 @@ export interface Removed {
   readonly rows: number;
 }
 
-/** The last node id of the host that took the worker name over most recently, or else of the oldest host. */
+/** Returns the latest node id of the name's holder: the host that took the name over last, or else the oldest host. */
 function latestHolderNode(hosts: Parameters<typeof holderAt>[0]): string | undefined {
   return holderAt(hosts, Infinity)?.nodes.at(-1);
 }
@@ -55,7 +57,7 @@ export class LifeCycle {
 
   /**
    * Whether this agent does the region-wide tasks. The coordinator is the running agent with the lowest id, provided
-   * that it has caught up and is not in a minority.
+   * that this agent has caught up, and reaches at least half of its region.
    */
   get isCoordinator(): boolean {
     const { nodeId, hasSynced } = this.#daemon;
@@ -91,12 +93,13 @@ export class LifeCycle {
   }
 
   /**
-   * Ends the worker's drain, shutdown, transfer or removal. An earlier host with this name stays removed. If the host
-   * is absent, the time until its automatic removal starts again.
+   * Ends the worker's drain, shutdown, transfer or removal. A former host with this name stays removed. If the worker
+   * is down, the countdown to its automatic removal starts again.
    */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#availability.requestedExclusionOf(worker) === "removed";
-    // Lifting writes a row. That is always done for a drain and a shutdown, but for other orders only if they exist.
+    // Lifting writes a row even if the order does not exist. A drain and a shutdown are always lifted, but the other
+    // orders are lifted only if they exist.
     const kinds: OrderKind[] = ["drain", "shutdown", ...this.#activeOrdersByPrefix(worker, "transfer")];
     // The order `clearing/NODE` asks a removed host to delete its rows.
     if (isRemoved) kinds.push("removal", ...this.#activeOrdersByPrefix(worker, "clearing/"));
@@ -106,11 +109,11 @@ export class LifeCycle {
   }
 
   /**
-   * Asks the worker's current host to make the former hosts' rows its own. No other agent may write those rows, so this
-   * only leaves an order, which that host carries out in `tick`.
+   * Asks the worker's current host to adopt the former hosts' rows. Only the current host may write those rows, so this
+   * method just records an order. The current host carries the order out in its own `tick`.
    *
-   * Returns the node that the caller should wait for, or undefined if there is nothing to adopt or the adoption cannot
-   * begin yet. Throws `bad-request` while several hosts are running with the name.
+   * Returns the adopting node if the adoption can begin now, so that the caller can wait for it. Otherwise returns
+   * undefined. Throws `bad-request` while several hosts are running with the name.
    */
   async adopt(worker: string): Promise<string | undefined> {
     const [runningNode, ...otherRunningNodes] = this.#refreshAndListRunningNodes(worker);
@@ -174,7 +177,8 @@ export class LifeCycle {
       .filter(isFormer)
       .flatMap((host) => host.nodes);
     if (nodes.length === 0) return { evicted: 0, rows: 0 };
-    // Leave the removal's time unchanged, or a later restore would delete the running host's rows too.
+    // Keep the previous removal time. After a restore, the worker's rows from before that time are deleted, so the
+    // present time would get the running host's rows deleted too.
     const atMs = database.orders.of(worker).removal?.atMs ?? NEVER_REMOVED_MS;
     return this.#writeRemoval(worker, { nodes, rows: database.workerRows.of(worker).filter(isFormer), atMs });
   }
@@ -187,7 +191,7 @@ export class LifeCycle {
     const [firstDeletions = [], ...laterBatches] = inTransactions(rows.map(deletionOf));
     const allRemovedNodes = new Set([...removedNodes(orders.of(worker)), ...nodes]);
     const removalOrder = orders.ordering(worker, "removal", atMs, [...allRemovedNodes]);
-    // If a host returns, its clearing order makes it delete the rows that it has written in the meantime.
+    // A removed host may still be writing rows. If the host returns, its `clearing` order makes it delete those rows.
     const clearingOrders = nodes.map((node) =>
       orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined),
     );

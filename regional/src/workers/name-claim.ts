@@ -1,7 +1,9 @@
 /**
- * Writes this agent's worker name, such as `iad-2`, to the region's replicated records. If an older host had the same
- * name, a second write records that this host has taken over. A starting agent stays unready until this is done,
- * because schedulers start writing, and scripts start draining, as soon as `/readyz` succeeds.
+ * Records this agent's worker name, such as `iad-2`, in the region's replicated tables. If an older host had the same
+ * name, a second write records the "takeover": that this host now holds the name.
+ *
+ * A starting agent stays unready until these writes are done. Schedulers start writing, and scripts start draining, as
+ * soon as `/readyz` succeeds, so the name must be recorded by then.
  */
 import type { AppError } from "@patina/base";
 import { dueNameWrites, type NameContext } from "./due-name-writes.js";
@@ -13,9 +15,9 @@ export class NameClaim {
   readonly #context: NameContext;
   /** Returns an error while another host holds the same name. */
   readonly #findConflict: () => AppError | undefined;
-  /** False if the region already knew this agent when it started. */
+  /** Whether the region had no record of this agent when the agent started. */
   readonly #isNewAgent: boolean;
-  /** Keeps the agent unready until a call of `poll` finds no reason to wait. The wait then ends for good. */
+  /** Keeps the agent unready. The wait ends for good once `startupWait.poll` finds no reason to wait. */
   readonly startupWait: StartupWait;
   #isWriting = false;
 
@@ -26,7 +28,7 @@ export class NameClaim {
     this.startupWait = new StartupWait(context.daemon, () => this.#reasonToWait());
   }
 
-  /** Starts writing the records that are still missing, unless a write is in progress. It is called every second. */
+  /** Starts writing the name or the takeover if one is due, unless a write is in progress. Call it every second. */
   writeDueRecords(): void {
     const { daemon, workers } = this.#context;
     const rows = this.#isWriting ? [] : dueNameWrites(this.#context);
@@ -39,7 +41,7 @@ export class NameClaim {
     void writeRows(daemon, rows)
       .then(() => workers.refresh())
       .catch((err: unknown) => {
-        // The agent may not be accepting writes yet. It stops waiting for its name, and the next call tries again.
+        // The agent may not be accepting writes yet. End the startup wait anyway. The next call retries the write.
         this.startupWait.end();
         daemon.log.debug({ err }, "cannot name this agent's worker yet");
       })
@@ -51,7 +53,7 @@ export class NameClaim {
     const isNameRecorded = daemon.database.workers.all().get(daemon.nodeId) === name;
     if (!this.#isNewAgent) return isNameRecorded ? undefined : this.recordingMessage;
 
-    // A new agent also waits until any older host with its name has gone, and it has recorded its takeover.
+    // A new agent also waits until no older host holds the name, and until the takeover is recorded.
     const isAllRecorded = isNameRecorded && !this.#isWriting && dueNameWrites(this.#context).length === 0;
     const conflict = this.#findConflict();
     if (conflict !== undefined) return conflict.message;

@@ -1,7 +1,8 @@
 /**
  * Computes the writes with which an agent records its worker name, such as `iad-2`, in the region's replicated tables.
- * One row maps the agent's node id to the name. Several hosts may use one name in succession, so a new host also writes
- * a second row, its tenure, which says when it got the name.
+ * There are up to two rows:
+ * - The name row maps the agent's node id to the name.
+ * - The tenure row says when a new host got the name, because several hosts may use one name in succession.
  */
 import type { RowWrite } from "@patina/base";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -22,24 +23,24 @@ export function nameWrites(
   nowMs: number,
 ): RowWrite[] | "already-recorded" {
   const { database, nodeId } = daemon;
-  // `naming` returns the writes that would map this node to the name, and none if the table already does.
+  // `naming` returns the write for the name row, or an empty list if the table already has that row.
   const missingRows = database.workers.naming(nodeId, worker);
   if (missingRows.length === 0) return "already-recorded";
-  // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
+  // Catch up first. A host that has lost its disk cannot see its earlier records yet, and would record itself as new.
   if (!daemon.hasSynced) return [];
   return needsNewTenure(daemon, workers, worker) ? [...missingRows, newTenureRow(daemon, worker, nowMs)] : missingRows;
 }
 
 function needsNewTenure(daemon: Inputs, workers: Workers, worker: string): boolean {
-  // A restore from a backup can delete the row with the node's name, but keeps its tenure.
+  // A restore from a backup can delete the name row and keep the tenure row. The old tenure then still applies.
   const lostNameInRestore = hasTenure(daemon, worker) && !daemon.database.workers.all().has(daemon.nodeId);
   if (lostNameInRestore) return false;
-  // A host is distinct from the name's earlier hosts if it has a certificate, or if those hosts have all been removed.
-  // Otherwise, it is assumed to be the same host with a new disk, which also gave it a new node id.
+  // Only a new host needs a tenure. This host counts as new (`isDistinct`) if it has a certificate, or if all earlier
+  // hosts with the name were removed. Otherwise it is assumed to be an earlier host with a new disk and a new node id.
   return workers.isDistinct;
 }
 
-/** Tenures are stored among a worker's administrative records (`orders`). `ordering` builds the write of one record. */
+/** Builds the write for the tenure row, which is stored among the worker's administrative records (`orders`). */
 function newTenureRow({ database, nodeId }: Inputs, worker: string, sinceMs: number): RowWrite {
   const takeoverTimes: number[] = []; // The host has not yet taken the name over from another host.
   return database.orders.ordering(worker, `tenure/${nodeId}` as const, sinceMs, takeoverTimes);

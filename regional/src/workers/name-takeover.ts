@@ -21,22 +21,24 @@ interface TakeoverContext {
   readonly runningDuplicates: readonly string[];
 }
 
+/** Returns the writes that are due now: the clean-up after another host's shutdown, and the takeover itself. */
 export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrite[] {
   const { daemon, worker, hosts, runningDuplicates } = context;
   const ownHost = hosts.find(({ nodes }) => nodes.includes(daemon.nodeId));
   if (ownHost === undefined) return [];
   const { gotNameAtMs, hasTakenOverBefore } = readTenure(context);
 
-  // 1. A host that shuts down drains its name, which would keep traffic from this host too. Once no other host with the
-  // name is running, `cleanup` clears such a drain and evicts its author. This happens with or without a takeover.
+  // 1. When the old host shuts down, it drains the name `iad-2`, which would keep traffic from this host too. Once no
+  // other host with the name is running, `cleanup` clears that drain and evicts the old host. The clean-up does not
+  // depend on a takeover, so every return below includes it.
   const otherNodes = hosts.filter((host) => host !== ownHost).flatMap(({ nodes }) => nodes);
   const cleanup = runningDuplicates.length === 0 ? shutdownCleanup(daemon, { worker, otherNodes, gotNameAtMs }) : [];
 
   // 2. Take over, unless this host is already the holder or has to wait.
   const latestHolder = holderAt(hosts, Infinity); // The holder after all recorded takeovers.
   if (latestHolder === ownHost) return cleanup;
-  // Wait until the older hosts have stopped. It does not matter if one is only restarting, because a row that is
-  // assigned to the name in the meantime is meant for this host.
+  // Wait while an older host may be running. Do not wait for a stopped host, even if it is only restarting: a row that
+  // is assigned to the name in the meantime is meant for this host.
   if (mayOlderHostBeRunning(context)) return cleanup;
   // Before taking over a second time, also wait until the region has recorded the older hosts as gone. Two hosts that
   // can reach the region, but not each other, would otherwise pass the name back and forth.
@@ -46,7 +48,7 @@ export function takeoverWrites(context: TakeoverContext, nowMs: number): RowWrit
   return [...cleanup, tenureWrite(context, gotNameAtMs, takeoverTimes)];
 }
 
-/** This host's replicated `tenure` record says when it got the name (10:00 above), and when it took over (10:05). */
+/** Reads this host's `tenure` record: when the host got the name (10:00 above), and whether it took over (10:05). */
 function readTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number; hasTakenOverBefore: boolean } {
   const tenure = daemon.database.orders.of(worker)[`tenure/${daemon.nodeId}`];
   const gotNameAtMs = tenure?.atMs ?? 0; // Without a record, the host has always had the name.
@@ -54,12 +56,15 @@ function readTenure({ daemon, worker }: TakeoverContext): { gotNameAtMs: number;
   return { gotNameAtMs, hasTakenOverBefore: takeoverTimes.length > 0 };
 }
 
-/** `orders` is the table of workers' administrative records, and `ordering` builds the write that stores one. */
+/** Builds the write for the `tenure` record, which is stored among the worker's administrative records (`orders`). */
 function tenureWrite({ daemon, worker }: TakeoverContext, gotNameAtMs: number, takeoverTimes: number[]): RowWrite {
   return daemon.database.orders.ordering(worker, `tenure/${daemon.nodeId}` as const, gotNameAtMs, takeoverTimes);
 }
 
-/** `olderNodes` got the name before this host. An `awaited` node is not yet heard from, but within its grace period. */
+/**
+ * Whether a host that got the name before this host is reachable or `awaited`. An awaited host has not been heard from
+ * yet, but is still within its grace period.
+ */
 function mayOlderHostBeRunning({ workers, runningDuplicates }: TakeoverContext): boolean {
   return workers.olderNodes.some((node) => runningDuplicates.includes(node) || workers.stateOf(node) === "awaited");
 }

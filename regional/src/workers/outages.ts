@@ -15,13 +15,14 @@ export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: Work
 }
 
 /**
- * Lists the workers that are down, and since when. Evicted hosts and former names are not new outages, so they are
- * skipped. A restart does not appear either, because a cleanly stopped worker counts as down only after a minute.
+ * Lists the workers that have an outage, and when each outage began. A restart is not listed, because a cleanly stopped
+ * worker counts as down only after a minute.
  */
 function downIn(daemon: Daemon, workers: Workers): Down[] {
   const { monotonicMs, wallMs } = daemon.now();
   return [...workers.down].flatMap(([name, { exclusion, state }]) => {
-    // `exclusion` is the reason, if any, why the worker's machines may not be listed. `left` means a clean stop.
+    // An outage is an unreachable worker (no `exclusion`) or a clean stop (`left`). The other exclusions, such as an
+    // eviction or a former name, are not new outages.
     const isOutage = exclusion === undefined || exclusion === "left";
     if (!isOutage) return [];
     const absencesMs = agentAbsencesMs(workers, name, monotonicMs);
@@ -38,7 +39,7 @@ function agentAbsencesMs(workers: Workers, name: string, monotonicMs: number): n
     const absence = workers.absenceOf(node);
     if (absence === undefined) return [];
     const observedMs = monotonicMs - absence.sinceMs;
-    // The departure record may show that the outage began before this process started.
+    // This process may have started after the outage began. The recorded `departure` then shows a longer absence.
     const recordedMs = departure?.agoMs ?? 0;
     return Math.max(observedMs, recordedMs);
   });

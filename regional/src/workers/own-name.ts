@@ -1,7 +1,7 @@
 /**
  * Lets this agent write only while it holds its worker name, such as `iad-2`. Several hosts can have the same name, for
- * example when a host is replaced, and the oldest one that is up then holds it. Without this check, `patina register`
- * on one host would overwrite and delete the other host's rows.
+ * example when a host is replaced. The oldest host that is up then holds the name. Without this check, `patina
+ * register` on one host would overwrite and delete the other host's rows.
  */
 import { AppError, type RowWrite, type Write } from "@patina/base";
 import { HOST_STATES } from "@patina/endpoints";
@@ -15,7 +15,7 @@ export const RENAME = "Stop this host, or give its worker another name.";
 
 export class OwnName {
   readonly #context: NameContext;
-  /** Records the name in the replicated database, and keeps a starting agent unready until then. */
+  /** Records the name in the replicated database, and keeps a starting agent unready until the name is recorded. */
   readonly #claim: NameClaim;
 
   constructor(daemon: NameContext["daemon"], workers: Workers) {
@@ -23,7 +23,7 @@ export class OwnName {
     this.#claim = new NameClaim(this.#context, () => this.nameConflict);
   }
 
-  /** Call it every second, and whenever workers change. */
+  /** Records the name if necessary. Call it every second, and whenever workers change. */
   tick(): void {
     this.#claim.writeDueRecords();
   }
@@ -45,29 +45,30 @@ export class OwnName {
 
   #isAllowedWithoutName({ table, asOwner }: RowWrite): boolean {
     if (asOwner === true) return true; // Patina itself is deleting or restoring rows, as after a removal.
-    // Internal records, such as drains and tokens, belong to no worker. Leases are the exception.
+    // Internal records, such as drains and tokens, belong to no worker, so they are allowed. Leases do need the name.
     const leaseTable = this.#context.daemon.database.registrars.table;
     return table.startsWith("_patina_") && table !== leaseTable;
   }
 
-  /** Why this agent may not act for its worker, or undefined if it may. */
+  /** The error with which this agent refuses to act for its worker, or undefined if the agent may act. */
   get refusal(): AppError | undefined {
     const { daemon, workers } = this.#context;
     const ownState = workers.stateOf(daemon.nodeId);
     // `writes` is false while this host waits for its name, which is either unrecorded or held by an older host.
-    // `isReplaced` means that this host was removed, and that a newer one has taken the name.
+    // `isReplaced` means that this host was removed, and that a newer host has taken the name.
     const mayWrite = HOST_STATES[ownState].writes && !workers.isReplaced;
     if (mayWrite) return undefined;
 
-    // Choose the error. First, another host may have the name.
+    // There are two possible causes. The first is that another host holds the name.
     const { nameConflict } = this;
     if (nameConflict !== undefined) return nameConflict;
-    // The name is free, but not recorded yet. If the disk is the cause, let the write fail with the disk's own error.
+    // The second is that the name is not recorded yet. If the disk rejects writes, return no refusal, so that the
+    // caller's write fails with the disk's own error.
     if (daemon.database.refusesWrites) return undefined;
     return new AppError("not-ready", this.#claim.recordingMessage, { hint: "Try again in a moment." });
   }
 
-  /** The error to report while another host holds the name. */
+  /** The error that says that another host holds the name, or undefined if no other host does. */
   get nameConflict(): AppError | undefined {
     const { workers, name } = this.#context;
     if (workers.isReplaced) return new AppError("not-owner", REPLACED, { hint: RENAME });

@@ -1,7 +1,7 @@
 /**
- * A process that registers machines (a "registrar") keeps renewing a lease at an agent, much like a TTL check in
- * Consul. If it crashes, the lease expires, and its machines count as unhealthy. This class holds the leases that are
- * renewed at this agent, and keeps their rows in the replicated `registrars` table up to date.
+ * Manages the leases that are renewed at this agent, and keeps their rows in the replicated `registrars` table up to
+ * date. A process that registers machines (a "registrar") keeps renewing a lease, much like a TTL check in Consul. If
+ * the registrar crashes, the lease expires, and the registrar's machines count as unhealthy.
  */
 import type { RowWrite } from "@patina/base";
 import {
@@ -23,11 +23,11 @@ export class OwnRegistrars {
   readonly #writeQueue: WriteQueue;
   /** The leases for machines on this worker, held by `patina register` or by a user's scheduler. */
   readonly #workerLeases: WorkerLeases;
-  /** The leases for a Kubernetes cluster or namespace. They can move between agents, so they belong to `NO_WORKER`. */
+  /** The leases for Kubernetes clusters and namespaces. They can move between agents, so their rows use `NO_WORKER`. */
   readonly #kubernetesLeases: ClusterLeases;
   /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
   readonly #holders: Holders;
-  /** An agent with a full disk cannot write that a lease has expired, so it tells its peers directly through this. */
+  /** Tells the peers directly about the expiries that this agent cannot write, for example on a full disk. */
   readonly #expiryExchange: ExpiryExchange;
 
   constructor(daemon: HostAgent, holders: Holders) {
@@ -47,9 +47,10 @@ export class OwnRegistrars {
 
   /** Releases a lease, and deletes its row. */
   async forget(leaseName: string, isForced = false): Promise<void> {
-    // Unless forced, this throws if the lease has expired and still has machines, because they would become healthy.
+    // Releasing an expired lease would make its remaining machines healthy again. For a scheduler's lease, that throws
+    // unless `isForced` is set.
     if (isSchedulerLease(leaseName)) return this.#workerLeases.releaseSchedulerLease(leaseName, isForced);
-    // Stop the lease's timer. This does nothing for a Kubernetes lease, whose timer ends once its row is gone.
+    // Stop a worker lease's timer. The call does nothing for a Kubernetes lease, whose timer ends once its row is gone.
     this.#workerLeases.inMemory.forget(leaseName);
     return this.#writeQueue.write(() => this.#rowDeletions(leaseName));
   }
@@ -61,8 +62,8 @@ export class OwnRegistrars {
   }
 
   /**
-   * Ages the leases, and writes any expiries. Call it every second. Returns, by node id, the names of the leases that
-   * have expired although their agent could not write that.
+   * Ages the leases, and writes any expiries. Call it every second. Returns the expiries that this agent or its peers
+   * could not write, as lease names by node id.
    */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { database } = this.#daemon;
@@ -86,8 +87,8 @@ export class OwnRegistrars {
   #dueKubernetesWrites(): RowWrite[] {
     // An agent that has not caught up must not expire a lease, which may long since have moved to another agent.
     if (!this.#daemon.hasSynced) return [];
-    // Registrars stop renewing while this agent's disk rejects writes, so afterwards they get one lease period to
-    // resume. `#workerLeases` times that grace period for both kinds of lease.
+    // Registrars stop renewing while this agent's disk rejects writes. Once the disk recovers, they get one lease
+    // period to resume before any expiry is written. `#workerLeases` times that grace period for Kubernetes leases too.
     const isInGracePeriod = !this.#workerLeases.inMemory.mayWriteLapses;
     if (isInGracePeriod) return [];
     const { registrars } = this.#daemon.database;

@@ -1,6 +1,7 @@
 /**
- * While a host is away, for example behind a network partition, its region may remove it and delete its rows. This
- * class runs on the returning host. It reverts an automatic removal, but completes one that an operator has made.
+ * Runs on a host that returns after an absence, such as a network partition. In the meantime, the region may have
+ * removed the host and deleted its rows. If the removal was automatic, this class reverts it. If an operator made the
+ * removal, this class completes it.
  */
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
@@ -39,10 +40,7 @@ export class OwnReturn {
     });
   }
 
-  /**
-   * Starts a check if rows were deleted or the administrative state has changed since the last one. Call it every
-   * second.
-   */
+  /** Checks for a removal, if rows were deleted or administrative records have changed. Call it every second. */
   tick(): void {
     if (!this.#isCheckDue || this.#isChecking) return;
     this.#isCheckDue = false;
@@ -58,7 +56,8 @@ export class OwnReturn {
   async #revertOrCompleteRemoval(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
-    // An "order" is a replicated administrative record about a worker. `lifting` builds the write that cancels one.
+    // An "order" is a replicated administrative record about a worker. `lifting` builds the write that cancels an
+    // order.
     const writesToCancel = (order: `clearing/${string}` | `absence/${string}`) => [
       database.orders.lifting(worker, order, this.#daemon.now().wallMs),
     ];
@@ -66,10 +65,11 @@ export class OwnReturn {
     // Step 1. Bring back the rows that an automatic removal has deleted.
     await this.#rewriteDeletedRows();
 
-    // Step 2. An operator's removal could not delete the rows that this host wrote during the partition. It has left a
-    // `clearing` order, which asks this host to delete them.
+    // Step 2. Complete an operator's removal. The region could not delete the rows that this host wrote during the
+    // partition, so the removal includes a `clearing` order, which asks this host to delete those rows.
     if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // Delete nothing if the operator has undone the removal. An agent of 0.2.0 leaves the order behind in that case.
+      // Delete nothing if the operator has undone the removal. An agent of version 0.2.0 undoes a removal without
+      // cancelling the `clearing` order, so the order alone is no proof.
       const isStillRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       // Other hosts may have used the same worker name, so select only this host's rows.
       const rows = database.workerRows.of(worker).filter(({ nodes }) => isStillRemoved && nodes.includes(nodeId));
@@ -85,7 +85,7 @@ export class OwnReturn {
       }
     }
 
-    // Step 3. Cancel the `absence` order, which says that this host is away, and whether it was automatically removed.
+    // Step 3. Cancel the `absence` order, which records that this host is away, and any automatic removal.
     const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
     await writeRows(this.#daemon, writesToCancel(`absence/${nodeId}`));
@@ -93,7 +93,7 @@ export class OwnReturn {
       await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
   }
 
-  /** Writes automatically deleted rows again, in batches, from the local copies that `droppedRows` has kept. */
+  /** Rewrites the rows that an automatic removal has deleted. `droppedRows` has kept a local copy of each row. */
   async #rewriteDeletedRows(): Promise<void> {
     const { database, log } = this.#daemon;
     let rescuedCount = 0;
@@ -102,7 +102,7 @@ export class OwnReturn {
       const next = database.droppedRows.nextRewrites(RESCUES_AT_ONCE_MAX);
       const failures = await Promise.all(next.rewrites.map(async (rescue) => this.#rescue(rescue)));
       const done = next.rewrites.filter((_, at) => failures[at] === undefined);
-      // `kept` identifies the local copy of a deleted row, which is no longer needed.
+      // Discard the local copies (`kept`) of the rows that need no retry.
       database.droppedRows.forget(done.map(({ kept }) => kept));
       rescuedCount += done.length;
       failure ??= failures.find((it) => it !== undefined);
@@ -115,8 +115,8 @@ export class OwnReturn {
   }
 
   /**
-   * Rewrites one row, and returns an error message if it has to be retried. `not-owner` is final: a machine that has
-   * moved to another region stays there.
+   * Rewrites one row. Returns an error message if the write has to be retried. The error `not-owner` is not retried,
+   * because a machine that has moved to another region must stay in that region.
    */
   async #rescue({ write }: RowRewrite): Promise<string | undefined> {
     return writeRows(this.#daemon, [write]).then(

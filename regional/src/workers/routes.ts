@@ -1,9 +1,9 @@
 /**
- * The HTTP routes behind `patina workers` and `patina region drain`. They list, drain, resume and remove workers, drain
- * and resume the whole region, and set its limit for automatic removal. `LifeCycle` makes the changes, and each change
- * is recorded in the event log together with the client that requested it.
+ * The HTTP routes behind `patina workers` and `patina region drain`. The routes list, drain, resume and remove workers.
+ * They also drain and resume the whole region, and set its limit for automatic removal.
  *
- * A change is stored as an "order", a replicated record about a worker or `WHOLE_REGION`. To "lift" it is to clear it.
+ * `LifeCycle` stores each change as an "order", a replicated record about a worker or `WHOLE_REGION`. To "lift" an
+ * order is to clear it. `events` logs each change together with the client that requested it.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { bodyOf, leaseOf as clientOf, serve } from "@patina/api";
@@ -45,13 +45,13 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     lifeCycle.assertKnown(worker);
     return worker;
   };
-  /** Runs `work` on the worker that the URL names, logs it as `action`, and returns the worker's new state. */
+  /** Runs `work` on the worker that the URL names, logs the event `action`, and returns the worker's new state. */
   const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
     const worker = requestedWorker(c);
     await events.during(clientOf(c), { action, subject: worker }, async () => work(worker));
     return workerState(parts, worker);
   };
-  /** Like `change`, but both the log and the response also say how many rows were deleted. */
+  /** Runs a removal as `change` would, and adds the number of deleted rows to the event and the response. */
   const remove = async (c: Context, subjectPrefix: string, work: (worker: string) => Promise<Removed>) => {
     const worker = requestedWorker(c);
     const operation = { action: "remove", subject: subjectPrefix + worker };
@@ -82,8 +82,9 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
 }
 
 /**
- * A host drains and resumes itself around a reboot. It uses the separate order `shutdown`, so that booting does not
- * lift an operator's `drain`. If the host no longer holds its worker name, both routes throw `ownName.refusal`.
+ * Adds the routes with which a host drains itself before a reboot, and resumes afterwards. They use the separate order
+ * `shutdown`, so that booting does not lift an operator's `drain`. Both routes fail with `ownName.refusal` unless the
+ * host holds its worker name.
  */
 function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void {
   const { lifeCycle, ownName } = parts.workers;
@@ -102,8 +103,8 @@ function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void
 }
 
 /**
- * Asks the worker's current host to take over the rows of former hosts with its name. If the host can start at once,
- * this waits until it has finished.
+ * Asks the worker's current host to adopt the rows of former hosts with the same name. If the adoption can begin
+ * immediately, waits until it has finished.
  */
 async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Promise<void> {
   const holder = await workers.lifeCycle.adopt(worker);
@@ -124,7 +125,7 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
   const { events } = parts.daemon;
   serve(app, API.getRegion, () => {
-    // The response warns if this agent's view is unreliable, because it is in a minority or has not caught up yet.
+    // `cut_off` warns that the response is unreliable: this agent reaches under half of its region, or is catching up.
     const isInMinority = parts.workers.workers.cutOffSinceMs !== undefined;
     const isCutOff = isInMinority || !parts.daemon.hasSynced;
     return { ...regionState(parts), cut_off: isCutOff };
@@ -148,8 +149,8 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
 }
 
 /**
- * Drains `worker`, which may be `WHOLE_REGION`, and responds with its new state. `kind` is `drain` for an operator's
- * request, and `shutdown` for a host's own.
+ * Drains `worker`, which may be `WHOLE_REGION`, and returns its new state. `kind` is `drain` if an operator sent the
+ * request, and `shutdown` if the host is draining itself.
  */
 async function drain<State>(
   c: Context,
@@ -160,7 +161,7 @@ async function drain<State>(
 ): Promise<State | (State & DrainProgress)> {
   const { daemon, appReader, routers, workers } = parts;
   const withinMs = valid(waitMsSchema, c.req.query("wait_ms"), "wait_ms");
-  // A shutdown names its node, so that a later host with the same worker name does not inherit it.
+  // A `shutdown` order names its node, so that a later host with the same worker name does not inherit the drain.
   const stoppingNode = kind === "shutdown" ? daemon.nodeId : undefined;
   const operation = { action: kind, subject: eventSubject(parts, worker) };
   await daemon.events.during(clientOf(c), operation, async () => workers.lifeCycle.order(worker, kind, stoppingNode));

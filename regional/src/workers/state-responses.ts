@@ -1,6 +1,6 @@
 /**
  * Builds the responses that describe a region and its workers, for the routes behind `patina workers`. A worker is a
- * name such as `iad-2`. Several hosts may have used it, and each host's agent is a node with its own id.
+ * name such as `iad-2`. Several hosts may have used that name, and each host's agent is a node with its own id.
  */
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -10,7 +10,7 @@ import { machineCounts } from "./worker-rows.js";
 
 interface StateSources {
   readonly daemon: Daemon;
-  /** Has two trackers: `workers` for liveness (who is up), and `availability` for who gets traffic. */
+  /** `workers.workers`, called `liveness` below, knows who is up. `workers.availability` knows who gets traffic. */
   readonly workers: WorkerParts;
 }
 
@@ -28,20 +28,20 @@ export function workerState(
   worker: string,
 ): WorkerState {
   const downReason = liveness.down.has(worker) ? "down" : null;
-  // An exclusion keeps all traffic from a worker. The requested ones are a drain, a shutdown and a removal.
+  // An exclusion keeps all traffic from a worker. Three exclusions can be requested: a drain, a shutdown and a removal.
   const isExcludedOnRequest = availability.requestedExclusionOf(worker) !== undefined;
   return {
     region: database.cluster.name,
     worker,
     agent: agentState(liveness, worker),
     hosts: liveness.nodesOf(worker).map((node) => ({ node, state: liveness.stateOf(node) })),
-    // Despite its name, this covers all three requests, and also an automatic removal.
+    // Despite its name, `drained` is also true after a shutdown or a removal, including an automatic removal.
     drained: isExcludedOnRequest || availability.isAutoRemoved(worker),
-    // Why it gets no traffic. `exclusionOf` covers the cases of `drained`, and also others such as an eviction.
+    // Why the worker gets no traffic. `exclusionOf` returns any exclusion, even an unrequested one such as an eviction.
     out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
-    // Why other workers are merely preferred to it, such as `flapping`.
+    // Why lookups prefer other workers although this worker is running, for example `flapping`.
     avoided: availability.unconfirmed.get(worker),
-    // The processes that register this worker's machines, by name. One is `silent` if its lease has expired.
+    // The processes that register this worker's machines, by name. A registrar is `silent` if its lease has expired.
     registrars: Object.fromEntries(
       availability.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),
@@ -60,7 +60,10 @@ function agentState(liveness: WorkerParts["workers"], worker: string): WorkerSta
   return agents.some(({ state }) => state === "left") ? "left" : "unheard";
 }
 
-/** The response's `workers` has an entry for each agent. Its `details` has one for each name, even without an agent. */
+/**
+ * Lists the region's workers. The response's `workers` has an entry for each agent. With `isDetailed`, the response
+ * also has `details`, with an entry for each worker name, including names that have machines but no agent.
+ */
 export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
   const { daemon } = parts;
   const { workers: liveness } = parts.workers;

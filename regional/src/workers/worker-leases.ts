@@ -1,7 +1,7 @@
 /**
- * The leases (like TTL checks in Consul) that `patina register` and users' schedulers hold on this worker. A lease's
- * name is its `source`. Routine renewals stay in memory. A row of the replicated `registrars` table is written only
- * when a lease begins, expires or resumes, or when the report that comes with a renewal changes.
+ * Manages the leases (like TTL checks in Consul) that `patina register` and users' schedulers hold on this worker. A
+ * lease's name is its `source`. Routine renewals stay in memory. The lease's row in the replicated `registrars` table
+ * is written only when the lease begins, expires or resumes, or when a renewal brings a different status report.
  */
 import type { RowWrite } from "@patina/base";
 import { RegistrarLeases, type RegistrarReport, type RegistrarState } from "@patina/endpoints";
@@ -21,26 +21,26 @@ export class WorkerLeases {
   constructor(daemon: HostAgent, queue: WriteQueue) {
     this.#daemon = daemon;
     this.#queue = queue;
-    // The host's boot id lets a saved lease survive a restart of the agent, but not a reboot.
+    // The boot id changes when the host reboots. A saved lease therefore survives an agent restart, but not a reboot.
     this.inMemory = new RegistrarLeases(bootId() ?? "", this.#savedLeases());
     this.#schedulerRules = new SchedulerLeases(daemon, this.inMemory);
   }
 
   /** Creates or renews a lease in two steps: at once in memory, and then in the table when the write queue is free. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
-    // Step 1 keeps the lease from expiring during the wait. A new lease of a scheduler skips this step, because it has
-    // yet to be checked against the limit.
+    // Step 1. Renew in memory, so that the lease cannot expire while step 2 waits in the queue. A scheduler's new lease
+    // skips this step, because the limit on schedulers' leases has to be checked first.
     if (!this.#schedulerRules.isNew(source)) this.inMemory.renew(source, report);
 
     return this.#queue.run(async () => {
-      // Step 2 checks and renews again, because earlier tasks in the queue may have created or released this lease.
+      // Step 2. Earlier tasks in the queue may have created or released this lease, so check and renew again.
       const isNewSchedulerLease = this.#schedulerRules.isNew(source);
-      if (isNewSchedulerLease) await this.#schedulerRules.makeRoom(); // Throws if there is none.
+      if (isNewSchedulerLease) await this.#schedulerRules.makeRoom(); // Throws if there is no room.
       this.inMemory.renew(source, report);
       // Write only this lease, so that another lease's pending write cannot make the renewal fail.
       const changes = this.#leasesDueForWriting().filter((lease) => lease.source === source);
       await writeRows(this.#daemon, this.#toWrites(changes)).catch((thrown: unknown) => {
-        if (isNewSchedulerLease) this.inMemory.forget(source); // It was never stored, so it is not granted.
+        if (isNewSchedulerLease) this.inMemory.forget(source); // A lease that was never stored is not granted.
         throw thrown;
       });
     });
@@ -55,7 +55,7 @@ export class WorkerLeases {
     return this.#toWrites(this.#leasesDueForWriting());
   }
 
-  /** The expiries that the table lacks. Peers are told of them directly, which works even if this disk is full. */
+  /** Returns the expiries that the table lacks, so that peers can be told directly even if this disk is full. */
   unwrittenExpiries(): ReturnType<RegistrarLeases["unwritten"]> {
     return this.inMemory.unwritten(this.#savedLeases());
   }

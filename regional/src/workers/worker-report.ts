@@ -1,7 +1,7 @@
 /**
  * Serves the report behind the dashboard's page for one worker. The report lists the hosts that have had the worker's
- * name, its agent's warnings ("findings"), and its machines with their health. Any agent of the region can build it,
- * and fetches the findings, version and uptime from the worker's own agent.
+ * name, the agent's health warnings ("findings"), and the machines with their health. Any agent of the region can build
+ * the report, but has to fetch the findings, version and uptime from the worker's own agent.
  */
 import { PatinaClient, serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -37,6 +37,7 @@ export function addWorkerReportRoute(app: Hono, parts: Parts): void {
   });
 }
 
+/** Returns the worker's hosts, together with the status that the worker's running agent reports. */
 async function describeAgent(
   daemon: Daemon,
   workerStates: Workers,
@@ -54,7 +55,7 @@ async function describeAgent(
   };
 }
 
-/** A field is undefined if there is no agent to ask, or if its request fails. */
+/** Fetches an agent's readiness and uptime. Each is undefined if there is no agent to ask, or if the request fails. */
 async function fetchAgentStatus(api: string | undefined) {
   const client = api === undefined ? undefined : new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const [readiness, metrics = ""] = await Promise.all([
@@ -74,13 +75,13 @@ function machinesOf(
 ): Pick<Report, "machines" | "leftOut"> {
   const { found, leftOut } = machinesOn(database, worker, MACHINES_MAX);
   const instances = found.map(({ row }) => row);
-  // A machine's health also depends on the state of its host, and on whether it was taken out of service.
+  // A machine's health also depends on whether its worker is down (`hosts`), and on reasons such as a drain (`out`).
   const { hosts, out: outOfService } = workers.availability.about(instances, workerColumns(database));
   // The type requires a region's name, but `healthOf` does not read it.
   const healthContext = { region: "", instances, hosts, ...(outOfService && { out: outOfService }) };
   const machines = found.map(({ app, row }) => {
     const address = row[rules.addressColumn];
-    // This is `passing`, the cause of a failure, or `idle` for a machine that is not meant to serve.
+    // `standing` is `passing`, the cause of a failure, or `idle` for a machine that is not meant to serve.
     const standing = healthOf(healthContext, row, rules) ?? "idle";
     return { id: machineIdOf(row, rules), app, address: typeof address === "string" ? address : "", standing };
   });

@@ -103,7 +103,7 @@ export class ReplicatedDatabase {
   readonly repairs: Repairs;
   /** The hash chains over each origin's transactions. They reveal clones that have used the same version numbers. */
   readonly chains: Chains;
-  /** Facts that suggest whether this file is a copy, such as the address and directory at which it last ran. */
+  /** Records the address and directory at which this file last ran, and other signs that reveal a copied file. */
   readonly lineage: Lineage;
 
   /** The connection for users' SQL, with triggers that capture the changed rows. */
@@ -129,7 +129,8 @@ export class ReplicatedDatabase {
   constructor(options: DatabaseOptions) {
     const { schemaSql, limits = defaultDatabaseLimits } = options;
     const readSchemaFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
-    // Validate the schema before creating the file. A leftover empty file would keep the next start from restoring.
+    // Validate the schema before creating the file. Otherwise, a bad schema would leave an empty file behind. The next
+    // start would find that file, and would not restore from a backup.
     if (!existsSync(options.path)) assertUsable(readSchemaFiles());
     const [sql, plain] = openBoth(options.path, limits, options.walAutocheckpointPages ?? 1000);
     this.#sql = sql;
@@ -165,7 +166,8 @@ export class ReplicatedDatabase {
         self: originId(options.node, db),
         guard: this.#guard,
         moves: this.moves,
-        // A row from another host with this worker's name gets a new timestamp even if a write changes no value.
+        // This host takes over a row from another host with the same worker name by writing the row again. Such a write
+        // needs a new timestamp even if it changes no value.
         needsStamp: (...row) => this.workerRows.isFromOtherHost(...row),
       });
       this.#context = context;
@@ -209,14 +211,14 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Commits local writes in one durable transaction, and returns an outcome for each.
+   * Commits local writes in one durable transaction, and returns an outcome for each write.
    *
    * Throws `store-busy` if nothing was committed and a retry may help. Throws `store-failed` if the file can no longer
-   * be written, and every later call then throws the same error. In that case, unless the disk was merely full, only
-   * reopening the file shows whether the writes were committed.
+   * be written, and so does every later call. Unless the disk was merely full, the failed writes may still have been
+   * committed, and only reopening the file shows whether they were.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
-    // `withRecords` affects only schema changes, to which it adds a row for each dropped name and added column.
+    // If a write changes the schema, `withRecords` adds a row for each dropped name and each added column.
     const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));
     for (const outcome of outcomes) {
       if (!outcome.ok || outcome.change === undefined) continue;
@@ -233,8 +235,8 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Whether these statements are simple enough for `commit` to count their work as they run, and stop them if it is too
-   * much. For that, the write must also have a deadline (`Write.isLate`). Any other write runs to its end.
+   * Whether these statements are simple enough for `commit` to count the rows and bytes that they use, and to abort
+   * them at a limit. `commit` does so only for a write that has a deadline (`Write.isLate`).
    */
   isCountable(statements: readonly Statement[]): boolean {
     return this.#engine.cheap.includes(statements);
@@ -310,7 +312,7 @@ export class ReplicatedDatabase {
     return this.#finishApply(outcome);
   }
 
-  /** Completes an outcome with the rows that a new schema made visible, and with unreported conflicts. */
+  /** Adds the effects of schema changes to an outcome: newly visible rows, and conflicts found in retried changes. */
   #finishApply(outcome: ApplyOutcome): ApplyOutcome {
     const newlyVisibleRows = this.#refreshSystemState(outcome.rows);
     const conflicts = [...outcome.conflicts, ...this.owners.unreported.splice(0)];
@@ -360,8 +362,8 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Returns each origin's latest version that the database holds or depends on. A peer that receives changes rebuilt
-   * from these rows inherits these dependencies.
+   * Returns each origin's latest version that this database holds or depends on. Any of these versions may have
+   * overwritten rows that `extract` therefore omits, so the receiving peer is incomplete until it holds them too.
    */
   dependencies(): Heads {
     return this.#context.origins.dependencies();
@@ -389,9 +391,9 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Deletes a quarantined change for good: this member then holds an empty version. Its rows differ from those of
-   * members that applied the change, and a comparison of digests shows it. False if the change is not in quarantine.
-   * Throws like `apply`.
+   * Deletes a quarantined change for good, or returns false if the change is not in quarantine. The version still
+   * counts as held, so this member's rows and digest will differ from those of members that applied the change. Throws
+   * like `apply`.
    */
   discardQuarantined(change: QuarantineCursor): boolean {
     const { quarantine } = this.#context;
@@ -400,10 +402,7 @@ export class ReplicatedDatabase {
 
   // Digests, which are sums of row hashes. Replicas compare them to check that they agree.
 
-  /**
-   * The digest of the cluster's data, 64 hex digits. It leaves out members and checkpoints, since a restore changes
-   * them.
-   */
+  /** Returns the data's digest as 64 hex digits. It omits members and checkpoints, which a restore changes. */
   digest(): string {
     return this.#context.digest.total(OWN_TABLES).toString("hex");
   }
@@ -452,8 +451,9 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Syncs replicated changes to disk. Until then, a power failure can lose them together with the record of holding
-   * them, so that they are fetched again. Call it before telling peers what is held. Throws like `commit`.
+   * Syncs replicated changes to disk. Call it before telling peers which versions are held. A power failure can lose an
+   * unsynced change, but then also loses the record of holding it, so the change is fetched again. Throws like
+   * `commit`.
    */
   makeDurable(): void {
     const { sync, plain } = this.#context;
@@ -493,8 +493,9 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Writes the write-ahead log back to the database, and truncates it. After a failed sync, pages of the log may exist
-   * only in the kernel's cache, and a power failure would then lose all later commits too. Throws like `commit`.
+   * Copies the write-ahead log into the database, and truncates the log. This is needed after a failed sync, when some
+   * pages of the log may exist only in the kernel's cache. A power failure would lose those pages, and with them all
+   * later commits in the log. Throws like `commit`.
    */
   emptyLog(): void {
     this.#guard.write(() => this.#plain.pragma("wal_checkpoint(TRUNCATE)"));

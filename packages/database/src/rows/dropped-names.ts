@@ -44,35 +44,41 @@ export class DroppedNames {
     }
   }
 
-  /** A row that was written before its table was dropped must be erased. */
+  /** Whether a row was written before its table was dropped. Such a row must be erased. */
   isRowDropped(table: string, writtenAt: Hlc): boolean {
     const droppedAt = this.#tableDrops.get(table)?.before;
     return droppedAt !== undefined && writtenAt < droppedAt;
   }
 
-  /** A value that was written before its column was dropped must be erased. */
+  /** Whether a value was written before its column was dropped. Such a value must be erased. */
   isValueDropped(table: string, column: string, writtenAt: Hlc): boolean {
     const droppedAt = this.#columnDrops.get(table)?.get(column)?.before;
     return droppedAt !== undefined && writtenAt < droppedAt;
   }
 
-  /** Also covers a value from between the drop and the column's return, whose writer had not yet heard of the drop. */
+  /**
+   * Whether a value belongs to the dropped column rather than to a new column with the same name. A stale value can be
+   * newer than the drop, because its writer may not have heard of the drop yet.
+   */
   isStale(table: string, column: string, writtenAt: Hlc): boolean {
     const shownFrom = this.#columnDrops.get(table)?.get(column)?.shownFrom;
     return shownFrom !== undefined && writtenAt < shownFrom;
   }
 
-  /** Cleans a local write. It erases all stale values, because the row's new timestamp would make them look current. */
+  /** Erases all stale values from a local write, because the row's new timestamp would make them look current. */
   removeFrom(row: PendingRow): PendingRow {
     const table = row.rows.table.name;
     if (!this.#columnDrops.has(table)) return row;
-    // Values that the write carries over date from the previous write. If this key has none, assume the oldest time,
-    // because an UPDATE of the primary key may have brought the values from another row.
+    // The values that this write leaves alone date from the row's previous write. A new key has no previous write, but
+    // `SET id = 2 WHERE id = 1` can bring old values to a new key. In that case, assume the oldest time.
     const previouslyWrittenAt = row.before?.hlc ?? 0n;
     return eraseStaleValues(row, (column) => this.isStale(table, column, previouslyWrittenAt));
   }
 
-  /** Cleans a row from a peer. That row keeps its timestamp, so hiding is enough for a value that is merely stale. */
+  /**
+   * Erases the dropped values from a peer's row, and hides its other stale values. Hiding is enough, because the row
+   * keeps its timestamp, which still marks those values as stale.
+   */
   strip({ table, hlc: writtenAt, state }: RowChange, tableShape: Shape, decoded: DecodedState | undefined): RowValues {
     if (decoded === undefined || !this.#columnDrops.has(table)) return { decoded, state };
     const mustHide = (column: string): boolean => this.isStale(table, column, writtenAt);

@@ -1,7 +1,7 @@
 /**
- * Saves the last state of this worker's rows when another member deletes or overwrites them. That may be a mistake, for
- * example when the region automatically removes a host that is still running. Each row is saved in `_patina_meta`, in
- * the transaction that removes it. `workers/dropped-rows.ts` later decides whether to rewrite the row or to discard it.
+ * Stores _kept rows_: copies of this worker's rows that another member has deleted or overwritten. For example, the
+ * region may automatically remove a host that is still running, and delete its rows. The host can later write the rows
+ * back from the copies. Each copy is stored in `_patina_meta`, in the transaction that removes the row.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -26,8 +26,8 @@ export interface KeptRow {
 }
 
 /**
- * The SQL condition that selects kept rows in `_patina_meta`. They concern only one host, so checkpoints omit them. The
- * range covers all keys with the prefix `kept-row/`, because `0` is the character after `/`.
+ * The SQL condition that selects the `_patina_meta` entries with the prefix `kept-row/`. (`0` is the character after
+ * `/`.) Checkpoints omit these entries, which concern only one host.
  */
 export const KEPT_ROWS = "key > 'kept-row/' AND key < 'kept-row0'";
 
@@ -37,14 +37,14 @@ type Fields = [table: string, key: string, hlc: string, state: string, origin: n
 interface RowToRemove {
   /** Gives access to the row's table. */
   readonly rows: TableRows;
-  /** The primary key, as values and in its encoded form. */
+  /** The values of the row's primary key. `keyBytes` is their encoded form. */
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
   /** The row, if it exists. Its `clock` describes its last write, and is missing until a new row gets a timestamp. */
   readonly stored: StoredRow | undefined;
 }
 
-/** Saves a row that is about to be removed, if it belongs to `worker`. */
+/** Keeps a copy of a row that is about to be removed, if the row belongs to `worker`. */
 export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: RowToRemove): void {
   if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
   const { epoch, hlc, origin } = stored.clock;

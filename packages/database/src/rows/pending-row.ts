@@ -11,7 +11,7 @@ import { rowHash } from "./row-codec.js";
 import type { HashedClock } from "./row-clock.js";
 import type { StoredRow, TableRows } from "./rows.js";
 
-/** List all fields when creating one, because spreading an object of this size costs a quarter of a write's time. */
+/** One row of a local write. Build it field by field: a spread of this size costs a quarter of a write's time. */
 export interface PendingRow extends PendingOwnership {
   /** Gives access to the row's table. */
   readonly rows: TableRows;
@@ -19,10 +19,11 @@ export interface PendingRow extends PendingOwnership {
   readonly keyBytes: Uint8Array;
   /** The row's timestamp and hash before the write. Undefined if the row did not exist. */
   readonly before: HashedClock | undefined;
-  /** The row's new content, both as bytes (`state`) and as cells (`values`). Both are undefined for a deletion. */
+  /** The encoded form of `values`. Undefined for a deletion. */
   readonly state: Uint8Array | undefined;
+  /** The new values of the non-key columns. Undefined for a deletion. */
   readonly values: readonly SqlValue[] | undefined;
-  /** Values from members with another schema, kept aside because their column is missing here or does not fit them. */
+  /** Values from peers with another schema, which fit no column here and are stored in a side table. */
   readonly unknownColumns: readonly UnknownColumn[];
   /** The app to which the row belonged before the write. */
   readonly appBefore: string | undefined;
@@ -37,7 +38,7 @@ export interface PendingRow extends PendingOwnership {
   readonly todo: "stamp" | "insert" | "delete" | { readonly update: readonly number[] };
 }
 
-/** A row can be owned by one worker (a host). Other workers must take the row over before they may write it. */
+/** The fields about the row's owner, a worker. Other workers must take the row over before they may write it. */
 interface PendingOwnership {
   /** The row's owner before the write, if the row existed. */
   readonly ownerBefore: string | undefined;
@@ -57,8 +58,10 @@ interface PendingOwnership {
 }
 
 /**
- * Returns the `unknownColumns` that a row keeps after a write of `values`. Suppose that a peer sent the number 5 for a
- * column that is TEXT here, so the 5 was set aside and the column got its default. Writing "abc" there drops the 5.
+ * Returns the `unknownColumns` that a write of `values` has not replaced.
+ *
+ * Suppose that a peer sent the number 5 for a column that is TEXT here. The 5 went into `unknownColumns`, and the
+ * column got its default. If a local write now sets the column to "abc", the 5 is obsolete.
  */
 export function unknownColumnsLeft(
   table: Table,
@@ -89,7 +92,7 @@ export function isUnchanged(
   before: HashedClock,
   state: Uint8Array,
 ): boolean {
-  // The hash covers the timestamp too, with the writer's full id in place of the local number that the row stores.
+  // Hash the new state with the old timestamp. A hash covers the writer's full id, but a row stores a local number.
   const oldTimestamp = { ...before, origin: origins.originOf(before.origin) };
   return rowHash(table.name, key, oldTimestamp, state) === before.hash;
 }

@@ -44,7 +44,7 @@ export function rowsOf(db: Database, tables: readonly Table[], unknownData: Unkn
   return new Map(tables.map((table) => [table.name, new TableRows(db, table, unknownData)]));
 }
 
-/** The base class holds the `table`, and reads the columns with a special role, such as a row's owner. */
+/** Accesses one table's rows. The base class holds `table`, and reads special columns, such as a row's owner. */
 export class TableRows extends RoleColumns {
   readonly #sql: TableStatements;
   readonly #keyProbe: KeyProbe;
@@ -87,12 +87,12 @@ export class TableRows extends RoleColumns {
     return matches === undefined ? undefined : matches === 1;
   }
 
-  /** Reads the row from the side table, where it is kept if it does not fit this table's definition. */
+  /** Reads an unknown row: a whole row that is in a side table because it does not fit this table's definition. */
   readUnknown(keyBytes: Uint8Array): UnknownRow | undefined {
     return this.#unknownData.rows.read(this.#db, this.table.name, keyBytes);
   }
 
-  /** Replaces all of the row's data in the side tables with `unknownColumns`, which by default leaves nothing. */
+  /** Deletes the row's data from the side tables, and then stores any given `unknownColumns` in its place. */
   clearUnknown(keyBytes: Uint8Array, unknownColumns: readonly UnknownColumn[] = []): void {
     this.#unknownData.columns.put(this.#db, this.table.name, keyBytes, unknownColumns);
     this.#unknownData.rows.drop(this.#db, this.table.name, keyBytes);
@@ -119,7 +119,10 @@ export class TableRows extends RoleColumns {
     return values;
   }
 
-  /** Reads the row back, resets each converted column to its default, and keeps its original as an unknown column. */
+  /**
+   * Makes a row match its hash again. Each column whose value SQLite has converted gets its default, and the peer's
+   * original value is stored as an unknown column. Returns the values that are now in the table.
+   */
   #undoConversions(
     key: readonly SqlValue[],
     keyBytes: Uint8Array,
@@ -131,14 +134,14 @@ export class TableRows extends RoleColumns {
     const storedValues = must(this.read(key, keyBytes), "a row just written").values;
     const convertedColumns = changedColumns(storedValues, values);
     const valuesInTable = [...values];
-    const originalsKeptAside: UnknownColumn[] = [];
+    const originalValues: UnknownColumn[] = [];
     for (const i of convertedColumns) {
       const { name, defaultValue } = must(columns[i], "a column");
       valuesInTable[i] = defaultValue;
-      originalsKeptAside.push([name, values[i] ?? null]);
+      originalValues.push([name, values[i] ?? null]);
     }
     if (convertedColumns.length > 0) this.update(key, convertedColumns, valuesInTable, clock);
-    const sortedByName = [...unknownColumns, ...originalsKeptAside].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    const sortedByName = [...unknownColumns, ...originalValues].sort((a, b) => (a[0] < b[0] ? -1 : 1));
     this.clearUnknown(keyBytes, sortedByName);
     return valuesInTable;
   }
@@ -182,22 +185,23 @@ export class TableRows extends RoleColumns {
   }
 
   /**
-   * The time of an app's latest change is the highest timestamp of its rows, and must never decrease. It would if the
-   * newest row moved to another app, so the time of such a move (`hlc`) is stored separately for the old app.
+   * Records the time (`hlc`) at which a row left `oldApp`, if the row's app has changed. An app's latest change is
+   * normally the highest timestamp of its rows. If the newest row of `blog` moves to `shop`, the remaining rows of
+   * `blog` are all older. The recorded time keeps the latest change of `blog` from moving backwards.
    */
   noteAppLeft(oldApp: string | undefined, newApp: string | undefined, hlc: Hlc): void {
     if (oldApp !== undefined && oldApp !== newApp) raiseAppHigh(this.#db, this.table.name, oldApp, hlc);
   }
 }
 
-/** The columns that differ between two states of a row. */
+/** Returns the indexes of the columns that differ between two states of a row. */
 export function changedColumns(before: readonly SqlValue[], after: readonly SqlValue[]): number[] {
   const changed: number[] = [];
   for (let i = 0; i < after.length; i++) if (!isSameValue(before[i] ?? null, after[i] ?? null)) changed.push(i);
   return changed;
 }
 
-/** Every row of a table, found through the key's index, as readers find them. */
+/** Yields every row of a table. The rows are found through the key's index, as in a normal lookup. */
 export function* eachRow(
   db: Database,
   table: Table,

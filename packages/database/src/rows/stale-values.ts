@@ -8,7 +8,7 @@ import { changedColumns } from "./rows.js";
 import { type DecodedState, encodeState, type Shape } from "./state-codec.js";
 import type { UnknownColumn } from "./unknown-columns.js";
 
-/** Resets the stale columns of a peer's row to their defaults. The caller gets the old values too, to hide or erase. */
+/** Returns a peer's row with defaults in its stale columns (`values`), and what was taken out (`staleValues`). */
 export function takeOutStaleValues(shape: Shape, decoded: DecodedState, isStale: (column: string) => boolean) {
   const values = [...decoded.values];
   const staleValues: UnknownColumn[] = [];
@@ -35,7 +35,7 @@ export function eraseStaleValues(row: PendingRow, isStale: (column: string) => b
   // `values` may end with the row's timestamp columns, which the slice leaves out of the comparison.
   const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
 
-  // A stale value can also be among the values that are stored outside the table, because no column here fits them.
+  // A stale value can also be in `unknownColumns`, the values that fit no column here and are stored in a side table.
   const unknownColumns = row.unknownColumns.filter(([name]) => !isStale(name));
 
   const isUnchanged = erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length;
@@ -50,8 +50,8 @@ export function eraseStaleValues(row: PendingRow, isStale: (column: string) => b
 }
 
 /**
- * A row's `todo` is the SQL operation that will store it: an insert, an update of some columns, or only a new
- * timestamp. This extends the operation to the given column indexes. An insert writes all columns anyway.
+ * Extends `todo`, the operation that will store the row, so that it also writes the columns with these indexes. An
+ * insert already writes all columns.
  */
 function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): PendingRow["todo"] {
   if (todo === "insert") return todo;

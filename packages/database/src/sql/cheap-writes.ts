@@ -15,13 +15,13 @@ import { copiesOfWrite } from "./write-cost.js";
 
 type Tokens = readonly Token[];
 
-/** A transaction that exceeds any of the following limits is not rejected, but runs in a separate process. */
+/** The longest cheap statement. Beyond this limit or the next two, a transaction runs in a separate process. */
 const STATEMENT_CHARS_MAX = 64 << 10;
-/** The total length of a transaction's statements that have to be compiled, or analysed with their parameters. */
+/** The most SQL text that a cheap transaction may need to have parsed. */
 const TRANSACTION_CHARS_MAX = 256 << 10;
 /** The most bytes that a transaction may copy from its parameters, its text and stored values. */
 export const COPIED_BYTES_MAX = 32 << 20;
-/** The total length of the statements whose results are cached. The cache is cleared when it exceeds this. */
+/** The most SQL text in the cache `#copiesBySql`. The cache is cleared when it exceeds this limit. */
 const REMEMBERED_CHARS_MAX = 1 << 20;
 
 export class CheapWrites {
@@ -41,14 +41,14 @@ export class CheapWrites {
     let bytesToCopy = 0;
     for (const statement of statements) {
       const { sql } = statement;
-      // Limit the work of parsing. A statement that is repeated 1,000 times normally counts once.
+      // First limit the work of parsing. A statement that is repeated 1,000 times is normally parsed only once.
       if (!parsedOnlyOnce.has(sql)) charsToParse += sql.length;
       if (sql.length > STATEMENT_CHARS_MAX || charsToParse > TRANSACTION_CHARS_MAX) return false;
-      // The cost of `name LIKE ?` depends on its parameter, so such a statement is parsed and counted every time.
+      // The exception is a statement whose cost depends on a parameter, as in `name LIKE ?`. Each repetition is parsed.
       const isCostKnownFromText = this.#copiesWithoutParameters(sql) !== UNBOUNDED;
       if (isCostKnownFromText) parsedOnlyOnce.add(sql);
 
-      // Limit the work of executing. UNBOUNDED is infinite, and so always exceeds the limit.
+      // Then limit the work of executing. UNBOUNDED is infinite, and so always exceeds the limit.
       bytesToCopy += this.copiesOf(statement) * sizeOf(statement);
       if (bytesToCopy > COPIED_BYTES_MAX) return false;
     }
@@ -91,6 +91,7 @@ export class CheapWrites {
   }
 }
 
+/** Returns the size of a statement's text plus its parameters. */
 export function sizeOf({ sql, params }: Statement): number {
   return Object.values(params).reduce((sum: number, value) => sum + sizeOfValue(value), sql.length);
 }
@@ -102,7 +103,7 @@ function textLookupWithParameters(tokens: Tokens, params: Statement["params"]): 
   return (token) => {
     const number = token && numberOf.get(token);
     if (token === undefined || number === undefined) return literalText(token);
-    // A list is indexed by the parameter's number, and an object by its name without the prefix, such as the colon.
+    // `params` is a list or an object. The value of `?2` is `params[1]`, and the value of `:name` is `params.name`.
     const value = values[Array.isArray(params) ? number - 1 : token.text.slice(1)];
     return typeof value === "string" ? value : undefined;
   };

@@ -13,7 +13,7 @@ type Tokens = readonly Token[];
 /** Returns a token's text value if it is known, and undefined for a column or an unbound parameter. */
 export type TextOf = (token: Token | undefined) => string | undefined;
 
-/** The cost of SQL whose time or memory has no known bound. It survives sums and products, and exceeds every limit. */
+/** The cost of SQL whose time or memory has no known bound. Any sum or product with it exceeds every limit. */
 export const UNBOUNDED = Infinity;
 /** How many copies of a value a cheap statement may make. A row has at most 1 MiB. */
 export const COPIES_MAX = 64;
@@ -34,6 +34,7 @@ const NON_GROWING_FUNCTIONS =
   setOf(`abs avg by cast ceil ceiling char coalesce conflict corro_json_contains count date datetime exp filter floor if
   ifnull iif json_array_length json_type json_valid julianday length likely ln log lower max min mod nullif octet_length pow power
   random round sign sqrt substr substring sum time timediff total typeof unicode unixepoch unlikely upper`);
+/** Functions that escape or encode their arguments, and so enlarge them by `ESCAPING_GROWTH`. */
 const ESCAPING =
   setOf(`concat hex json json_array json_group_array json_group_object json_insert json_object json_quote json_remove
   json_replace json_set jsonb quote strftime`);
@@ -48,7 +49,8 @@ const HARMLESS_WORDS = setOf(
 export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
   if (tokens.some(({ depth }) => depth > DEPTH_MAX || depth < 0)) return UNBOUNDED;
   const copies = new Map<string, number>();
-  // How much the enclosing calls can enlarge a value, for each open parenthesis. In `hex(hex(a))`: 1, 4 and 16.
+  // The top of this stack is how much the enclosing calls can enlarge a value. At `a` in `hex(hex(a))`, the stack is
+  // [1, 4, 16].
   const growthStack = [1];
   let mostCopies = 1;
   for (const [at, token] of tokens.entries()) {
@@ -80,7 +82,8 @@ function isUnbounded(tokens: Tokens, at: number, textOf: TextOf): boolean {
   if (isWord(token, "SELECT", "VALUES", "WITH", "REGEXP", "MATCH")) return true;
   if (isWord(token, "IN")) return next?.text !== "(";
   if (!isWord(token, "LIKE", "GLOB")) return false;
-  // The short text must be the whole pattern, unlike in `LIKE 'a' || b`. `|` and `-` are the starts of `||` and `->`.
+  // The pattern must be a single short constant. In `LIKE 'a' || b`, the constant only starts a longer expression. The
+  // operators `||` and `->` begin with the tokens `|` and `-`.
   return !isShort(textOf(next)) || ["|", "-", "."].includes(tokens[at + 2]?.text ?? "");
 }
 
@@ -88,7 +91,7 @@ function isShort(text: string | undefined): boolean {
   return text !== undefined && text.length <= PATTERN_CHARS_MAX;
 }
 
-/** Returns how many times longer than its arguments the result of the call with its parenthesis at `open` can be. */
+/** Returns the factor by which a call can enlarge its arguments. `open` is the index of its opening parenthesis. */
 function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   const name = foldName(nameOf(tokens[open - 1]) ?? "");
   if (name === "" || KEYWORDS.has(name) || NON_GROWING_FUNCTIONS.has(name)) return 1;
@@ -115,7 +118,7 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   return name === "replace" ? Math.max(1, others[1]?.length ?? 1) : 1;
 }
 
-/** Returns the name under which a column's or parameter's mentions are counted, or undefined for any other token. */
+/** Returns the normalised name of the column or parameter at this token, or undefined for any other token. */
 function valueNamedAt(tokens: Tokens, at: number): string | undefined {
   const [before, token, next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
   // Each plain `?` is a different value, so there is nothing to add up. `?01` and `?1` are the same parameter.

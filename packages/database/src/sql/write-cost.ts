@@ -1,9 +1,9 @@
 /**
  * Estimates the cost per row of one INSERT, UPDATE or DELETE. SQLite cannot be interrupted on the agent's main thread,
- * so a statement may run there only if this cost is bounded. The rows themselves are counted and limited at run time.
+ * so a statement may run on that thread only if this cost is bounded. A separate limit caps the rows that it visits.
  *
- * As a measure of time and memory, the cost is how many times the statement may copy one value: `a || a` makes two
- * copies. A statement that reads other rows, or exceeds a limit below, costs `UNBOUNDED`.
+ * The cost is how many times the statement may copy one value, since copies take both time and memory. For example,
+ * `a || a` makes two copies. A statement that reads other rows, or exceeds a limit below, costs `UNBOUNDED`.
  */
 import { inside, itemsOf } from "./clauses.js";
 import { COPIES_MAX, copiesOf, type TextOf, UNBOUNDED } from "./cost.js";
@@ -14,10 +14,13 @@ type Tokens = readonly Token[];
 
 /** The most index lookups. A lookup that finds nothing visits no row, so the limit on rows would not catch it. */
 const SEEKS_MAX = 10_000;
-/** The most DO UPDATE clauses in one statement. Each needs its own SQL functions to count the rows that it updates. */
+/** The most DO UPDATE clauses in one statement. Each clause must be extended with SQL that measures its work. */
 const UPSERTS_MAX = 8;
 
-/** `find` looks up a table, and `textOf` gives a token's text value if it is known. Throws for an invalid target. */
+/**
+ * Returns the statement's cost, or throws if its target table is invalid. `find` looks up a table, and `textOf` gives a
+ * token's text value if that is known.
+ */
 export function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
   if (isWord(tokens[0], "WITH")) return UNBOUNDED;
   const afterTableName = tokens.slice(targetOf(tokens, find).nameAt + 1);
@@ -39,7 +42,7 @@ function copiesOfInsert(afterTableName: Tokens, textOf: TextOf): number {
 }
 
 function copiesOfUpdateOrDelete(afterTableName: Tokens, textOf: TextOf): number {
-  // This must run before `seeksOf`, because it also limits the nesting depth.
+  // Count the copies first. That also rejects deeply nested SQL, which must not reach `seeksOf`.
   const copies = copiesWithinLimit(afterTableName, textOf);
   if (copies === UNBOUNDED) return UNBOUNDED;
   const whereClause = afterTableName.slice(indexOfWord(afterTableName, "WHERE"));

@@ -10,7 +10,10 @@ import type { Hlc } from "@patina/base";
 
 export type DropEventKind = "dropped" | "added";
 
-/** For example, "dropped 7 machines.note". The schema version makes a second drop of that name change the row. */
+/**
+ * Returns a record's text, such as "dropped 7 machines.note". A second drop of that name overwrites the same row. The
+ * schema version, 7, makes the two texts differ, so that the row gets a new timestamp.
+ */
 export function recordText(kind: DropEventKind, version: number, name: string): string {
   return `${kind} ${version} ${name}`;
 }
@@ -25,7 +28,7 @@ export interface DropEvent {
 interface SchemaRow {
   /** A version's SQL. A record keeps its `recordText` in this column instead. */
   readonly sql: string;
-  /** A version's dropped names, each with whether its drop also has a record, as in `"machines.note" => true`. */
+  /** Maps each name that a version lists as dropped to whether the drop also has a record. */
   readonly listed: ReadonlyMap<string, boolean>;
   /** When the row was written. */
   readonly hlc: Hlc;
@@ -49,7 +52,7 @@ export function eventsInVersions(versions: readonly SchemaRow[]): DropEvent[] {
     }
     addListedDrops(dropsInForce, version);
   }
-  // These names are still dropped. Unless a record gives the time, use that of the first version that listed them.
+  // These names are still dropped. A drop without a record gets the time of the first version that listed the name.
   for (const [name, { firstListedAt, hasRecord }] of dropsInForce) {
     if (!hasRecord) events.push({ kind: "dropped", name, hlc: firstListedAt });
   }
@@ -63,15 +66,15 @@ interface DropInForce {
 }
 
 /**
- * Suppose that version 5 lists `machines.note` as dropped, and version 8 no longer does. This returns the event for
- * version 8, or undefined if the name stays dropped.
+ * Returns the event with which a version ends a drop, or undefined if the name stays dropped. For example, version 5
+ * lists `machines.note` as dropped, and version 8 no longer lists it.
  */
 function eventIfDropEnds(name: string, drop: DropInForce, { listed, sql, hlc }: SchemaRow): DropEvent | undefined {
   if (listed.has(name)) return undefined;
-  // Without a record, no event has reported the drop yet. Reporting it with the time of version 8 erases everything
-  // written until then, so the new `note` starts out empty.
+  // A drop without a record has no event yet, so a single event must cover both versions. A "dropped" event at the time
+  // of version 8 erases every value written until then, and the new `note` starts out empty.
   if (!drop.hasRecord) return { kind: "dropped", name, hlc };
-  // The record has already reported the drop, which ends only if version 8 really defines `note` again.
+  // The record supplies the "dropped" event. Add an "added" event only if version 8 really defines `note` again.
   return usesName(sql, name) ? { kind: "added", name, hlc } : undefined;
 }
 
@@ -85,7 +88,7 @@ function addListedDrops(dropsInForce: Map<string, DropInForce>, version: SchemaR
   }
 }
 
-/** Searches the text instead of parsing the schema. For `machines.note`, it looks for `note`. */
+/** Whether the schema's text contains the name. For `machines.note`, it searches for `note`, without parsing. */
 function usesName(schemaSql: string, name: string): boolean {
   return schemaSql.includes(name.slice(name.indexOf(".") + 1));
 }

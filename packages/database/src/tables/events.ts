@@ -10,12 +10,12 @@ import { rowsTable } from "./layout.js";
 import { MEMBERS_TABLE_NAME } from "./members.js";
 import type { EventDetails } from "../records/detail-codecs.js";
 
-/** The possible outcomes. If an operation has several, the one that comes first in this list is reported. */
+/** The possible outcomes. If agents have recorded several for one operation, the first in this list is reported. */
 export const EVENT_OUTCOMES = ["done", "failed", "interrupted"] as const;
 
 /** How many events a cluster keeps. `surplusEvents` chooses which ones to delete. */
 export const EVENTS_MAX = 2000;
-/** The most events that one new event displaces. After a network partition, the log can be twice its normal size. */
+/** The most old events to delete for one new event. After a network partition, the log can be twice its limit. */
 const DROPPED_AT_ONCE_MAX = 50;
 
 export interface EventStart {
@@ -24,7 +24,7 @@ export interface EventStart {
   readonly atMs: number;
   readonly action: string;
   readonly subject: string;
-  /** The credential, `anonymous`, or `patina`. */
+  /** Who performed the operation: the caller's credential, `anonymous`, or `patina`. */
   readonly by: string;
   /** The account and the host that ran the command, as reported by the command itself. */
   readonly user?: string | undefined;
@@ -51,16 +51,17 @@ export interface EventFilter {
 
 export type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
 
-// In the members table, the column `node` holds a record's key, and `db` holds its details as JSON. `field("by")` is
-// the SQL for one of those details. For each kind of record below, `key.of(…)` builds a key such as `event/<key>`, and
-// `key.sql` is the SQL condition that matches all keys of the kind.
+// Events borrow two columns of the members table. `node` holds the row's id, such as `event/<key>`. `db` holds the
+// details as JSON, and `field("by")` is the SQL that reads one detail.
+//
+// For each kind of row below, `key.of(…)` builds an id, and `key.sql` is the SQL condition that matches all its ids.
 const { event: START, eventEnd: END, outage: OUTAGE } = MEMBER_RECORDS;
 const TABLE = rowsTable(MEMBERS_TABLE_NAME);
 const FROM_STARTS = `FROM ${TABLE} WHERE ${START.key.sql}`;
-/** Selects one event's outcome rows. Their keys share a prefix, whose two bounds come from `END.key.boundsOf`. */
+/** Selects one event's outcome rows, whose ids lie between the two bounds from `END.key.boundsOf`. */
 const ENDS_SQL = `SELECT node, db FROM ${TABLE} WHERE node > ? AND node < ?`;
 
-/** Selects all rows of events and outages. A restore carries them into the next generation with `eventRow`. */
+/** Selects all rows of events and outages, so that a restore can preserve them. */
 export const EVENT_ROWS = `SELECT node, db FROM ${TABLE} WHERE ${START.key.sql} OR ${END.key.sql} OR ${OUTAGE.key.sql}`;
 
 /** Builds a row of the members table. It is flagged as evicted, so that no release counts it as a member. */
@@ -97,8 +98,8 @@ export function surplusEvents(read: Read): RowWrite[] {
   const eventCount = Number(read(`SELECT count(*) ${FROM_STARTS}`)[0]?.[0]);
   const surplus = Math.min(eventCount + 1 - EVENTS_MAX, DROPPED_AT_ONCE_MAX);
   if (surplus <= 0) return [];
-  // An event's `place` counts from the newest of its group, and the highest places are deleted first. With groups of
-  // 1,990 and 10 events, the first to go is place 1,990, the oldest event of the large group.
+  // Number each group's events from the newest (`place` 1) to the oldest, and delete the highest places first. With
+  // groups of 1,990 and 10 events, place 1,990 goes first: the oldest event of the large group.
   const place = `row_number() OVER (PARTITION BY ${field("by")}, ${field("action")} ORDER BY ${field("atMs")} DESC, node)`;
   const sql = `SELECT node FROM (SELECT node, ${field("atMs")} AS at, ${place} AS place ${FROM_STARTS}) ORDER BY place DESC, at LIMIT ?`;
   // Each event's start row is deleted together with the rows of its outcomes.

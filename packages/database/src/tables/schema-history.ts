@@ -1,10 +1,10 @@
 /**
- * Reads and writes the history of the cluster's schema. Each version of the schema is a row of a replicated table,
- * and all members adopt the latest one. If two members apply the same version number at once, they write the same row,
- * so the later write wins everywhere and the other member can see that it lost.
+ * Reads and writes the history of the cluster's schema. Each schema version is a row of a replicated table, and all
+ * members adopt the latest version. If two members apply version 5 at once, they write the same row. The later write
+ * wins everywhere, and the other member can see that its write lost.
  *
- * Each version also lists the dropped tables and columns, whose data must be erased. Because a concurrent version could
- * overwrite that list, a drop is usually also saved in a separate row, called a record.
+ * Each version also lists the dropped tables and columns, whose data must be erased. A losing write loses its list too,
+ * so this release also saves each drop in a separate row, called a record.
  */
 import type { Hlc, NodeId, RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -28,7 +28,7 @@ export const SCHEMAS_TABLE_NAME = SCHEMAS_TABLE.name;
 export interface SchemaVersion {
   readonly version: number;
   readonly sql: string;
-  /** The node where it was applied. */
+  /** The node that applied this version. */
   readonly author: NodeId;
   /** Tables and `table.column`s whose hidden data is to be erased. */
   readonly dropped: readonly string[];
@@ -42,7 +42,7 @@ export function schemaHistory(db: Database): SchemaVersion[] {
     .reverse();
 }
 
-/** The dropped names in the latest version, and whether the drop of each has a record. */
+/** Maps each name that the latest version lists as dropped to whether the drop has a record. */
 export function listedNames(db: Database): ReadonlyMap<string, boolean> {
   const latest = readHistoryRows(db, SCHEMAS_TABLE_NAME).versions.at(-1);
   return latest?.listed ?? new Map();
@@ -55,20 +55,21 @@ export interface Drop {
   /** The timestamp of the drop. Older data is erased, however late it arrives. */
   readonly before: Hlc;
   /**
-   * Values from before this timestamp are hidden. If a column is dropped at 10:00 and added again at 10:05, this is
-   * 10:05, because a member that had not received the drop may have written old values in between. If the column was
-   * never added again, this equals `before`.
+   * When the column was added again, or the time of the drop if it never was. Older values are hidden.
+   *
+   * Suppose that a column is dropped at 10:00 and added again at 10:05. A member that has not heard of the drop may
+   * write the old column at 10:02. That value must not appear in the new column.
    */
   readonly shownFrom: Hlc;
-  /** Whether the latest version still lists the name as dropped. It does not once a schema reuses the name. */
+  /** Whether the latest version still lists the name as dropped. A version that reuses the name stops listing it. */
   readonly isDropped: boolean;
 }
 
 export interface Drops {
   readonly names: readonly Drop[];
   /**
-   * Whether this member's tables already follow the latest version. Only then does a table or column with a dropped
-   * name prove that the name was reused.
+   * Whether this member has migrated to the latest version. Until then, a local table or column with a dropped name may
+   * be the old one. Afterwards, it must be a new one that reuses the name.
    */
   readonly isAdopted: boolean;
 }

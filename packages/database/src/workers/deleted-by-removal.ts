@@ -1,6 +1,8 @@
 /**
- * A region automatically removes a host that stays unreachable, and deletes its rows. A host that is still running
- * writes such rows back, but must not bring back rows that a user has deleted. This file tells the two cases apart.
+ * Decides whether one of this host's rows was deleted by an automatic removal, rather than by a user.
+ *
+ * A region removes a host that stays unreachable, and deletes its rows. If the host is still running, it writes those
+ * rows back. It must not bring back a row that a user has deleted.
  */
 import type { KeptRow } from "../rows/kept-rows.js";
 import type { Clock } from "../rows/row-clock.js";
@@ -14,7 +16,10 @@ interface DeletedRow {
   readonly isFromThisHost: boolean;
 }
 
-/** Each of `removals` records its timestamp (`hlc`), the removed nodes, and the hashes of the deleted rows' keys. */
+/**
+ * Whether a removal has deleted the row while the row was ours. Each removal records its timestamp (`hlc`), the removed
+ * nodes, and the hashes of the deleted rows' keys.
+ */
 export function wasDeletedByRemoval(row: DeletedRow, removals: readonly DropRecord[], thisNode: string): boolean {
   const { saved, tombstone, isFromThisHost } = row;
   const hadLaterOwner = (tombstone?.epoch ?? 0) > saved.epoch; // Each new owner raises a row's epoch.
@@ -23,13 +28,17 @@ export function wasDeletedByRemoval(row: DeletedRow, removals: readonly DropReco
     const hasDeletedRow = isAtTimeOfDeletion(removal, row) && removal.hashes.has(keyHash);
     if (!hasDeletedRow) return false;
     if (removal.nodes.includes(thisNode)) return true;
-    // Another host's removal can hit our row too. Say the row moves from iad-2 to us during a network partition. The
-    // other side misses that, removes iad-2, and deletes the row. We reclaim it if we were its last owner.
+    // Another host's removal can delete our row too. Suppose that we take over a row of iad-2 during a network
+    // partition. The other side still sees the row as iad-2's, and deletes the row when it removes iad-2. The row is
+    // ours if we wrote it, and no other worker has taken it over since.
     return isFromThisHost && !hadLaterOwner;
   });
 }
 
-/** A removal and its tombstones share one timestamp. Without a tombstone, any removal since our write may fit. */
+/**
+ * Whether the removal happened when the row was deleted. A removal gives its tombstones its own timestamp. Without a
+ * tombstone, we know only that the deletion came after the row's last write.
+ */
 function isAtTimeOfDeletion(removal: DropRecord, { saved, tombstone }: DeletedRow): boolean {
   return tombstone === undefined ? removal.hlc >= saved.hlc : removal.hlc === tombstone.hlc;
 }

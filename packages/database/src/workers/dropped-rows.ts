@@ -34,9 +34,7 @@ export class DroppedRows {
   readonly #context: DatabaseContext;
   readonly #policy: RewritePolicy;
   readonly #workerNames: Workers;
-  /**
-   * The cursor of `nextRewrites`. It moves past rows that cannot be decided yet, so that they do not block the rest.
-   */
+  /** The last saved row that `nextRewrites` examined. The next batch follows it, so undecided rows block no others. */
   #afterId = BEFORE_FIRST_ID;
 
   constructor(context: DatabaseContext, workerRows: WorkerRows, names: Workers) {
@@ -46,15 +44,16 @@ export class DroppedRows {
   }
 
   /**
-   * Returns the writes of one transaction that drops these rows of a worker. Commit it before the next call, because
-   * the record's key is made unique by the number of this database's latest transaction.
+   * Returns one transaction's writes: a drop record, and the deletions of these rows. Commit them before the next call.
+   * The record's key contains the number of this database's latest transaction, so two calls without a commit in
+   * between would use the same key.
    */
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
     const { self, origins } = this.#context;
     const latestTransaction = origins.holding(self).head;
     const recordKey = DROP.key.of(`${self}:${latestTransaction}`);
-    // Several hosts may have used the worker's name. A row's claimants are those to which the row may belong.
+    // Several hosts may have used the worker's name. A row's `claimants` are the hosts to which the row may belong.
     const nodes = [...new Set(rows.flatMap(({ claimants }) => claimants))];
     const detail = DROP.details.encode({
       nodes,
@@ -66,9 +65,8 @@ export class DroppedRows {
   }
 
   /**
-   * Examines the next batch of this worker's rows that other members have removed. Returns the writes that bring back
-   * rows which were removed wrongly, and discards the saved copies of rows which were removed rightly. `hasMore` is
-   * false after the last batch. Throws `store-busy` or `store-failed`.
+   * Examines the next batch of saved rows, and returns a write for each row that must come back. It discards the copies
+   * of rows that must not come back. `hasMore` is false after the last batch. Throws `store-busy` or `store-failed`.
    */
   nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
     const { plain: db, guard } = this.#context;
@@ -81,20 +79,20 @@ export class DroppedRows {
     // A row can only have been dropped after it was written, so older records are irrelevant.
     const records = dropRecordsSince(db, oldestRow.hlc);
     const rewrites: RowRewrite[] = [];
-    const rightlyRemoved: KeptRow[] = [];
+    const copiesToDiscard: KeptRow[] = [];
     for (const kept of savedRows) {
       // The decision is "forget", "wait" (look again in the next pass), or the write that brings the row back.
       const decision = this.#policy.decide(kept, records);
-      if (decision === "forget") rightlyRemoved.push(kept);
+      if (decision === "forget") copiesToDiscard.push(kept);
       else if (decision !== "wait") rewrites.push({ kept, write: decision });
     }
-    this.forget(rightlyRemoved);
+    this.forget(copiesToDiscard);
     return { rewrites, hasMore: this.#afterId !== BEFORE_FIRST_ID };
   }
 
   /**
-   * If this host is restored from a backup in which its rows are already dropped, no deletion arrives to make it save
-   * them. This saves the copies from `former` instead, the database that the restore replaces.
+   * Saves copies of this host's dropped rows from `former`, the database that a restore replaces. If the backup already
+   * contains the drop, no deletion ever arrives here, so step 2 above cannot save the copies.
    */
   keepFrom(former: Database): void {
     const node = readMeta(former, "node") ?? "";

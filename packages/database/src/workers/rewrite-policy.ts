@@ -1,7 +1,7 @@
 /**
- * Decides whether this host gets back a row that another member has deleted or overwritten. The host saved a copy of
- * the row when that change arrived. Most changes stand, such as a user's deletion. Only two side effects of removing a
- * host from the region are undone, by writing the copy back. Each has its own `#undo…` method.
+ * Decides whether this host writes back a row that another member has deleted or overwritten. The host saved a copy of
+ * the row when that change arrived. Most changes stand, such as a user's deletion. Only two are undone: a write by a
+ * host that had already been removed, and a deletion that was part of a host's automatic removal.
  */
 import { holds, type RowWrite } from "@patina/base";
 import type { DatabaseContext } from "../engine.js";
@@ -39,7 +39,7 @@ export class RewritePolicy {
     this.#workerNames = names;
   }
 
-  /** `automaticRemovals` record when the region removed an unreachable host, and which rows it deleted then. */
+  /** Decides about one saved row. `automaticRemovals` say when hosts were removed, and which rows were deleted. */
   decide(saved: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
     const tableRows = this.#context.engine.rows.get(saved.table);
     const key = decodeKey(saved.key, saved.key.length); // The second argument is only a size limit.
@@ -56,7 +56,7 @@ export class RewritePolicy {
   }
 
   /**
-   * Restores a row that a removed host has overwritten. For example:
+   * Returns the write that brings the row back, if a removed host has overwritten the row. For example:
    *
    * 1. iad-1 is cut off from the region, and is removed.
    * 2. Its machine m1 starts on this host, which writes m1's row.
@@ -70,7 +70,7 @@ export class RewritePolicy {
     return { table: saved.table, values: savedValues(lost), claim: true, unlessAfter: lastWrite.hlc };
   }
 
-  /** Restores a row that the region deleted when it removed this host, which was unreachable but still running. */
+  /** Decides about a deleted row. The row comes back only if an automatic removal has deleted it. */
   #undoDeletionByRemoval(lost: LostRow, automaticRemovals: readonly DropRecord[]): Decision {
     const { saved, tombstone } = lost;
     // A removal has caused the deletion if its record lists the row's key, and matches the deletion's timestamp.
@@ -78,12 +78,13 @@ export class RewritePolicy {
       // Write the row back without a change of owner (`asOwner`), unless it has changed again after its deletion.
       return { table: saved.table, values: savedValues(lost), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     }
-    // One transaction can arrive in several pieces, so the record of a removal may still follow the tombstone.
+    // A removal writes its record and its tombstones in one transaction, but a transaction can arrive in pieces. While
+    // a piece is missing, the record may still arrive.
     if (tombstone !== undefined && !this.#hasWholeTransactionOf(tombstone)) return "wait";
     return "forget";
   }
 
-  /** False, for example, for a row from an earlier host that had our worker's name. */
+  /** Whether the saved row is this host's own, rather than from an earlier host with our worker's name. */
   #wasWrittenByThisHost({ hlc, origin }: KeptRow): boolean {
     if (origin === null) return false; // The copy was taken from a database that a restore has replaced.
     return this.#workerRows.isOwn({ hlc, origin });

@@ -1,9 +1,10 @@
 /**
- * Rescues a host's rows from its `former` database, which a restore is about to replace.
+ * Saves copies of a host's rows from its `former` database, which a restore is about to replace.
  *
  * When a region automatically removes a host, it deletes ("drops") the host's rows, and lists them in a drop record. A
- * host that is still alive normally saves each row as the deletion arrives, and rewrites it later. But a checkpoint may
- * contain a drop that the host never applied. The rows are then saved here instead, into the `restored` database.
+ * host that is still alive saves a copy of each row as the deletion arrives, and later writes the row back. If the
+ * restored checkpoint already contains the drop, no deletion ever arrives. This file therefore saves the copies in the
+ * `restored` database.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -29,11 +30,11 @@ export function saveFormerRows(former: Database, restored: DatabaseContext, work
       keep(restoredDb, {
         table: table.name,
         key,
-        // The count of owner changes matters only for rows lost in another host's removal. Rows that are saved here
-        // come back only if the drop record names this host.
+        // A placeholder. The epoch (the count of owner changes) matters only if the drop record names another host. A
+        // row from a replaced database never comes back in that case.
         epoch: 0,
-        // A row is rewritten only if it was dropped after its last write. The restore has reverted any write since the
-        // drop, so move such a timestamp (`hlc`) to just before the drop.
+        // A copy is written back only if it is older than the drop. But an isolated host may have written the row at
+        // 11:00, unaware of the drop at 10:00. The restore has reverted that write, so date the copy just before 10:00.
         hlc: hlc < record.hlc ? hlc : record.hlc - 1n,
         origin: null, // Marks a row from a replaced database.
         state: encodeState(table, values),

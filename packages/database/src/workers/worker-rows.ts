@@ -1,9 +1,9 @@
 /**
- * Works out which host each row of a worker belongs to. Several hosts can use one worker name in succession, and
- * removing an old host must not delete its successor's rows.
+ * Finds a worker's rows and the host that each row belongs to, and builds the writes that delete a row or take it over.
+ * Several hosts can use one worker name in succession, and removing an old host must not delete its successor's rows.
  *
  * For example, host A is `iad-3` until host B takes the name over at 10:00. A row that A wrote stays A's. If a third
- * host wrote a row for `iad-3`, the row's timestamp (`hlc`) decides: it is A's before 10:00, and B's afterwards.
+ * host wrote a row for `iad-3`, the row's timestamp (`hlc`) decides: the row is A's before 10:00, and B's afterwards.
  */
 import { hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
@@ -20,8 +20,8 @@ export interface WorkerRow extends Pick<FoundRow, "table" | "key" | "keyValues" 
   /** The node ids, normally one, of the host that the row belongs to. Empty if no agent has ever had the name. */
   readonly nodes: readonly string[];
   /**
-   * Like `nodes`, but with every host that the writer may have meant. A third host that writes at 10:05 may not have
-   * heard of the takeover, so its row belongs to B, but both A and B are claimants.
+   * The node ids of every host that the row's writer may have meant. A third host that writes at 10:05 may not have
+   * heard of B yet. For its row, `nodes` has only B, but `claimants` has both A and B.
    */
   readonly claimants: readonly string[];
 }
@@ -53,7 +53,7 @@ export class WorkerRows {
     });
   }
 
-  /** A row stores its writer as a number, `origin`. */
+  /** Converts `origin`, the local number by which a row names its writer, to the writer's node id. */
   #writerNode(origin: number): string {
     return originNode(this.#context.origins.originOf(origin));
   }
@@ -87,8 +87,8 @@ export class WorkerRows {
   }
 
   /**
-   * Whether the row has changed after the latest write received from any other agent. In a network partition, that
-   * shows that this agent changed the row while it was isolated, even if it has restarted since.
+   * Whether the row's last change is newer than every write received from other agents. No such writes arrive while
+   * this agent is isolated, so this finds the rows that it changed during its isolation, even after a restart.
    */
   wasWrittenAlone(primaryKey: string): boolean {
     const exceptNode = this.#context.owners.self.node;
@@ -99,6 +99,7 @@ export class WorkerRows {
 
 /** Returns a write that deletes a row, unless the row has changed since it was read. */
 export function deletionOf({ table, key, hlc }: WorkerRow): RowWrite {
-  // `asOwner` acts on the owner's behalf. Taking the row over instead would leave a tombstone that can never be purged.
+  // `asOwner` deletes the row on its owner's behalf. Taking the row over would be a change of owner, and the tombstone
+  // of a row that has changed its owner is never purged.
   return { table, values: key, deleted: true, asOwner: true, unlessAfter: hlc };
 }

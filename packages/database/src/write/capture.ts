@@ -1,9 +1,11 @@
 /**
- * Finds out which rows a user's SQL touches, so that they can be given timestamps and replicated. TEMP triggers report
- * each touched key, and the caller reads each row once at the end. TEMP triggers belong to one connection, so they do
- * not slow down object writes and replicated changes, which use another.
+ * Finds out which rows a user's SQL touches, so that those rows can be given timestamps and replicated. It also rejects
+ * an insert for which SQLite generates the key.
  *
- * `CapturedWrites` calls `start`, then `watch` with the table of each statement before running it, and finally `take`.
+ * TEMP triggers report each touched key. Such triggers belong to one connection, so they do not slow down object writes
+ * and replicated changes, which use another connection.
+ *
+ * Call `start`, then `watch` with each statement's table before running the statement, and finally `take`.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -47,8 +49,8 @@ export class Capture {
    */
   watch(table: Table): void {
     if (this.#confirmedTables.has(table)) return;
-    // The triggers are created inside the user's transaction, so a rollback removes them again. They must therefore be
-    // looked up each time, until `confirmTriggers` has seen them outside a transaction.
+    // The triggers are created inside the user's transaction, so a rollback removes them again. Until `confirmTriggers`
+    // has found them committed, check before each statement that they still exist.
     this.#unconfirmedTables.add(table);
     if (this.#hasTrigger.get(table.name) === undefined) createTriggers(this.#db, table, this.#tables.indexOf(table));
   }
@@ -83,11 +85,13 @@ export class Capture {
   #onTrigger(event: SqlValue[]): null {
     if (this.#events === undefined) return null;
     const [kind, tableIndex, key] = event;
+    // If SQLite could generate the table's keys, an insert is reported before (`inserting`) and after (`inserted`).
     if (kind === EVENT.inserting) {
       this.#isWithoutKey = key === NO_KEY;
       return null;
     }
-    // A user may really insert the key -1. SQLite has generated the key only if it is something else after the insert.
+    // `NO_KEY` before the insert is ambiguous, because a user may really insert the key -1. If the key is no longer -1
+    // after the insert, SQLite has generated it.
     const isKeyGenerated = this.#isWithoutKey && key !== NO_KEY;
     if (kind === EVENT.inserted && isKeyGenerated) {
       throw keyGenerated(must(this.#tables[Number(tableIndex)], "a captured table"));

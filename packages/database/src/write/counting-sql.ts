@@ -11,10 +11,13 @@ import type { Table } from "../tables/layout.js";
 import { type ColumnLengths, columnLengths } from "./column-lengths.js";
 import { findWhereClauses } from "./where-clauses.js";
 
-// The functions' names. `countingCondition` explains each where it is used.
+/** Counts one visited row, and the bytes of the statement's text and parameters. */
 export const VISIT = "_patina_visit";
+/** Counts the bytes of the statement's text and parameters, but no row. */
 export const WEIGH_GIVEN = "_patina_weigh_given";
+/** Counts the bytes of one stored value that the statement names. */
 export const WEIGH = "_patina_weigh";
+/** Counts the bytes of an updated row's other values. */
 export const REWRITE = "_patina_rewrite";
 
 type WhereClause = ReturnType<typeof findWhereClauses>[number];
@@ -36,15 +39,16 @@ function countingCondition(clause: WhereClause, tokens: readonly Token[], length
   const terms: string[] = [];
 
   if (!isUpsert) {
-    // Count the row, and the bytes that the user has given (text and parameters), which may be copied for every row.
+    // The statement may scan any number of rows, and may copy its text and parameters for each row.
     terms.push(`${VISIT}()`);
   } else if (givesValuesAfter(verb, tokens)) {
-    // An upsert lists its rows, so they need no counting. Count only the given bytes, as in `DO UPDATE SET a = ?`.
+    // An upsert visits only the rows that it lists. But `DO UPDATE SET a = ?` still copies a value for each row.
     terms.push(`${WEIGH_GIVEN}()`);
   }
 
-  // Count the stored bytes of each column that the statement names. Each needs its own term, because SQLite first runs
-  // the terms that an index can answer. With an index on `b`, a term with both `a` and `b` would miss rejected rows.
+  // Each named column needs its own term, because SQLite first runs the terms that an index can answer. With an index
+  // on `b`, the user's condition on `b` would run before a combined term for `a` and `b`. If that condition rejected a
+  // row, SQLite would have read `b` without counting its bytes.
   for (const length of lengths.named) terms.push(`${WEIGH}(${length})`);
 
   if (userCondition !== undefined) terms.push(`(${userCondition})`);

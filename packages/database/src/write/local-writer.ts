@@ -10,7 +10,7 @@ import { sqlError } from "../sqlite/sqlite-error.js";
 import type { Transactions } from "../sqlite/transactions.js";
 import { WriteRunner, type WriteRunnerParts } from "./write-runner.js";
 
-/** A connection that writes, with its statements by table. */
+/** One SQLite connection's transactions, and its access to each table's rows. */
 export interface WriteConnection {
   readonly transactions: Transactions;
   readonly rows: ReadonlyMap<string, TableRows>;
@@ -37,15 +37,16 @@ export class LocalWriter {
     const { origins, self, captured, plain, limits } = this.#parts;
     const hasUserSql = writes.some(({ kind }) => kind === "statements");
     const connection = hasUserSql ? captured : plain;
+    // `prepare` notes which triggers are committed, which can only be checked outside a transaction.
     if (hasUserSql) this.#parts.statements.prepare();
     const work = (db: Database): WriteOutcome[] => {
-      // Rows name their writer (origin) by a number, which `indexOf` assigns on first use. That must happen outside
-      // any savepoint, so that a failed write does not undo it.
+      // Rows name their writer (origin) by a local number, which `indexOf` assigns on first use. Assign this agent's
+      // number before any savepoint, so that a failed write cannot roll the number back.
       origins.indexOf(self, db);
       return writes.map((write) => this.#runInSavepoint(connection, write, wallMs));
     };
-    // An optimistic run turns the savepoints into no-ops. If a write does fail, the whole group is rolled back, and
-    // runs again with real savepoints. "FULL" syncs the commit to disk.
+    // If no write is likely to fail, run optimistically: `inSavepoint` then creates no savepoints. If a write does
+    // fail, the whole group is rolled back, and runs again with savepoints. "FULL" syncs the commit to disk.
     return writes.every((write) => hardlyEverFails(write, limits))
       ? connection.transactions.runOptimistically("FULL", work)
       : connection.transactions.run("FULL", work);
@@ -62,8 +63,8 @@ export class LocalWriter {
 }
 
 /**
- * Whether a write is worth trying without a savepoint. Users' SQL can fail, conditions are meant to fail at times, and
- * a long list may change too many rows. Other writes of whole rows hardly ever fail.
+ * Whether a write is worth trying without a savepoint. Three kinds of write can be expected to fail: users' SQL, writes
+ * with a condition, and writes with more rows than the limit. Other writes of whole rows hardly ever fail.
  */
 function hardlyEverFails(write: Write, { transactionRowsMax }: DatabaseLimits): boolean {
   if (write.kind !== "rows" || write.rows.length > transactionRowsMax) return false;

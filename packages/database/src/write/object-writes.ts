@@ -22,7 +22,7 @@ const NO_EXPLICIT_TIME = { hlc: undefined, isLaterThanRow: false } as const;
 export class ObjectWrites {
   readonly #clock: HlcClock;
   readonly #origins: Origins;
-  /** True for a row from another host with this worker's name. It gets a new timestamp even if no value changes. */
+  /** Tells whether a row is another host's with our worker name. Even an identical write must take that row over. */
   readonly #needsStamp: NeedsStamp;
 
   constructor(clock: HlcClock, origins: Origins, needsStamp: NeedsStamp) {
@@ -48,17 +48,17 @@ export class ObjectWrites {
     return tagAt(rows.read(key, keyBytes)?.clock, this.#origins);
   }
 
-  /** The row after the write; undefined if it does not change, or is newer already. */
+  /** Returns the row after the write, or undefined if the write has no effect or loses to a newer change. */
   #prepareRow(target: Target): PendingRow | undefined {
     const { write, rows, key, keyBytes } = target;
     const current = rows.read(key, keyBytes);
     checkConditions(target, current, this.#origins);
 
-    // 1. Find the timestamp (`clock`) of the row's last change. A row that is not in its table may still have one: it
-    // may have been deleted, or set aside because it does not fit this agent's schema.
+    // 1. Find the timestamp of the row's last change. The row may be in its table, or deleted, or "unknown": stored in
+    // a side table because it does not fit this agent's schema.
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
-    const setAsideRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
-    const lastWrite = current?.clock ?? setAsideRow?.clock;
+    const unknownRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
+    const lastWrite = current?.clock ?? unknownRow?.clock;
     const lastWriteOrDeletion = lastWrite ?? tombstone;
 
     // 2. Skip a write whose explicit timestamp loses against that change.
@@ -84,14 +84,14 @@ export class ObjectWrites {
       epoch: write.stamp?.epoch ?? lastWriteOrDeletion?.epoch ?? 0, // The epoch counts the row's changes of owner.
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
-      ownerBefore: setAsideRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(setAsideRow),
+      ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
       ...ownershipOverride(write),
     };
   }
 
   /**
-   * Returns undefined for a write without effect, which deletes a missing row or repeats the row's values. With a later
-   * explicit timestamp, even such a write is stored, so that delayed older writes lose against it.
+   * Returns the row's new values, or undefined if the write deletes a missing row or repeats the row's values. Even
+   * such a write is stored if it has a later explicit timestamp, so that delayed older writes lose against it.
    */
   #valuesAfter(
     target: Target,
@@ -109,16 +109,16 @@ export class ObjectWrites {
   }
 }
 
-/** `hlc` is the time under which to store the write. `isLaterThanRow` is about the time that the client sent. */
+/** Returns the explicit timestamp to store (`hlc`), and whether the client sent a later timestamp than the row has. */
 function explicitTimeOf(
   write: RowWrite,
   rowTimestamp: Clock | undefined,
 ): { readonly hlc: Hlc | undefined; readonly isLaterThanRow: boolean } {
   if (write.stamp === undefined) return NO_EXPLICIT_TIME;
-  // If the row has time 10 and the client also sends 10, it is repairing the row. Storing 11 makes that win everywhere.
-  // The client's 10 is not later than the row's, so a repair that changes no value is still skipped.
+  // A client repairs a row by sending the row's own timestamp, say 10. The repair is stored at 11, so that it wins on
+  // every replica. `isLaterThanRow` stays false, so that a repair which changes no value is skipped.
   if (isRepair(write, rowTimestamp)) return { hlc: write.stamp.hlc + 1n, isLaterThanRow: false };
-  // Any other time is later than the row's, because step 2 has skipped the earlier ones.
+  // `#prepareRow` has already skipped writes with an earlier timestamp, so this timestamp is later than the row's.
   return { hlc: write.stamp.hlc, isLaterThanRow: true };
 }
 

@@ -13,7 +13,7 @@ interface RowBeforeSql {
   readonly owner: string | undefined;
 }
 
-/** `rowNow` is undefined if the SQL has deleted the row. Returns undefined if the row did not exist before. */
+/** Returns the row's old metadata, or undefined for a new row. `rowNow` is undefined if the SQL deleted the row. */
 export function rowBeforeSql(
   rows: TableRows,
   touched: TouchedRow,
@@ -25,7 +25,7 @@ export function rowBeforeSql(
   const unknownRow = rowNow?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
   const clock = previousClock(touched, rowNow) ?? unknownRow?.clock;
 
-  // `appBefore` and `ownerBefore` are undefined if the SQL left that value alone, so the stored value is the old one.
+  // Prefer the app and the owner that a trigger has saved. If no trigger saved a value, the SQL left that value alone.
   const app = appBefore === undefined ? rows.appOf(key, rowNow?.values) : appBefore.app;
   const storedOwner = unknownRow === undefined ? rows.ownerOf(rowNow?.values) : rows.ownerOfUnknown(unknownRow);
   const owner = ownerBefore === undefined ? storedOwner : ownerBefore.owner;
@@ -35,6 +35,7 @@ export function rowBeforeSql(
 function previousClock(touched: TouchedRow, rowNow: StoredRow | undefined): HashedClock | undefined {
   // If the SQL removed the row that had this key, a trigger has saved its clock.
   if (touched.removedClock !== undefined) return touched.removedClock;
-  // An UPDATE leaves the old clock in the row. After `SET id = 2 WHERE id = 1`, though, that clock is about key 1.
+  // An UPDATE leaves the old clock in the row. The exception is a changed key (`isMovedHere`). After
+  // `SET id = 2 WHERE id = 1`, row 2 carries the clock of row 1, and has no previous clock of its own.
   return touched.isMovedHere ? undefined : rowNow?.clock;
 }

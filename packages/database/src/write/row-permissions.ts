@@ -1,14 +1,15 @@
 /**
- * Two rules by which `WriteRunner` authorises a changed row: how a worker takes over a row that another worker owns,
- * and which apps a token may write. A `PendingRow` has the row's new `values`, which a deletion lacks, and its table's
- * accessor, `rows`.
+ * Helps to authorise the rows of a local write. It handles _claims_, which are writes that take a row over from another
+ * worker, and checks that the caller's token covers each row's app.
+ *
+ * In a `PendingRow`, `rows` gives access to the table, and `values` are the new values, or undefined for a deletion.
  */
 import { AppError, matchesApp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Owners } from "../owners/ownership.js";
 import type { PendingRow } from "../rows/pending-row.js";
 
-/** A claim is a write that takes a row over from its owner. */
+/** Returns whether the write is a claim and, if so, which worker gets the row. */
 export function claimOf(row: PendingRow, thisWorker: string): "none" | "for-this-worker" | "for-other-worker" {
   if (row.isClaim !== true) return "none";
   // A claim that names no owner, such as a deletion, is for this worker.
@@ -18,10 +19,11 @@ export function claimOf(row: PendingRow, thisWorker: string): "none" | "for-this
 
 /** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
 export function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
-  // A worker may claim only for itself. If iad-1 claims a row for iad-2, it first puts "iad-1" in the owner column.
+  // Suppose that iad-1 claims a row for iad-2. `authorize` lets a worker claim only for itself, so it gets a copy of
+  // the values with "iad-1" in the owner column.
   const valuesWithThisOwner = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
   const authorizedClaim = owners.authorize(db, { ...row, values: valuesWithThisOwner });
-  // `authorize` has added the metadata that records a takeover. Keep that, with the original values that name "iad-2".
+  // Keep the takeover metadata that `authorize` has added, but store the original values, which name "iad-2".
   return { ...authorizedClaim, values: row.values };
 }
 

@@ -17,7 +17,7 @@ export interface ConsulName {
   readonly scope: "own" | "shared" | { readonly region: string };
 }
 
-/** In RFC 2782's form `_APP._TAG`, these labels stand for no tag. */
+/** RFC 2782's form `_APP._TAG` can replace `TAG.APP`. One of these labels in place of `_TAG` means no tag. */
 const PROTOCOLS = ["_tcp", "_udp"];
 
 /** Parses the labels that precede the domain. Returns undefined if they match none of Consul's forms. */
@@ -44,12 +44,12 @@ export function readConsulName(labels: readonly string[]): ConsulName | undefine
 
 /** Reads the labels after the app. For `service.fra.dc`, the scope is the region `fra`, and `labelCount` is 3. */
 function readSuffix(labels: readonly string[]): { scope: ConsulName["scope"]; labelCount: number } | undefined {
-  // `service.fra.dc` means the same as `service.fra`, so step over that `dc`, and look at the two labels before it.
+  // `service.fra.dc` means the same as `service.fra`. In both, `last` is `fra`, and `secondLast` is `service`.
   const hasDcLabel = labels.at(-1) === "dc" && labels.at(-3) === "service";
   const dcLabelCount = hasDcLabel ? 1 : 0;
   const last = labels.at(-1 - dcLabelCount) ?? "";
   const secondLast = labels.at(-2 - dcLabelCount);
-  // The name now ends in `service`, in `query`, or in `service.REGION`.
+  // Apart from `dc`, a valid name ends in `service`, in `query`, or in `service.REGION`.
   if (last === "service") return { scope: "own", labelCount: 1 + dcLabelCount };
   if (last === "query") return { scope: "shared", labelCount: 1 + dcLabelCount };
   if (secondLast === "service") return { scope: { region: last }, labelCount: 2 + dcLabelCount };

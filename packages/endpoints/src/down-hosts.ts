@@ -11,17 +11,18 @@ import { type Roll, ROLL_CALL } from "./roll-call.js";
 
 /** What this agent knows about its own isolation. */
 export interface Isolation {
-  /** Since when it has reached less than half of its region. Undefined while it reaches at least half. */
+  /** When this agent lost contact with most of its region. Undefined while it reaches at least half. */
   readonly minoritySinceMs: number | undefined;
   /**
-   * A roll call: the list of agents that have recently called a router (a global index server), as every isolated agent
-   * does. A host on this list is running, even if this agent cannot reach it.
+   * The agents that have recently called a router (a global index server). Every isolated agent calls the routers, so a
+   * host on the roll is running, even if this agent cannot reach that host.
    */
   readonly roll: Roll | undefined;
 }
 
-/** A host is down after this much silence. If this agent were the isolated one, it would have noticed by then. */
+/** How long a host must be silent to be definitely down. An isolated agent notices its isolation sooner than this. */
 const SURE_AFTER_MS = 60_000;
+/** How long a running host may take to notice a network partition, and to appear on the roll. */
 const TIME_TO_JOIN_ROLL_MS = ROLL_CALL.heardMs;
 
 export class DownHosts {
@@ -39,27 +40,29 @@ export class DownHosts {
     return [...this.#nodes];
   }
 
+  /** Adds the host to the set of down hosts, or removes it. Without new evidence, the earlier verdict stands. */
   update(host: ObservedHost, contact: HostContact, isolation: Isolation, nowMs: number): void {
     const { node, departure } = host.agent;
     // A departure is the region's replicated record that the host has died or left.
     const isRecorded = departure !== undefined;
-    // Forget a host that is no longer silent, that such a record already covers, or that is still calling a router.
+    // A host is not down if it is no longer silent, or is on the roll. A host with a departure needs no entry here,
+    // because `mayBeRunning` reads the departure itself.
     if (host.presence !== "silent" || isRecorded || isSeenOnlyByRouters(host, isolation.roll)) this.#nodes.delete(node);
     else if (isSilenceConclusive(contact, isolation, nowMs)) this.#nodes.add(node);
   }
 
   /** Whether a silent host may still be running. */
   mayBeRunning(host: ObservedHost, roll: Roll | undefined): boolean {
-    // A departure that the region has recorded is believed, unless the host is contacting a router.
+    // A host with a departure is down, unless the roll shows otherwise.
     if (host.agent.departure !== undefined) return isSeenOnlyByRouters(host, roll);
     return !this.has(host.agent.node);
   }
 }
 
 function isSilenceConclusive(contact: HostContact, { minoritySinceMs, roll }: Isolation, nowMs: number): boolean {
-  // This agent still reaches its region after a minute, so the fault lies with the host.
+  // This agent reaches at least half of its region, so a long silence is the host's fault.
   if (minoritySinceMs === undefined) return contact.unreachableForMs(nowMs) >= SURE_AFTER_MS;
-  // This agent is isolated, and the host is not on the router's list. That is conclusive once the router has listened
-  // for long enough (`isWhole`), and a running host has had time to notice the network partition and call.
+  // This agent is isolated, and `update` has not found the host on the roll. The host is down if the router has
+  // listened long enough to hear every caller (`isWhole`), and the host has had time to call.
   return roll?.isWhole === true && nowMs - minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
 }

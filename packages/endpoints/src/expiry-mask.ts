@@ -13,21 +13,22 @@ import { encodeLapses, SCHEDULERS } from "./unwritten-lapses.js";
 /** A disk failure counts as recent for twice the length of a lease. A tick is one second. */
 const RECENT_FAILURE_TICKS = 2 * LEASE_TICKS;
 
-/** `stored` has the leases as the database has them, and `expired` names those that have expired since. */
+/** Returns the mask. `stored` are the leases in the database, and `expired` names those that have expired since. */
 export function expiryMask(
   expired: readonly string[],
   stored: readonly RegistrarState[],
   ticksSinceDiskFailure: number,
 ): number {
-  // The shared bit is a last resort for a failing disk. Otherwise, one scheduler's crash could make most hosts send
-  // a mask at once. Peers then ignore all masks, as a safeguard against hiding the whole region's machines.
+  // The shared bit is set only after a recent disk failure. One scheduler can hold leases on most hosts, so its crash
+  // could otherwise make most hosts send a mask. When most hosts do so, peers ignore all masks, to avoid hiding the
+  // whole region's machines. They would then also ignore a host whose disk has really failed.
   const hasDiskFailedRecently = ticksSinceDiskFailure <= RECENT_FAILURE_TICKS;
   const setsSchedulersBit = hasDiskFailedRecently && haveAllSchedulersExpired(expired, stored);
-  // The three built-in names set their bits, the placeholder `SCHEDULERS` sets the shared bit, and others set none.
+  // `encodeLapses` ignores the names of single schedulers. Only the placeholder `SCHEDULERS` sets the shared bit.
   return encodeLapses(setsSchedulersBit ? [...expired, SCHEDULERS] : expired);
 }
 
-/** The shared bit makes all schedulers' machines unhealthy, so it must not be set while any scheduler is running. */
+/** Whether the last running schedulers have all expired. The shared bit makes every scheduler's machines unhealthy. */
 function haveAllSchedulersExpired(expired: readonly string[], stored: readonly RegistrarState[]): boolean {
   const storedAsRunning = stored.filter(({ source: name, isLapsed }) => !isLapsed && isSchedulerLease(name));
   return storedAsRunning.length > 0 && storedAsRunning.every(({ source: name }) => expired.includes(name));

@@ -17,7 +17,7 @@ const TRANSIENT_PRESENCES: readonly Presence[] = ["awaited", "restarting", "catc
 
 export class HostPresences {
   readonly byNode = new Map<string, Presence>();
-  /** The silent hosts that are never doubted, such as one that died an hour before this agent became isolated. */
+  /** The silent hosts that are never doubted, such as a host that died an hour before this agent became isolated. */
   readonly definitelyDown: DownHosts;
   isolation: Isolation = { minoritySinceMs: undefined, roll: undefined };
   /** Whether a later update may give another result even if no agent has changed. */
@@ -42,7 +42,7 @@ export class HostPresences {
     // 3. In a minority, change `silent` to `doubted` for the hosts that may still be running.
     for (const host of hosts) {
       const { node } = host.agent;
-      // A silent host may still be running (`isUncertain`) until it has shown no sign of life for long enough.
+      // A silent host is either known to be down, or `isUncertain`. Only an uncertain host can become `doubted`.
       this.definitelyDown.update(host, this.contactWith(node), this.isolation, nowMs);
       const isUncertain = host.presence === "silent" && this.definitelyDown.mayBeRunning(host, roll);
       if (isUncertain || TRANSIENT_PRESENCES.includes(host.presence)) this.mayChangeWithTime = true;
@@ -53,7 +53,8 @@ export class HostPresences {
   }
 
   #observe(agent: AgentSeen, nowMs: number): ObservedHost {
-    // A restarted agent gives each host some time to make contact. `wasDead` denies that to one that was already down.
+    // After this agent restarts, each host gets a grace period to make contact. A host that was already down before the
+    // restart must get no grace period, so it is marked as `wasDead`.
     const facts = this.definitelyDown.has(agent.node) ? { ...agent, wasDead: true } : agent;
     return { agent, presence: this.contactWith(agent.node).observe(facts, nowMs) };
   }
@@ -63,15 +64,16 @@ export class HostPresences {
     const { minoritySinceMs, roll } = this.isolation;
     if (minoritySinceMs === undefined) return false; // An agent in the majority trusts its own view.
     const previousPresence = this.byNode.get(node); // `update` has not overwritten this entry yet.
-    // If the host has only just fallen silent, or was doubted already, this agent's isolation is explanation enough.
+    // The host has only just fallen silent, or was already doubted. This agent's isolation may be the only cause.
     if (previousPresence !== "silent") return true;
-    // This host lost its traffic before the agent noticed the minority, as happens when most hosts really die at once.
-    // It gets its traffic back only if a router has seen it, or if no router responds in time.
+    // The host was already silent, and has lost its traffic. When most hosts really die at once, some fall silent
+    // before this agent notices the minority, and their traffic must not return. So the host gets traffic again only if
+    // it is on the roll, or if no router responds in time.
     if (roll !== undefined) return roll.nodes.includes(node);
     return nowMs - minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
   }
 
-  /** Returns the record of how long the node has been unreachable, which is created on first use. */
+  /** Returns the record of how long the node has been unreachable. The record is created on first use. */
   contactWith(node: string): HostContact {
     let contact = this.#contacts.get(node);
     if (contact === undefined) {

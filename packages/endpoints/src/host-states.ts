@@ -1,14 +1,13 @@
 /**
- * Defines the states of a host and their effects, such as whether its machines get traffic. Each agent computes these
- * states from the region's replicated records and its own observations (see `worker-health.ts`). No state is stored, so
- * a host's return takes effect immediately. A drain or a shutdown applies to a worker name in any state, and is handled
- * in `worker-orders.ts`.
+ * Defines the states of a host and their effects, such as whether its machines (service instances) get traffic. Each
+ * agent computes the states from its own observations and the region's replicated records. No state is stored, so a
+ * host's return takes effect immediately. Drains and shutdowns are not states: they can apply in any state.
  *
  * Each host runs one agent, which has a permanent node id and a worker name such as `iad-3`. A replacement host can
- * reuse the name, but only one host holds it at a time. The services that run on a host are its "machines".
+ * reuse the name, but only one host holds the name at a time.
  *
- * For example, `iad-3` loses power, and goes from `up` to `silent`. After a day it is evicted, which means dropped from
- * the cluster's members, and is `gone`. If it returns, it is `catching-up` until its changes arrive, and then `up`.
+ * For example, `iad-3` loses power, and goes from `up` to `silent`. After a day, it is evicted from the cluster's
+ * members, and is `gone`. If it returns, it is `catching-up` until its changes arrive, and then `up`.
  */
 import { isUpFor, type MemberState } from "@patina/base";
 
@@ -17,7 +16,7 @@ export interface AgentSeen {
   readonly node: string;
   /** Undefined for an agent of an earlier release, which does not record its worker name. */
   readonly worker: string | undefined;
-  /** Gossip's `alive`, `suspect`, `dead` or `left`, if it knows the agent. This is one input to the host's state. */
+  /** The agent's gossip status: `alive`, `suspect`, `dead` or `left`. Undefined if gossip does not know the agent. */
   readonly state: MemberState | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
@@ -26,21 +25,19 @@ export interface AgentSeen {
   /** This replica may lack changes that the agent made while it was away. */
   readonly isBehind?: boolean;
   /**
-   * Set if the agent was evicted when its region was restored from a backup, and is expected back. It is the time
-   * since the first of the region's hosts returned.
+   * How long the region has waited for this agent after a restore from a backup, counted from the first host's return.
+   * Set only if the restore evicted the agent, and the agent is expected back.
    */
   readonly awaitedForMs?: number | undefined;
   /** An operator is moving the host to another region, and its machines keep running meanwhile. */
   readonly isInTransfer?: boolean;
   /** The agent has since changed its worker name, and `worker` is the old name. */
   readonly isFormerName?: boolean;
-  /**
-   * The departure that the region has recorded. Unlike `state`, it survives restarts and is not forgotten over time.
-   */
+  /** The region's record that the agent has left or died. Unlike `state`, it survives restarts and never expires. */
   readonly departure?: { readonly how: "left" | "dead"; readonly agoMs: number } | undefined;
   /** An operator has removed the host. */
   readonly isRemoved?: boolean;
-  /** The region has not recorded its worker's name yet. */
+  /** The region has not recorded this agent's worker name yet. */
   readonly isUnnamed?: boolean;
   /** The node ids of the hosts that got the same worker name earlier. */
   readonly olderNodes?: readonly string[];
@@ -49,17 +46,18 @@ export interface AgentSeen {
 interface StateEffects {
   /** Whether the host's machines get traffic. With `last-resort`, they do only if the app has no healthy machine. */
   readonly traffic: "yes" | "last-resort" | "no";
-  /** The host's agent may write its worker's rows. Only waiting for the name prevents that; a removal does not. */
+  /** Whether the host's agent may write its worker's rows. Even a removed host may. */
   readonly writes: boolean;
   /**
    * Whether the host is counted when an agent checks that it can reach at least half of its region. An evicted host
    * never is. `until-departed` means until the region has recorded the host's `departure`.
    */
   readonly votes: "yes" | "until-departed" | "no";
-  /** A newer host with the same worker name has to wait. Hosts queue by age, so a waiting host blocks newer ones. */
+  /** Whether a newer host with the same worker name must wait. Hosts queue by age, so `waiting` blocks too. */
   readonly holdsName: boolean;
   /**
-   * The host's absence counts towards its automatic removal, and `status` reports it until it is evicted or removed.
+   * Whether the host counts as absent. Absence leads to automatic removal, and `patina status` reports an absent host
+   * until it is evicted or removed.
    */
   readonly isMissed: boolean;
 }
@@ -70,7 +68,7 @@ export const HOST_STATES = {
   up:            { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
   /** The host is reachable, but its worker name is not recorded yet, or an older host holds the name. */
   waiting:       { traffic: "yes",         writes: false, votes: "yes",            holdsName: true,  isMissed: false },
-  /** The host is back after an eviction. Its rows in this replica may be days old, and clients could not tell. */
+  /** The host is back after an eviction. It gets no traffic yet, because our copies of its rows may be days old. */
   "catching-up": { traffic: "no",          writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
   /**
    * The host has not been heard from yet, because the observing agent has just started or the region was just restored.
@@ -104,12 +102,12 @@ export interface ObservedHost {
   presence: Presence;
 }
 
-/** A suspected agent still counts as reachable, because most suspicions are refuted. */
+/** Whether gossip can reach the agent. A suspect counts as reachable, because most suspicions are refuted. */
 export function isAgentReachable({ state }: AgentSeen): boolean {
   return isUpFor("presence", state);
 }
 
-/** The agent's membership state or, failing that, what is recorded or remembered about how it went away. */
+/** Returns the agent's gossip status. If gossip has none, it falls back to `departure`, and then to `wasDead`. */
 export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
   if (state !== undefined) return state;
   if (departure !== undefined) return departure.how;

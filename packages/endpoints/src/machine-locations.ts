@@ -20,7 +20,7 @@ export interface LocatedMachine {
 export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
   const notesById = groupNotesById(regions);
   const machines: LocatedMachine[] = [];
-  // If both responses have the row, the latest note says which row counts.
+  // First list the regions' own rows. If both iad and fra have the machine's row, the notes decide which row counts.
   for (const { region, instances, hosts } of regions) {
     for (const row of instances) {
       const id = String(row["id"]);
@@ -28,7 +28,7 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
       if (notes === undefined || isCurrentRow(region, id, notes, regions)) machines.push({ region, row, hosts });
     }
   }
-  // If neither has it, `iad`'s note supplies a copy of the row, which is listed as a machine in `fra`.
+  // Then add machines whose row is in neither response. iad's note "gone to fra" has a copy of the row, to list in fra.
   for (const [id, notes] of notesById) {
     for (const regionNote of notes) {
       const { row: copy, region: destination } = regionNote.note;

@@ -9,20 +9,23 @@ import type { Roll } from "./roll-call.js";
 interface MajorityCheck {
   readonly isMinority: boolean;
   readonly isAskingRouters: boolean;
-  /** The list of agents that have recently contacted the routers. Undefined unless a router was asked and responded. */
+  /** The agents that have recently called a router (a global index server). Undefined without a router's response. */
   readonly roll: Roll | undefined;
 }
 
 export function checkMajority(hosts: readonly ObservedHost[], askRouters: () => Roll | undefined): MajorityCheck {
-  // An unreachable host normally stops counting (voting) once a majority has recorded its departure.
+  // Voters are the hosts that count towards the region's size. An unreachable host stops being a voter once a majority
+  // has recorded its departure.
   const voters = hosts.filter(({ agent, presence }) => votes(agent, presence));
   const departed = hosts.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
-  // The `work` test excludes suspects, because an isolated agent suspects all its peers before it declares one dead.
+  // A host that gossip suspects is not up for "work", and so does not count as responding. An isolated agent suspects
+  // all its peers before it declares any peer dead, so it notices its isolation in time.
   const responding = voters.filter(({ agent }) => isUpFor("work", agent.state));
   const isMinorityAmong = (hostCount: number): boolean => responding.length * 2 < hostCount;
 
-  // A firewall may block gossip one host at a time, so that a shrinking majority records each departure: 4 of 5, then
-  // 3 of 4, then 2 of 3. If counting the departed hosts would leave a minority, ask the routers which are running.
+  // Departures can hide a minority. Suppose that a firewall cuts off three of five hosts, one at a time. A majority
+  // records each departure: 4 of 5, then 3 of 4, then 2 of 3. The last two hosts now see themselves as the whole
+  // region. So if the departed hosts could change the result, ask the routers which of those hosts are still running.
   const isAskingRouters = isMinorityAmong(voters.length + departed.length);
   const roll = isAskingRouters ? askRouters() : undefined;
   const departedButRunning = departed.filter((host) => isOnlyOnRoll(host, roll));

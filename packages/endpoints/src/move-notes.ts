@@ -15,28 +15,26 @@ import type { MachineRow } from "./labels.js";
 import type { RegionMachines } from "./region-machines.js";
 
 export interface MoveNote {
-  /** Higher than that of every earlier move of this id. */
+  /** The move's number, which is higher than that of every earlier move of this machine id. */
   readonly number: number;
   readonly state: "leaving" | "gone" | "here";
   /** The other end of the move: fra in iad's note, and iad in fra's. */
   readonly region: string;
   /**
-   * In a `gone` note, a copy of the destination's row. It serves readers that have no response from there yet, and
-   * restores the row if the destination loses it.
+   * A copy of fra's row, in iad's `gone` note. A reader uses the copy until it has a new response from fra. The copy
+   * also restores the row if fra loses it.
    */
   readonly row?: MachineRow;
   /**
-   * Tells the machine from a later one that reuses its id. The value is when the machine's first move began, by its
-   * first region's clock. Notes of earlier releases lack this field, and match every machine with the id.
+   * The time at which the machine's first move began, by its first region's clock. It distinguishes the machine from a
+   * later machine with the same id. Notes of earlier releases lack this field, and match every machine with the id.
    */
   readonly life?: number;
   /** The machine's first region. In any other region, the row has arrived together with a note. */
   readonly origin?: string;
   /** The move is unfinished: another region may still have an old row, so this note must not expire. */
   readonly open?: true;
-  /**
-   * When the row was restored from the copy, after its region had lost it. The row lacks all changes since its move.
-   */
+  /** When fra's lost row was restored from iad's copy. The restored row lacks all changes since the move. */
   readonly copied?: number;
   /**
    * Set once the move is old enough for the global index, which lists each app's regions, to know of it.
@@ -70,12 +68,12 @@ export function latestFirst(a: RegionNote, b: RegionNote): number {
   return byMove || byProgress || (a.region < b.region ? -1 : 1);
 }
 
-/** The region whose row counts, if this is the latest note. */
+/** Returns the region whose row counts, given the machine's latest note. */
 export function homeOf({ region: storedIn, note }: RegionNote): string {
   return note.state === "gone" ? note.region : storedIn;
 }
 
-/** Whether the machine has arrived in the note's region, and the move has not been closed yet. */
+/** Whether the machine has arrived in the region that stores the note, and the move is still open. */
 export function isOpenHere({ note }: RegionNote): boolean {
   return note.state === "here" && note.open === true;
 }
@@ -85,17 +83,17 @@ export function isSameLife(a: MoveNote, b: MoveNote): boolean {
   return a.life === undefined || b.life === undefined || a.life === b.life;
 }
 
-/** The machine's first region. A note of an earlier release reveals it only for a first move. */
+/** Returns the machine's first region. Earlier releases omit `origin`, which can be inferred only for a first move. */
 export function originOf({ region: storedIn, note }: RegionNote): string | undefined {
   const isFirstMoveOfEarlierRelease = note.life === undefined && note.number <= 1;
   if (!isFirstMoveOfEarlierRelease) return note.origin;
-  // The machine started at the source of that move, which is the other region if the note says `here`.
+  // If the first move went from iad to fra, the result is iad. fra's `here` note names iad, and iad stores any other.
   return note.state === "here" ? note.region : storedIn;
 }
 
 /**
- * Removes `late` from all notes, for a reader that cannot reach the index. Such a reader cannot tell whether the app
- * still runs at a move's destination, so it must keep using the copy in `row`.
+ * Removes `late` from all notes, for a reader that cannot reach the global index. That reader cannot tell whether the
+ * app still runs in fra, so it must keep using the copy in `row`.
  */
 export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(response: T): T {
   if (response.moves === undefined) return response;

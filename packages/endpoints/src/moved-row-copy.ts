@@ -8,8 +8,8 @@ import type { RegionMachines } from "./region-machines.js";
 import { hasRow } from "./surviving-arrival.js";
 
 /**
- * In the example, `source` is `{ region: "iad", note: { state: "gone", region: "fra", … } }`. `notes` are all regions'
- * notes for the machine's id, latest first. Each move of an id has a higher number than the one before.
+ * Whether to list the copy in `source`, which is iad's note "gone to fra". `notes` are all regions' notes for the
+ * machine's id, latest first.
  */
 export function isCopyNeeded(
   source: RegionNote,
@@ -19,16 +19,18 @@ export function isCopyNeeded(
 ): boolean {
   const { state, region: destination, number: moveNumber, late: shouldBeIndexed } = source.note;
   if (state !== "gone") return false;
-  // A later note makes the copy obsolete, unless it is about another machine that has reused the id.
+  // The copy is obsolete if the machine has a later note. Ignore notes about other machines that have used the id.
   const latest = notes.find(({ note }) => isSameMachine(source.note, note));
   if (latest !== source) return false;
 
   const destinationResponse = responses.find(({ region }) => region === destination);
-  // There is no response from fra if the global index does not list the app there. Just after the move, the index may
-  // merely lag, so the copy is needed. Once the note is old enough to be marked `late`, the app must have left fra.
+  // The agent has no response from fra if the global index does not list the app in fra. Just after the move, the index
+  // may merely lag, so the copy is needed. Later, the index has had time to catch up (`shouldBeIndexed`). The app must
+  // then have left fra, so the copy is obsolete.
   if (destinationResponse === undefined) return shouldBeIndexed !== true;
 
-  // With a response from fra, the copy is needed only if that response predates the move, and lacks the row.
+  // fra has responded. Moves are numbered in order, so a note with at least this number shows that fra's response
+  // already covers the move. An older response needs the copy, unless that response has the row.
   const destinationNote = notes.find(({ region: keptBy }) => keptBy === destination)?.note;
   if ((destinationNote?.number ?? 0) >= moveNumber) return false;
   return !hasRow(destinationResponse, id);

@@ -9,11 +9,12 @@ import { canFailOpen, isFailing } from "./out.js";
 interface CurrentCapacity {
   readonly healthy: number;
   /**
-   * The healthy machines plus the unconfirmed ones. A machine is unconfirmed if its worker's latest changes may be
-   * missing, so its neighbours get its traffic. It still counts, so that this doubt sends no traffic to other regions.
+   * The number of healthy and unconfirmed machines. A machine is unconfirmed if its worker's latest changes may be
+   * missing. The region's other machines then take its traffic. It still counts as capacity, because a lower count
+   * could send traffic to other regions although nothing has failed.
    */
   readonly capacity: number;
-  /** Also includes unreachable machines, if they are getting traffic because the app has no healthy ones. */
+  /** Like `capacity`, plus the unreachable machines that get traffic because the app has no healthy machine. */
   readonly lastResortCapacity: number;
 }
 
@@ -53,12 +54,13 @@ export function fullSize(machines: readonly ListedMachine[], departedWorkers: Re
 
 function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<string>): boolean {
   const { isStarted, check, reason, worker = "" } = machine;
-  // A machine that fails its health check is also marked as not started.
+  // `isStarted` is false both for a stopped machine and for a machine that fails its health check.
   const isStoppedOnPurpose = !isStarted && !isFailing(check);
   if (isStoppedOnPurpose) return false;
   if (reason === undefined || isUnconfirmed(machine)) return true;
 
-  // Being unreachable is a failure. Other reasons, such as a drain, do not count as lost capacity.
+  // A machine is still meant to serve if its region, worker or registrar (health checker) is unreachable. Any other
+  // reason, such as a drain, takes the machine out of the count.
   const isRegionUnreachable = reason === "region-lost";
   if (isRegionUnreachable) return true;
   const isWorkerOrRegistrarUnreachable = canFailOpen(reason);
@@ -66,8 +68,9 @@ function isMeantToServe(machine: ListedMachine, departedWorkers: ReadonlySet<str
 }
 
 /**
- * Counts distinct addresses. A service that registers under a new id after each crash leaves failing rows with the
- * address of a healthy row, and these must not count as lost capacity.
+ * Counts the machines' distinct addresses. Suppose that a service registers under a new id after each of three crashes.
+ * It leaves three failing rows and one healthy row, all with one address. Counting rows would wrongly show that three
+ * quarters of its capacity are lost.
  */
 function countAddresses(machines: readonly ListedMachine[]): number {
   const portsByHost = new Map<string, Set<number | undefined>>();

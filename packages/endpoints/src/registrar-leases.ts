@@ -14,8 +14,9 @@ import { isSchedulerLease } from "./scheduler-leases.js";
 export class RegistrarLeases {
   readonly #timers: LeaseTimers;
   /**
-   * Leases can vanish from the database after startup, if the region deleted this host's rows during a long absence.
-   * The schedulers' lease names are remembered here, so that the leases are written back along with their machines.
+   * The names of the schedulers' leases that were stored at startup. The region may have deleted this host's rows
+   * during a long absence, and those deletions arrive after startup. The host then writes its machines back, and needs
+   * these names to write their leases back too.
    */
   readonly #schedulersAtStart: Set<string>;
   #ticksSinceDiskFailure = Infinity;
@@ -47,17 +48,17 @@ export class RegistrarLeases {
   }
 
   /**
-   * A registrar stops renewing while its writes are rejected. Once the disk works again, it gets one lease period to
-   * renew before a lapse is written.
+   * Whether the disk has worked for a whole lease period. A registrar stops renewing while a failing disk rejects its
+   * writes, so even a running registrar's lease lapses. After the disk recovers, the registrar gets time to renew.
    */
   get mayWriteLapses(): boolean {
     return this.#ticksSinceDiskFailure > LEASE_TICKS;
   }
 
   /**
-   * Returns the lapses that are not stored yet, as a bit mask. The agent sends it directly to its peers, so that they
-   * learn of a lapse even if this disk is full. `isPartial` is true just after startup, while it is still unknown
-   * whether some registrars will reconnect.
+   * Returns the unwritten lapses as a bit mask, `leases`. The agent sends the mask directly to its peers, so that they
+   * learn of a lapse even if this disk is full. `isPartial` means that the mask may be incomplete: the agent has just
+   * started, and is still waiting for some registrars to reconnect.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const lapses = this.#unwrittenStates(stored).filter(({ isLapsed }) => isLapsed);
@@ -72,6 +73,7 @@ export class RegistrarLeases {
     return this.#allSources(stored).filter(isSchedulerLease);
   }
 
+  /** Returns the current state of each lease that differs from its stored state. */
   #unwrittenStates(stored: readonly RegistrarState[]): RegistrarState[] {
     const storedBySource = new Map(stored.map((state) => [state.source, state]));
     return this.#allSources(stored).flatMap((source) => {

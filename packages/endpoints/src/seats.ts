@@ -1,9 +1,9 @@
 /**
- * Divides one client's traffic for an app between regions, in "seats" of one machine's worth of traffic each.
- * The nearest working region gets a seat for each of its working machines. If that is less than half of the machines
- * that normally serve the client, further regions make up the difference to that half.
+ * Divides one client's traffic for an app between regions. The unit is a "seat", one machine's worth of traffic. The
+ * nearest working region gets a seat for each of its working machines. Further regions add seats until the total
+ * reaches half the number of machines that normally serve the client.
  *
- * For example, the nearest region has 2 working machines out of 10. It gets 2 seats, and the next region gets 3.
+ * For example, the nearest region has 2 working machines out of 10. It gets 2 seats, and the next region adds 3.
  */
 import { estimateDemand, type SizedRegion } from "./traffic-demand.js";
 
@@ -17,11 +17,11 @@ export interface Candidate extends SizedRegion {
 
 interface Seats {
   readonly seats: number;
-  /** A further region stands in for a nearer one that is partly unhealthy (`spill`) or unreachable (`for-lost`). */
+  /** Why the region gets seats. A nearer region may be partly unhealthy (`spill`) or unreachable (`for-lost`). */
   readonly reason: "nearest" | "spill" | "for-lost" | "last-resort";
 }
 
-/** `regions` are in the client's order of preference. The result omits those that get no traffic. */
+/** Returns the seats of each region that gets traffic. `regions` are in the client's order of preference. */
 export function assignSeats(regions: readonly Candidate[]): Map<Candidate, Seats> {
   // A region is lost while it is unreachable, and briefly after its return.
   const [nearest, ...further] = regions.filter(({ capacity, isLost }) => capacity > 0 && !isLost);
@@ -33,8 +33,9 @@ export function assignSeats(regions: readonly Candidate[]): Map<Candidate, Seats
   // `normalSize` is the number of machines that would serve this client if nothing had failed.
   const { normalSize, reason } = estimateDemand(regions, nearest);
   for (const region of further) {
-    // Skip a region with stale data, unless the nearest region's data is stale too, as in an outage of the global
-    // index. Skipping all further regions then could leave a tiny nearest region with all of a lost region's traffic.
+    // Skip a region with stale data, unless the nearest region's data is stale too. An outage of the global index can
+    // make all data stale. Without the exception, every further region would then be skipped. If a large region were
+    // lost as well, a tiny nearest region would get all of its traffic.
     if (region.hasStaleData && !nearest.hasStaleData) continue;
     const missingSeats = targetTotalSeats(normalSize, region) - totalSeats;
     const seats = Math.min(region.capacity, missingSeats);
@@ -54,9 +55,10 @@ function failOpen(regions: readonly Candidate[]): Map<Candidate, Seats> {
 }
 
 /**
- * The total up to which a further region adds seats: half the normal size, scaled by that region's working fraction.
- * Equally degraded regions thus send each other no traffic. With 2 of 10 working in both, the target is
- * 10 × 2/10 ÷ 2 = 1 seat, and the nearest region already has 2.
+ * Returns the total up to which a further region adds seats. The total is half the normal size, multiplied by the
+ * fraction of the further region's machines that work. The fraction keeps equally degraded regions from sending each
+ * other traffic. If 2 of 10 machines work in both regions, the total is 5 × 2/10 = 1 seat, and the nearest region
+ * already has 2.
  */
 function targetTotalSeats(normalSize: number, { capacity, fullSize }: Candidate): number {
   return Math.floor((normalSize * capacity) / fullSize / 2);

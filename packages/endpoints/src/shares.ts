@@ -11,7 +11,7 @@ import { currentCapacity, fullSize } from "./region-capacity.js";
 import type { Contact } from "./region-machines.js";
 import { assignSeats, type Candidate } from "./seats.js";
 
-/** A region as one caller sees it. */
+/** A region as one client sees it. */
 export interface SteeredRegion {
   readonly region: string;
   /** `lost` if the region is unreachable, `returning` if it is only just back, and undefined otherwise. */
@@ -22,13 +22,14 @@ export interface SteeredRegion {
   readonly isUnheard: boolean;
   /** The global index says that the region serves the app, but its machines are no longer known. */
   readonly isUncounted: boolean;
-  /** This region is nearer to the client than those, but they have overtaken it because it is lost or on standby. */
+  /** The more distant regions that the client prefers while this region is lost or on standby. */
   readonly nearerThan: readonly string[];
   /** What the region reports as out of service. Only its list of long-unreachable workers is read here. */
   readonly out?: Out | undefined;
   /**
-   * The machines that the client selects. Their health must be evaluated before they are filtered by tag. Otherwise, a
-   * request for the tag `primary` could fail open to an unreachable former primary.
+   * The machines that the client selects. Evaluate the app's health first, and only then filter by tag. In the other
+   * order, an unreachable former primary could be the only machine with the tag `primary`. The app would seem to have
+   * no healthy machine, so the former primary would get traffic as a last resort.
    */
   readonly machines: readonly ListedMachine[];
 }
@@ -51,7 +52,7 @@ export interface RegionShare {
   readonly region: string;
   /** The number of healthy machines. Machines that share an address count once. */
   readonly passing: number;
-  /** Like `passing`, but also includes the machines that fail a check or are unreachable. */
+  /** The number of machines that would serve if nothing had failed. */
   readonly counted: number;
   readonly seats: number;
   /** From 0 to 1. */
@@ -66,8 +67,8 @@ interface CountedRegion extends Candidate {
 }
 
 /**
- * `regions` are in the client's order of preference, and so is the result. `spills` is the setting `endpoints.spill`,
- * which lets a live but mostly unhealthy region pass traffic on.
+ * Returns each region's share. `regions` and the result are in the client's order of preference. `spills` is the
+ * setting `endpoints.spill`, which lets a reachable but mostly unhealthy region pass traffic on.
  */
 export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): RegionShare[] {
   const countedRegions = regions.map((region) => countRegion(region, spills));
@@ -92,7 +93,8 @@ function countRegion(region: SteeredRegion, spills: boolean): CountedRegion {
     isSizeUnknown: region.isUncounted,
     isLost: region.contact !== undefined, // A returning region is still treated as lost during its first minute.
     hasStaleData: region.isUnheard,
-    // A region that has lost most agents always spills, or its remaining hosts would get the whole region's traffic.
+    // A region that has lost most agents may spill even if the setting is off. Its few remaining hosts would otherwise
+    // get the whole region's traffic.
     maySpill: spills || region.isMinority === true,
     overtakenBy: region.nearerThan,
     reasonIfUnused: whyUnused(region, capacity),

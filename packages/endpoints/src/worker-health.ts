@@ -13,9 +13,9 @@ export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
 }
 
 export class WorkerHealth {
-  /** A host's "presence" is what contact with it shows, such as `up`, `restarting` or `silent` (unreachable). */
+  /** Each host's "presence": its state judged by contact alone, such as `up` or `silent` (unreachable). */
   readonly #presences: HostPresences;
-  /** A host's state equals its presence, unless it is `removed` by an operator or `waiting` for its worker name. */
+  /** Each host's final state. It equals the presence, unless the host is `removed` or `waiting` for its worker name. */
   readonly #states = new Map<string, HostState>();
   readonly #absences = new Map<string, NodeAbsence | undefined>();
 
@@ -36,9 +36,10 @@ export class WorkerHealth {
     nowMs: number,
     askRouters: () => Roll | undefined = () => undefined,
   ): WorkersDown {
-    // A new node has a state even if `askRouters` throws, or calls `stateOf`.
+    // Give each new node a provisional state first, because `askRouters` may throw, or may call `this.stateOf`.
     for (const { node } of agents) if (!this.#states.has(node)) this.#states.set(node, "awaited");
-    // Settle every presence first, because one host's state can depend on the presence of another with its name.
+    // Compute all presences before any final state. A replacement for `iad-3` is `waiting` while the old `iad-3` is
+    // `up`, so one host's state can depend on another host's presence.
     const hosts = this.#presences.update(agents, nowMs, askRouters);
     for (const host of hosts) {
       const { agent } = host;
@@ -60,12 +61,12 @@ export class WorkerHealth {
     return this.#presences.definitelyDown.list();
   }
 
-  /** Since when this agent has been able to reach less than half of its region. */
+  /** When this agent lost contact with most of its region. Undefined while it reaches at least half. */
   get minoritySinceMs(): number | undefined {
     return this.#presences.isolation.minoritySinceMs;
   }
 
-  /** This agent is in a minority, and a router is telling it which other agents are still running. */
+  /** Whether this agent is in such a minority, and a router is telling it which other agents are still running. */
   get hasRollCall(): boolean {
     return this.minoritySinceMs !== undefined && this.#presences.isolation.roll !== undefined;
   }
@@ -77,7 +78,7 @@ export class WorkerHealth {
     return this.#presences.mayChangeWithTime;
   }
 
-  /** Undefined for a node that has never been evaluated. */
+  /** Returns the node's state, or undefined if the node has never been evaluated. */
   stateOf(node: string): HostState | undefined {
     return this.#states.get(node);
   }
@@ -87,7 +88,7 @@ export class WorkerHealth {
     return holderAmong(nodes, this.#presences.byNode);
   }
 
-  /** Undefined unless the node's state counts as absent. */
+  /** Returns the node's absence, or undefined unless its presence is `silent`, `stopped` or `gone`. */
   absenceOf(node: string): NodeAbsence | undefined {
     return this.#absences.get(node);
   }

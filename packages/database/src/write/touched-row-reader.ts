@@ -17,7 +17,7 @@ import type { TouchedRow } from "./touched-rows.js";
 export class TouchedRowReader {
   readonly #origins: Pick<Origins, "originOf">;
   readonly #tables: ReadonlyMap<string, TableRows>;
-  /** True for a row from another host with this worker's name. Rewriting it counts even if no value changes. */
+  /** Tells whether a row is another host's with our worker name. Even an identical write must take that row over. */
   readonly #needsStamp: NeedsStamp;
 
   constructor(origins: Pick<Origins, "originOf">, tables: ReadonlyMap<string, TableRows>, needsStamp: NeedsStamp) {
@@ -26,25 +26,25 @@ export class TouchedRowReader {
     this.#needsStamp = needsStamp;
   }
 
-  /** Returns undefined if the row did not change. It may also write, to undo the side effects of a REPLACE. */
+  /** Returns the changed row, or undefined if nothing changed. It also repairs columns that a REPLACE has reset. */
   readIfChanged(touched: TouchedRow): PendingRow | undefined {
     const { table, key, keyBytes } = touched;
     const storage = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const rowNow = storage.read(key, keyBytes);
     if (rowNow === undefined) return pendingDeletion(storage, touched);
-    // SQLite's REPLACE resets the columns that a statement does not name. These include columns that were removed from
-    // the schema, which are only hidden and must keep their values, so write those values back.
+    // A column that has left the schema is only hidden, and must keep its values. But SQLite's REPLACE resets every
+    // column that the statement does not name, so write the hidden values back.
     return this.#pendingUpsert(storage, touched, restoreHiddenColumns(storage, touched, rowNow));
   }
 
   #pendingUpsert(storage: TableRows, touched: TouchedRow, rowNow: StoredRow): PendingRow | undefined {
     const { table, key, keyBytes } = touched;
     const { values } = rowNow;
-    // Triggers have saved enough in `touched` to recover the old clock, app and owner. A new row has none.
+    // Recover the row's old clock, app and owner from what the triggers saved. The result is undefined for a new row.
     const oldMetadata = rowBeforeSql(storage, touched, rowNow);
 
-    // A peer with a different schema may have sent values that do not fit this table (`unknownColumns`). They are
-    // still replicated with the row, unless the SQL has given the same column another value.
+    // A peer with another schema may have sent values that do not fit this table (`unknownColumns`). Each such value
+    // stays with the row, unless the SQL has set the column of the same name.
     const unknownColumns = unknownColumnsLeft(storage.table, values, rowNow.unknownColumns);
     storage.assertText(key, values); // Throws if the SQL has stored invalid UTF-8.
     const encodedValues = encodeState(storage.table, values, unknownColumns);

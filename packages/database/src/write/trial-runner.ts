@@ -56,11 +56,13 @@ export class TrialRunner {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
     } finally {
       if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
-      // Triggers record the changed rows. The rollback has removed any new ones, so recreate them for the next trial.
+      // The first trial on a table creates the triggers that record its changed rows. The rollback has removed those
+      // triggers too, so recreate them for later trials.
       triggers.restore();
     }
   }
 
+  /** Returns the recorder, which runs SQL and reports the changed rows. It is rebuilt after each schema change. */
   #recorderForCurrentSchema(): TrialRecorder {
     const db = this.#db;
     const schemaVersion = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
@@ -72,9 +74,9 @@ export class TrialRunner {
   }
 
   /**
-   * If the SQL rewrites a row with the same values, the result normally omits that row. However, if the row came from
-   * another host with the same worker name, such as this host's predecessor, it still needs a new timestamp. Only the
-   * main thread can decide that, so the result includes every touched row whose worker name several hosts have used.
+   * Whether the result must include a row that the SQL has rewritten with the same values. Such a write normally has no
+   * effect. But if the row came from another host with our worker name, the write takes the row over, and needs a new
+   * timestamp. Only the main thread can tell, so the row is included whenever several hosts have used its worker name.
    */
   readonly #includesUnchangedRow: NeedsStamp = (rows, key, { values }) => {
     const worker = rows.workerOf(key, values);

@@ -36,7 +36,7 @@ export class VersionWriter {
     this.#parts = parts;
   }
 
-  /** Call it inside a transaction, with at least one row. */
+  /** Stores the rows as this database's next version. Call it inside a transaction, with at least one row. */
   write(db: Database, pending: readonly PendingRow[], wallMs: number): Change {
     const { origins, owners, clock, self, log } = this.#parts;
     const version = origins.holding(self).head + 1;
@@ -59,7 +59,7 @@ export class VersionWriter {
     return { origin: self, version, hlc, body, chain };
   }
 
-  /** `hashes[i]` is the new hash of `pending[i]`. */
+  /** Updates the digest, and the log's count of live rows. `hashes[i]` is the new hash of `pending[i]`. */
   #updateDigestAndRowCount(pending: readonly PendingRow[], hashes: readonly bigint[]): void {
     const { digest, log } = this.#parts;
     pending.forEach((row, i) => {
@@ -73,8 +73,10 @@ export class VersionWriter {
   }
 
   /**
-   * Each version is hashed together with the previous version's hash, so that peers can detect a cloned database by its
-   * diverging history. A "link" is a version with that hash. Returns the new hash, unless the previous one is unknown.
+   * Hashes the new version together with the previous version's hash, and returns the result. Returns undefined if the
+   * previous hash is unknown. A "link" pairs a version number with its hash (`chain`).
+   *
+   * If this database is cloned, both copies may write a version 7. Their hashes differ, so peers can detect the clone.
    */
   #extendHashChain(db: Database, version: number, hlc: Hlc, body: Uint8Array): bigint | undefined {
     const { origins, self } = this.#parts;
@@ -82,7 +84,7 @@ export class VersionWriter {
     const link = previousLink && nextLink(previousLink, { version, hlc, body });
     origins.setLink(self, link); // The next write continues from here.
     if (link === undefined) return undefined;
-    noteLink(db, link); // Adds it to the table of recent links.
+    noteLink(db, link); // Recent links are kept for comparison with those of peers.
     return link.chain;
   }
 }

@@ -22,7 +22,7 @@ interface WriteStamp {
 /** A deleted or missing row adds nothing to the sum of all row hashes. */
 export const NO_ROW_HASH = 0n;
 
-/** Returns the row's new hash. */
+/** Stores or deletes the row, and returns its new hash. */
 export function writeRow(row: PendingRow, stamp: WriteStamp): bigint {
   const { origin, originIndex, version } = stamp;
   // `epoch` counts the row's changes of owner.
@@ -37,8 +37,8 @@ export function writeRow(row: PendingRow, stamp: WriteStamp): bigint {
 
   const hash = rowHash(tableRows.table.name, keyBytes, { epoch, hlc, origin, version }, encodedValues);
   storeValues(row, values, { epoch, hlc, origin: originIndex, version, hash });
-  // A peer with another schema may have sent values that fit no column here. These "unknown" values are in side tables.
-  // Clear the row's old entries there, and store only the values that its new state still has.
+  // Side tables hold the row's "unknown" values, which a peer with another schema sent and which fit no column here.
+  // `clearUnknown` removes all of them except `valuesToKeep`.
   const valuesToKeep = row.unknownColumns;
   tableRows.clearUnknown(keyBytes, valuesToKeep);
   recordIfAppChanged(row, hlc);
@@ -47,11 +47,12 @@ export function writeRow(row: PendingRow, stamp: WriteStamp): bigint {
 }
 
 /**
- * The time of an app's latest change is normally read from its rows. If a row moves from `blog` to `shop`, no row of
- * `blog` shows that change, so its time is recorded separately. A recreated row's old app is in its tombstone.
+ * Records when a row has left its app. The time of an app's latest change is normally read from the app's rows. But if
+ * a row moves from `blog` to `shop`, no remaining row of `blog` has the time of that move.
  */
 function recordIfAppChanged(row: PendingRow, hlc: Hlc): void {
   const { rows: tableRows, key, keyBytes, values } = row;
+  // If the row was deleted and is now recreated, only its tombstone names the old app.
   const isRecreated = row.hasTombstone && tableRows.table.appColumn !== undefined;
   const oldApp = isRecreated ? tableRows.tombstone(keyBytes)?.app : row.appBefore;
   tableRows.noteAppLeft(oldApp, tableRows.appOf(key, values), hlc); // Does nothing if both apps are the same.

@@ -12,30 +12,37 @@ interface Sources {
   readonly mayHave: (region: string, app: string) => boolean;
 }
 
-/** Consul's datacenter (`dc`) is a region. If `dc` or `app` is undefined, the request covers all regions or apps. */
+/**
+ * Throws if the catalog lacks data for the request. Consul's datacenter (`dc`) is a region. An undefined `dc` means all
+ * regions, and an undefined `app` means all apps.
+ */
 export function assertAnswerable(sources: Sources, { dc, filter, key }: Query, app: string | undefined): void {
   const { catalog } = sources;
   const regions = catalog.regions();
   const hasRequestedRegion = dc === undefined ? regions.length > 0 : regions.includes(dc);
   if (!hasRequestedRegion) throw new ConsulError(500, "No path to datacenter");
   // The catalog omits long values from the rows of an oversized app, so a filter on `Meta` could give a wrong result.
-  // The cache key is searched because it contains the filter's text.
+  // `filter` is already compiled, but the query's cache `key` still contains the filter's text.
   const filtersOnMeta = filter !== undefined && key.includes("Meta");
   if (app !== undefined && filtersOnMeta && catalog.isShortened(app, dc))
     throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
-  // A region is first `loading`, and then `known`, or `unknown` if loading has failed. A long outage makes it `lost`.
+  // A region starts as `loading`. It becomes `known` once its machines have loaded, or `unknown` if loading fails.
+  // After a long outage, it is `lost`.
   const areAllRegionsLoaded = catalog.regions("known").length === regions.length;
   if (!areAllRegionsLoaded) assertNoRegionMissing(sources, dc, app);
 }
 
-/** An unreachable region is an error only if there is nothing else to return, so that it does not hide the others. */
+/**
+ * Throws if the request needs a region that is still loading. A region that is down causes an error only if there is
+ * nothing else to return, so that one region's outage does not hide the other regions' machines.
+ */
 function assertNoRegionMissing(sources: Sources, dc: string | undefined, app: string | undefined): void {
   const { catalog, mayHave } = sources;
   const isRelevant = (region: string): boolean => {
     if (dc !== undefined && dc !== region) return false;
     return app === undefined || mayHave(region, app);
   };
-  // A region that is still loading is no obstacle once the requested app has arrived from it.
+  // Ignore a loading region if it has already delivered the requested app's machines.
   const loading = catalog.regions("loading").filter((region) => isRelevant(region) && !catalog.hasArrived(region, app));
   const down = catalog.regions("unknown", "lost").filter(isRelevant);
   if (loading.length > 0) throw machinesNotKnown([...loading, ...down]);

@@ -1,7 +1,7 @@
 /**
  * Defines the read-only HTTP routes that imitate Consul's catalog and health API, so that tools written for Consul can
- * discover Patina's apps. The routes are served by the agent's Consul listener (`listener.ts`), and also handle
- * requests that a registrar relays (`relay.ts`). The response bodies are defined in `views.ts`.
+ * discover Patina's apps. Each lookup route has a _view_, a function that turns the matching machines into its
+ * response.
  */
 import { assertOwnApp, type Lease } from "@patina/api";
 import { matchesApp } from "@patina/base";
@@ -21,7 +21,7 @@ const ADMITTED = "patina-admitted";
 export type Admitted = Pick<Lease, "caller" | "share">;
 
 const admittedOf = (c: Context): Admitted => c.get(ADMITTED) as Admitted;
-/** Waiting queries are limited per caller (`share`), and stop when the client disconnects (`gone`). */
+/** Describes a blocking query's client. `share` limits each caller's waiting queries; `gone` signals a disconnect. */
 const waiterOf = (c: Context): Waiter => ({ share: admittedOf(c).share, gone: c.req.raw.signal });
 
 /** Builds the routes. `admit` authenticates each request, and throws if the caller may not read. */
@@ -48,16 +48,14 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
   return routes;
 }
 
-/**
- * Serves a lookup such as `/v1/health/service/web`. `format` turns the matching machines into the response body.
- * `service` is omitted for the routes that cover all apps.
- */
-async function answer(api: CatalogApi, c: Context, format: View, service?: string): Promise<Response> {
+/** Serves a lookup such as `/v1/health/service/web`. `service` is omitted for the routes that cover all apps. */
+async function answer(api: CatalogApi, c: Context, view: View, service?: string): Promise<Response> {
   const { catalog, answers: cache } = api;
   const query = parseQuery(new URL(c.req.url));
-  const lookup = questionOf(api, format, query, c.req.param("name") ?? "", service);
+  // The name in the path is not always a service. In `/v1/health/node/iad-1`, it is a node.
+  const lookup = questionOf(api, view, query, c.req.param("name") ?? "", service);
   await api.untilLoaded();
-  // This waits if newer data for the app is about to arrive.
+  // Subscribe to the app, and wait if newer data for the app is about to arrive.
   await api.follow(lookup);
   // A blocking query waits here for a result that is newer than the client's index.
   const result = await cache.after(lookup, query.index, query.waitMs, waiterOf(c));
@@ -67,8 +65,9 @@ async function answer(api: CatalogApi, c: Context, format: View, service?: strin
 }
 
 /**
- * Consul's service names ignore case, but Patina's app names do not. While a query for `web` is waiting, an app `Web`
- * may appear and provide the result. A token that is limited to `web` must not see that app's machines.
+ * Throws if the caller's token does not cover the app in the result. Consul's service names ignore case, but Patina's
+ * app names do not. While a query for `web` is waiting, an app `Web` may appear and provide the result. A token that is
+ * limited to `web` must not see the machines of `Web`.
  */
 function assertStillPermitted(
   { catalog }: CatalogApi,
@@ -78,7 +77,7 @@ function assertStillPermitted(
 ): void {
   const isCoveredByToken = caller.apps === undefined || matchesApp(caller.apps, result.app);
   if (isCoveredByToken) return;
-  // An empty list reveals no machines, so it gets the same check as a new request for this name.
+  // An empty list reveals no machines of `Web`, so the caller needs only the permission for a new lookup of `web`.
   const isEmptyList = result.text === "[]";
   assertOwnApp(caller, isEmptyList ? appToAuthorise(catalog, requestedName) : result.app);
 }

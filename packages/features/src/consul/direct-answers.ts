@@ -16,8 +16,9 @@ import { SINGLE_APP_VIEWS } from "./views.js";
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;
 /** Parameters that need the normal routes, because they block, indent the JSON, authenticate or may be rejected. */
 const SLOW_PARAMS = ["index", "pretty", "token", ...Object.values(SCOPES).flatMap(({ parameters }) => parameters)];
-/** Estimates of a parsed request's memory: a fixed part, and a part per URL character for its compiled filter. */
+/** The estimated memory of a parsed request, without its filter. */
 const REQUEST_BYTES = 1000;
+/** The estimated memory of a compiled filter, per character of the URL. */
 const BYTES_PER_CHARACTER = 20;
 
 interface ParsedRequest {
@@ -40,7 +41,7 @@ export class DirectAnswers {
     this.#api = api;
   }
 
-  /** Returns undefined if the request needs the normal routes. Throws the same errors as those routes would. */
+  /** Returns the response, or undefined if the request needs the normal routes. Throws what those routes would. */
   answer(url: string): DirectAnswer | undefined {
     const parsed = this.#parsedRequests.get(url) ?? this.#parse(url);
     // `follow` subscribes to the service. It returns a promise if data must be awaited, which the fast path cannot do.
@@ -55,6 +56,7 @@ export class DirectAnswers {
     return { status: 200, json: text, bytes, headers: parsed.head.headers };
   }
 
+  /** Parses and caches a request. Returns undefined if the request needs the normal routes. */
   #parse(url: string): ParsedRequest | undefined {
     const [, path = "", service = ""] = PLAIN.exec(url) ?? [];
     const formatResponse = SINGLE_APP_VIEWS[path];
@@ -62,7 +64,7 @@ export class DirectAnswers {
     const parsedUrl = new URL(url, "http://localhost");
     if (SLOW_PARAMS.some((parameter) => parsedUrl.searchParams.has(parameter))) return undefined;
     const query = parseQuery(parsedUrl);
-    // On these routes, the name at the end of the path is also the service to look up, so it is passed as both.
+    // `questionOf` takes the path's last segment, and then the service to look up. Here, the two are the same.
     const parsed = { query, question: questionOf(this.#api, formatResponse, query, service, service) };
     this.#parsedRequests.set(url, parsed);
     return parsed;

@@ -17,9 +17,9 @@ import {
 } from "@patina/endpoints";
 
 /**
- * A machine of an app. It inherits `reason`, which says why the machine is out of service, if it is. Lookups may still
- * return such a machine (`isUsed`): if an app has no healthy machines, Patina "fails open" to those whose worker or
- * registrar (health checker) is unreachable.
+ * A machine of an app. The inherited field `reason` says why the machine is out of service, and `isUsed` says whether
+ * it gets traffic. A machine can get traffic despite a `reason`: if an app has no healthy machines, Patina "fails open"
+ * to the machines whose worker or registrar (health checker) is unreachable.
  */
 export interface Instance extends ListedMachine {
   readonly app: string;
@@ -37,8 +37,8 @@ export function nodeName({ worker, host }: NodeFacts): string {
 export function nodeOf(instance: NodeFacts) {
   const { region, nodeHost: host = instance.host } = instance;
   const name = nodeName(instance);
-  // Clients expect entries such as `lan_ipv4`, which `tagged` builds from an address's IP family and a value. If the
-  // worker is known only by a host name, the machine's address stands in.
+  // Clients expect entries such as `lan_ipv4`, which need an IP address. If the worker has only a host name, use the
+  // machine's address. For an IPv4 address, `tagged(ip, ip)` gives `{ lan_ipv4: ip, wan_ipv4: ip }`.
   const ip = isIpv4(host) || isIpv6(host) ? host : instance.host;
   const TaggedAddresses = { lan: host, wan: host, ...tagged(ip, ip) };
   return {
@@ -67,7 +67,7 @@ export function serviceOf(instance: Instance) {
   };
 }
 
-/** An element of `/v1/catalog/service/:name`: the node's fields, and the service's prefixed as in `ServicePort`. */
+/** Builds an element of `/v1/catalog/service/:name`. The service's fields get a prefix, as in `ServicePort`. */
 export function catalogEntryOf(instance: Instance): object {
   const { Meta: NodeMeta, ...node } = nodeOf(instance);
   const {
@@ -95,7 +95,7 @@ export function healthEntryOf(instance: Instance): object {
   return { Node: nodeOf(instance), Service: serviceOf(instance), Checks };
 }
 
-/** These reasons fail only the service's check. The node's check passes, since its other apps may still get traffic. */
+/** Whether a reason fails only the service's check. The node's check passes, as its other apps may get traffic. */
 function affectsOnlyService(
   reason: Instance["reason"],
 ): reason is "registrar-down" | "region-lost" | "former-host" | "unconfirmed" {
@@ -134,9 +134,9 @@ function serviceStatus({ isStarted, isUsed, reason }: Instance): "passing" | "wa
 }
 
 /**
- * Builds a check's output from the details that its other fields omit: the address, the region and a hash of the
- * metadata. Traefik and Fabio watch only the checks, and reload the instances only when the checks' text differs.
- * Without this output they would miss a changed address, because a higher index alone does not wake them.
+ * Builds a check's output, which contains the machine's address, its region and a hash of its metadata. Traefik and
+ * Fabio watch only the checks, and reload the instances only when a check's text changes. A higher index is not enough.
+ * No other field of a check has these details, so without this output, those proxies would miss a changed address.
  */
 function outputOf({ host, port, region, row }: Instance): string {
   const meta = (hash32(JSON.stringify(metaOf(row))) >>> 0).toString(16);

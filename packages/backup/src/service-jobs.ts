@@ -24,7 +24,7 @@ export class BackupJobs {
     "taking a base",
   );
 
-  /** `lostWrites` returns the watch that checks, before a checkpoint, whether this agent lacks backed-up writes. */
+  /** `lostWrites` returns the watch that detects whether the backup has writes which this agent lacks. */
   constructor(context: BackupContext, lostWrites: () => LostWritesWatch) {
     const { database, databasePath, nodeDir, nodeId, location } = context.options;
     const cluster = database.cluster.name;
@@ -71,17 +71,21 @@ export class BackupJobs {
       ...this.#context.options,
       authority: () => currentIdentity().issuer, // The CA of this agent's certificate.
       deltas: this.deltaThread,
-      // Checkpoints pause while this agent and a peer have the same transactions, but different rows.
+      // The writer pauses while this agent and a peer have diverged: they have the same transactions but different
+      // rows.
       divergence: watchDivergence(driver, this.#context.clock),
       takeBase: async (request) => {
-        // The child process does not check which fleet owns the store, so ask here, without using a cached result.
+        // The child process writes without checking that the store belongs to this fleet, so check before starting the
+        // process. "afresh" bypasses the cached result of earlier checks.
         await this.#context.ownership.permit("afresh");
         const checkpointId = this.#baseProcess.run({ ...request, ...location, databasePath }) as Promise<string>;
         return this.#context.status.watchBase(checkpointId);
       },
+      // A new checkpoint could hide an older checkpoint with lost writes from the watch, so the watch goes first.
       beforeTaking: async () => lostWrites().ensureChecked(),
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
       onVanished: (checkpoint) => {
+        // The store may no longer be the store that the watch has checked, so the watch starts over.
         lostWrites().reset();
         log.error(
           { checkpoint },

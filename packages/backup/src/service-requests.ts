@@ -1,6 +1,7 @@
 /**
- * Wires up the two components that ask for backup work outside the schedule. Both can request a full checkpoint (a
- * "base") or a test restore (a "drill"). `BackupJobs` does the work, and announces the result to the other members.
+ * Creates the two components that request backup work outside the schedule: `Upkeep` for repairs, and `Checkpoints` for
+ * the API. Both can request a full checkpoint (a "base") or a test restore (a "drill"). `BackupJobs` does the work, and
+ * announces the result to the other members.
  */
 import { Checkpoints } from "./checkpoints.js";
 import { Upkeep } from "./schedule/upkeep.js";
@@ -8,19 +9,19 @@ import { revokedNodesIn } from "./shut-out-watch.js";
 import { type BackupContext, reportFailure } from "./service-context.js";
 import type { BackupJobs } from "./service-jobs.js";
 
-/** Creates the component that checks the backup in the background, and repairs it if it is damaged. */
+/** Creates the component that checks the backup in the background, and repairs any damage. */
 export function createUpkeep(context: BackupContext, jobs: BackupJobs, mayUseStore: () => boolean): Upkeep {
   const { openAfresh, damageAtStart, database, log } = context.options;
   return new Upkeep({
     ...context.membership, // The object store, the cluster's live members, and their newest checkpoints.
-    openAfresh, // Opens the store without the cached key, to test that a new host could.
+    openAfresh, // Opens the store without the cached key, to test that a new host could open the store too.
     damageAtStart, // Set if a damaged backup made this agent copy its data from a member.
     revoked: () => revokedNodesIn(database),
     isEntitled: mayUseStore, // False if this host was revoked, its CA was replaced, or the store is another fleet's.
     takeBase: async () => jobs.takeAndAnnounceBase(),
     drill: async (id) => jobs.runAndAnnounceDrill(id),
     onFailed: (work, err) => reportFailure(context, work, err),
-    // Called if the store's metadata records needed repair.
+    // `Upkeep` calls this when it has found missing or damaged metadata records in the store.
     onRecords: (repairs) =>
       log.warn(repairs, "records in the checkpoint store were missing or are damaged; copies replace them"),
   });
@@ -34,7 +35,7 @@ export function createApi(context: BackupContext, jobs: BackupJobs, upkeep: Upke
     cluster: membership.cluster.name,
     takeBase: async () => jobs.takeAndAnnounceBase(),
     deltas: jobs.deltaThread, // The background thread for incremental checkpoints.
-    drill: async (id) => upkeep.drill(id), // Every drill goes through `Upkeep`, so that it knows of every failure.
+    drill: async (id) => upkeep.drill(id), // `Upkeep` runs every drill, because it must learn of every failed drill.
     status,
     onFailed: (work, err) => {
       status.onFailed(work, err);

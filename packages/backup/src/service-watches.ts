@@ -1,6 +1,9 @@
 /**
- * Creates the four background checks that compare an agent with the object store that holds its backups. Each check
- * takes what it needs, such as the store's client and the database, from the agent's shared context.
+ * Creates four watches, which are background checks that compare an agent with the object store that holds its backups.
+ * The watches take their inputs from two parts of the shared context:
+ *
+ * - `options` has the agent's settings, its database and the store's client.
+ * - `membership` has the store's client too, the other live members, and the checkpoints that members have announced.
  */
 import { systemNow } from "@patina/system";
 import { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
@@ -10,40 +13,50 @@ import { ShutOutWatch } from "./shut-out-watch.js";
 import type { BackupContext } from "./service-context.js";
 
 /**
- * Looks in the store for a notice that this host was revoked, since its peers would merely reject its connections.
- * It looks more often while the agent is alone, meaning that no other member responds.
+ * Creates the watch that looks in the store for a notice that this host was revoked. The other members would not tell a
+ * revoked host, but merely reject its connections. The watch therefore looks more often while no member responds.
  */
 export function createShutOutWatch({ options, membership, onFleetRecordFailed }: BackupContext): ShutOutWatch {
   const isAlone = (): boolean => membership.others().length === 0;
   return new ShutOutWatch({ ...options, onFailed: onFleetRecordFailed, isAlone });
 }
 
-/** Checks that all members use the same store, by looking in this agent's store for a checkpoint that they announce. */
+/**
+ * Creates the watch that checks whether all members use the same store. If they do, a checkpoint that another member
+ * has announced must exist in this agent's store.
+ */
 export function createSeparateStoreWatch({ membership, clock }: BackupContext): SeparateStoreWatch {
   return new SeparateStoreWatch({
-    ...membership, // The store, the cluster's name, and the announced checkpoints.
+    ...membership,
     others: () => membership.others().length,
     nowMs: () => clock.estimateMs(), // The time by the store's clock.
     monotonicMs: () => systemNow().monotonicMs,
   });
 }
 
-/** Warns if the backup has writes that this agent lacks, for example because its disk came from an old snapshot. */
+/**
+ * Creates the watch that warns if the backup has writes that this agent lacks, for example because the agent's disk
+ * came from an old snapshot.
+ */
 export function createLostWritesWatch(context: BackupContext, mayUseStore: () => boolean): LostWritesWatch {
   const { options, membership, clock } = context;
   return new LostWritesWatch({
     ...options,
     ...membership,
     clock,
-    // Every agent checks at startup. Those with a checkpoint schedule then take turns at repeating the check.
+    // Every agent checks at startup. The agents with a checkpoint schedule then take turns at repeating the check.
     takesTurns: options.schedule !== undefined,
-    hasSynced: () => options.driver.agent.hasSynced, // Until then, its peers may still supply the missing writes.
+    // Until the agent has caught up with the other members, they may still supply the missing writes.
+    hasSynced: () => options.driver.agent.hasSynced,
     isEntitled: mayUseStore, // False if this host was revoked, or the store belongs to another fleet.
     onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
   });
 }
 
-/** Makes the agent exit once an operator has restored the cluster. Its next start loads that new data (generation). */
+/**
+ * Creates the watch that makes the agent exit once an operator has restored the cluster, and so has begun a new
+ * generation. The agent loads the restored data at its next start.
+ */
 export function createGenerationWatch({ options, membership, ownership }: BackupContext): GenerationWatch {
   const { database, log, onFatal } = options;
   return new GenerationWatch({

@@ -29,8 +29,8 @@ import type { StoreOwnership } from "./store-ownership.js";
 import type { DueCheckpoints } from "./taking/due-checkpoints.js";
 
 /**
- * How often `LostWritesWatch` runs. Deltas are less frequent, so the watch sees each delta's announcement, and need not
- * read its manifest.
+ * How often `lostWrites` runs. Members announce a new delta (incremental checkpoint) less often than this, so the watch
+ * sees every announcement. The watch skips announced deltas, which saves requests to the store.
  */
 const COMPARE_EVERY_SECONDS = 5;
 
@@ -39,6 +39,7 @@ export class CheckpointService {
   readonly checkpoints: Checkpoints;
   /** Notices when an operator has restored the cluster. */
   readonly generations: GenerationWatch;
+  /** Tracks how far the backup is behind, and which attempts have failed. */
   readonly status: CheckpointStatus;
   /** Checks that all members use the same object store. */
   readonly separateStore: SeparateStoreWatch;
@@ -46,6 +47,7 @@ export class CheckpointService {
   readonly ownership: StoreOwnership;
   /** Checks that this host has not been revoked. */
   readonly shutOut: ShutOutWatch;
+  /** Estimates the time by the object store's clock. */
   readonly clock: StoreClock;
   /** Repairs a damaged backup. */
   readonly upkeep: Upkeep;
@@ -63,7 +65,7 @@ export class CheckpointService {
     this.ownership = context.ownership;
     this.clock = context.clock;
     this.status = context.status;
-    // `lostWrites` is created below, which is safe because the jobs use it only once a checkpoint is requested.
+    // `this.lostWrites` is not set yet, but the jobs call this callback only once a checkpoint is requested.
     this.#jobs = new BackupJobs(context, () => this.lostWrites);
 
     this.shutOut = createShutOutWatch(context);
@@ -72,7 +74,8 @@ export class CheckpointService {
     this.upkeep = createUpkeep(context, this.#jobs, mayUseStore);
     this.checkpoints = createApi(context, this.#jobs, this.upkeep);
 
-    // This watch has its own timer, because it must also run without a schedule, or on a full disk.
+    // This watch has its own timer instead of using the scheduler, because the watch must also run if the agent has no
+    // schedule or its disk is full.
     this.lostWrites = createLostWritesWatch(context, mayUseStore);
     void this.lostWrites.doWhatIsDue();
     this.#stopComparing = everySecondsWithoutOverlap(COMPARE_EVERY_SECONDS, async () => this.lostWrites.doWhatIsDue());

@@ -1,8 +1,9 @@
 /**
- * Tracks how current a cluster's backup is, for metrics and `patina status`: the age of the newest checkpoint, and how
- * long changes have been waiting for the next one (the backlog). It works from the checkpoints that members announce in
- * the replicated database, rather than from the object store. It therefore still reports when the store has lost its
- * content or rejects writes.
+ * Tracks how current a cluster's backup is, for metrics and `patina status`: the age of the newest checkpoint, how long
+ * changes have been waiting for the next checkpoint (the backlog), and this agent's failed attempts.
+ *
+ * Members announce each checkpoint in the replicated database (`CheckpointNote`). The status is based on those
+ * announcements, so it is available even if the object store has lost its content or rejects writes.
  */
 import { isFutureDated, partsOfId, type Proof } from "@patina/checkpoint";
 import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
@@ -20,12 +21,12 @@ export interface CheckpointStatusOptions extends BacklogOptions {
 }
 
 /**
- * Failures count as a problem only above this backlog, so that a single failed attempt does not. The alert
- * `PatinaCheckpointBehind` has the same limit.
+ * The backlog above which failing checkpoints count as a problem. The limit is high enough to ignore a single failed
+ * attempt. The alert `PatinaCheckpointBehind` has the same limit.
  */
 const BEHIND_SECONDS_MAX = 60;
 
-/** The backlog above which a failed attempt gives an early warning. By then the next member has had its turn. */
+/** The backlog above which a failed attempt raises a warning. By then, another member has had its turn to try. */
 const REFUSED_SECONDS_MAX = 15;
 
 export class CheckpointStatus {
@@ -37,7 +38,7 @@ export class CheckpointStatus {
   #knownFutureIds: readonly string[] = [];
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
-  /** This agent's last failure to take a checkpoint. It is obsolete once another checkpoint is the newest. */
+  /** This agent's last failure to take a checkpoint. `newestThen` is the id of the newest checkpoint at that time. */
   #failedCheckpoint: { readonly newestThen: string; readonly reason: string } | undefined;
 
   constructor(options: CheckpointStatusOptions) {
@@ -48,8 +49,8 @@ export class CheckpointStatus {
   }
 
   /**
-   * Updates and returns the ages and the backlog. Call it regularly, because the backlog is only as precise as the
-   * interval.
+   * Updates and returns the ages and the backlog. Call this method regularly, because the backlog is only as precise as
+   * the interval between the calls.
    */
   measure(): CheckpointStats {
     const nowMs = this.#clock.estimateMs();
@@ -114,33 +115,32 @@ export class CheckpointStatus {
     return reason === undefined ? undefined : `the last checkpoint failed: ${reason}`;
   }
 
+  /** Returns why this agent's last attempt failed, if the backlog exceeds `seconds`. */
   #failureIfBehindBy(seconds: number): string | undefined {
     const failure = this.#failedCheckpoint;
-    // There is nothing to report if no attempt has failed, or if any member has taken a checkpoint since.
+    // The ids differ if there is no `failure`, or if a member has taken a checkpoint since the failure.
     if (failure?.newestThen !== this.#backlog.checkpointId) return undefined;
     return this.measure().behindSeconds > seconds ? failure.reason : undefined;
   }
 
-  /**
-   * Returns the announcements that are not dated in the future. A new one from the future may mean that the store's
-   * clock was set forward, so the clock is read again. Otherwise its estimate would lag for up to an hour, and every
-   * checkpoint would be ignored meanwhile.
-   */
+  /** Returns the announcements that are not dated in the future. */
   #announcementsUpTo(nowMs: number): CheckpointNote[] {
     const announcements = this.#database.checkpoints.list();
     const futureIds = announcements.map(({ manifest: id }) => id).filter((id) => isDatedAhead(id, nowMs));
+    // A new announcement from the future may mean that the store's clock was set forward, so have that clock read
+    // again. Otherwise `nowMs` would lag for up to an hour, and every new checkpoint would be ignored as future-dated.
     if (futureIds.some((id) => !this.#knownFutureIds.includes(id))) this.#clock.invalidate();
     this.#knownFutureIds = futureIds;
     return announcements.filter(({ manifest: id }) => !futureIds.includes(id));
   }
 }
 
-/** A checkpoint with a wrong, future date does not count as the newest. */
+/** Whether the time in a checkpoint's id lies in the future. */
 function isDatedAhead(id: string, nowMs: number): boolean {
   return isFutureDated(partsOfId(id)?.takenAtMs ?? 0, nowMs);
 }
 
-/** Returns Infinity if the event never happened. */
+/** Returns the seconds since `atMs`, or Infinity for an event that never happened. */
 function secondsSince(nowMs: number, atMs: number | undefined): number {
   return atMs === undefined ? Infinity : Math.max(0, nowMs - atMs) / 1000;
 }

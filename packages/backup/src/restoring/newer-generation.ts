@@ -1,6 +1,6 @@
 /**
- * Asks the object store whether the cluster was restored. Each restore by an operator begins a new numbered generation,
- * and writes a record of it twice: as an original, and as a spare copy in case the original is lost.
+ * Asks the object store whether the cluster was restored. Each restore by an operator begins a new numbered generation.
+ * The restore writes the generation's record twice: as an original, and as a copy in case the original is lost.
  */
 import {
   type CurrentGeneration,
@@ -11,19 +11,22 @@ import {
   recordedOrSpareGeneration as newestNumberIncludingCopies,
 } from "@patina/checkpoint";
 
-/** Returns the current generation and its record (`opened`), or undefined if it is not newer than the local one. */
+/**
+ * Returns the store's newest generation with its record (`opened`), or undefined unless it is newer than
+ * `localGeneration`.
+ */
 export async function findNewerGeneration(
   objects: ObjectStore,
   cluster: string,
   localGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
-  // The search ignores the copies. If an original is lost, it either misses that generation, or infers it from the
-  // generation's checkpoints and returns it without a record.
+  // The search ignores the copies. Suppose that the original record of generation 3 is lost. If generation 3 has
+  // checkpoints, the search returns generation 3 without a record. Otherwise, the search misses generation 3. In both
+  // cases, `newestRecordNumber` is 3, because the copy still exists.
   const [searchResult, newestRecordNumber] = await Promise.all([
     searchOriginalsAndCheckpoints(objects, cluster, localGeneration),
     newestNumberIncludingCopies(objects, cluster),
   ]);
-  // For example, the node has generation 2, and a copy of record 3 is listed, but the search did not find record 3.
   const isOriginalLost = newestRecordNumber > localGeneration && lacksRecord(searchResult, newestRecordNumber);
   if (!isOriginalLost) return searchResult;
   try {
@@ -35,6 +38,7 @@ export async function findNewerGeneration(
   }
 }
 
+/** Whether the search has found neither the record of generation `recordNumber` nor a later generation. */
 function lacksRecord(searchResult: CurrentGeneration | undefined, recordNumber: number): boolean {
   if (searchResult === undefined) return true;
   if (searchResult.generation > recordNumber) return false; // A later generation makes the record irrelevant.

@@ -1,7 +1,7 @@
 /**
- * Builds a new data directory from checkpoints that the caller has chosen, and puts it in place of the old one. The old
- * directory is renamed ("quarantined"), for example to `node.replaced-by-generation-3`. A generation is the numbered
- * period between two restores by an operator.
+ * Builds a new data directory from checkpoints that the caller has chosen, and swaps it with the old directory. The old
+ * directory is kept under a new name ("quarantined"), such as `node.replaced-by-generation-3`. A generation is the
+ * numbered period between two restores by an operator.
  */
 import { existsSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
@@ -15,13 +15,13 @@ import { salvageInto } from "./old-database.js";
 import type { StartOptions } from "./start-options.js";
 
 /**
- * The node's own files, which survive a restore. `followed.db` caches other regions' machines, which a restore here
- * does not affect.
+ * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so
+ * stays valid when this region is restored.
  */
 export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 export interface BeginFrom extends ChosenCheckpoints, Pick<StartOptions, "nodeDir" | "onRestored"> {
-  /** If set, rows written after this checkpoint are saved to `salvage.ndjson` in the old directory. */
+  /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
   readonly fence?: Manifest | undefined;
   readonly onProgress?: OnProgress;
 }
@@ -29,7 +29,7 @@ export interface BeginFrom extends ChosenCheckpoints, Pick<StartOptions, "nodeDi
 /** Replaces the data directory. Returns the new path of the old directory, if there was one. */
 export async function beginFrom(options: BeginFrom): Promise<string | undefined> {
   const { objects, nodeDir, branches, opened: operatorRestore, fence, say, onProgress } = options;
-  // A branch is a full checkpoint and its deltas. There can be several, such as one from each side of a partition.
+  // A branch is a full checkpoint and its deltas. A network partition can leave one branch for each side.
   const [mainBranch] = branches;
   const newest = tipOf(mainBranch);
   const generation = operatorRestore?.generation ?? newest.generation;
@@ -43,11 +43,11 @@ export async function beginFrom(options: BeginFrom): Promise<string | undefined>
     dataDir: nodeDir,
     replace: true,
     quarantineName: quarantineNameIn(nodeDir, generation),
-    // If an interrupted restore has left a finished database, it is reused only if it has the right generation.
+    // An interrupted restore may have left a finished database. Reuse that database if it has the right generation.
     isDone: (newDatabase) => generationIn(newDatabase) === generation,
     prepare: async (newDatabase, deltas) => {
       await buildDatabase(options, newDatabase, deltas); // Applies the deltas, and merges the other branches.
-      await carryOverRows(options, newDatabase); // For example, revoked tokens stay revoked.
+      await carryOverRows(options, newDatabase); // Keeps rows that must survive, such as revocations of tokens.
       await keepOwnFiles(nodeDir, dirname(newDatabase));
       if (fence !== undefined) salvageInto(nodeDir, fence, say, newDatabase);
     },
@@ -63,8 +63,8 @@ async function keepOwnFiles(from: string, to: string): Promise<void> {
 }
 
 /**
- * Returns an unused suffix for the old data directory. An earlier restore into the same generation may have taken the
- * usual one.
+ * Returns an unused suffix for the old data directory. If an earlier restore into the same generation has taken the
+ * usual suffix, `-2`, `-3` and so on is appended.
  */
 export function quarantineNameIn(nodeDir: string, generation: number): string {
   const name = quarantineName(generation);

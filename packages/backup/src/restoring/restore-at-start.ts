@@ -1,7 +1,8 @@
 /**
- * Decides at startup whether an agent keeps its data, or restores it from the backup in the object store.
+ * Decides at startup whether a node keeps its data or restores it from the object store, and runs that restore. If the
+ * store fails, the node either starts without the store or keeps retrying.
  *
- * A cluster begins in generation 1, and each restore by an operator raises that number. An agent restores if it has no
+ * A cluster begins in generation 1, and each restore by an operator raises that number. A node restores if it has no
  * data, or data of an older generation. A lost node, a lost region and a rolled-back region therefore all recover by
  * simply starting their agents.
  */
@@ -29,9 +30,9 @@ const RETRY_MAX_MS = 10_000;
  */
 export async function prepareDataDir(start: StartOptions): Promise<number> {
   const { objects, nodeDir } = start;
-  await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
+  await completeRestore(nodeDir); // Finishes a restore that was killed while it swapped the old and new directories.
   if (objects === undefined) {
-    // No backup is configured. An existing database knows its own generation, so the result does not matter for it.
+    // No backup is configured. If a database exists, the result is unused, because the database stores its generation.
     if (existsSync(join(nodeDir, DATABASE_FILE))) return FIRST_GENERATION;
     // A new node asks its seeds (the peers to join) for their generation, and otherwise assumes a new cluster.
     return (await start.generationAtSeeds?.()) ?? FIRST_GENERATION;
@@ -40,13 +41,14 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
   const node = new StartingNode(start);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
-      // A node that needs data gives up on a hanging store early in its first attempt, so that it can try its seeds.
+      // A hanging store takes minutes to fail. A node that needs data therefore gets a timeout for its first attempt,
+      // after which the node can try to copy the data from its seeds.
       const isFirstAttempt = pauseMs === RETRY_MIN_MS;
       return await startWithStore(start, objects, node, node.storeTimeoutMs(isFirstAttempt));
     } catch (thrown) {
       if (isFatal(start, node, thrown)) throw thrown;
       const error = asAppError(thrown);
-      // The store has failed, but the node may be able to start with its own data or with that of its peers.
+      // The store has failed, but the node may be able to start with its own data or with its seeds' data.
       const generation = await startWithoutStore(start, node, error);
       if (generation !== "must-wait") return generation;
       const wait = { code: error.code, reason: error.message, hint: hintWhileWaiting(error) };
@@ -66,11 +68,11 @@ async function startWithStore(
 ): Promise<number> {
   const { localGeneration } = node; // Undefined if the node has no data.
   const toRestore = await answerWithin(generationToBegin(start, objects, localGeneration), timeoutMs, objects);
-  // With nothing to restore, the node keeps its data. An empty node always restores, so `??` only satisfies the types.
+  // The node keeps its data. Only a node with data gets this result, so `??` merely satisfies the type checker.
   if (toRestore === undefined) return localGeneration ?? FIRST_GENERATION;
   if (toRestore.generation === FIRST_GENERATION) {
-    // The store knows of no restore, but perhaps only because it was emptied. If it is empty and the seeds are in a
-    // later generation, the node joins them without restoring anything.
+    // The store has no record of a restore, but somebody may have emptied the store. If the store is empty and the
+    // seeds are in a later generation, the node joins the seeds without restoring anything.
     const seedGeneration = await seedGenerationIfStoreEmpty(start, objects);
     if (seedGeneration !== undefined) return seedGeneration;
   }
@@ -81,10 +83,10 @@ async function startWithStore(
   return toRestore.generation;
 }
 
-/** An error is fatal if the node cannot do without the store, and waiting would not help, as with a wrong key. */
+/** Whether the node cannot start without the store, and waiting would not fix the error, as with a wrong key. */
 function isFatal(start: StartOptions, node: StartingNode, thrown: unknown): boolean {
-  // Starting without the store risks missing an operator's restore, so it is allowed only if the caller keeps checking
-  // the store afterwards. Such a caller sets `lookWithinMs`, a time limit for the check at startup.
+  // A node that starts without the store may miss an operator's restore. That is acceptable only if the node keeps
+  // checking the store while it runs. The caller promises such checks by setting the startup timeout `lookWithinMs`.
   const checksStoreLater = start.lookWithinMs !== undefined;
   if (node.hasUsableData && checksStoreLater) return false;
   return !isWorthWaitingFor(thrown);

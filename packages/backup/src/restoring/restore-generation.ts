@@ -1,7 +1,9 @@
 /**
- * Restores a starting agent's database from the backup, or decides that the agent starts empty and copies the data of
- * its seeds, the members that it joins through. Only backups of the current generation count, which is the period since
- * an operator last restored the cluster.
+ * Restores a starting agent's database from the backup, or decides that the agent starts empty. An empty agent copies
+ * the data of its seeds, the members through which it joins.
+ *
+ * Each restore by an operator begins a new generation from an "initial checkpoint" that the operator chose. An agent
+ * restores only that checkpoint or the checkpoints of the current generation.
  */
 import {
   ChainSearch,
@@ -28,8 +30,8 @@ interface Restore extends LossCheck {
 }
 
 /**
- * `fence` does not affect what is restored. If it is given, the rows that the agent's old database received after that
- * checkpoint are saved to a file.
+ * Restores the given generation, unless the result is "start-empty". If the checkpoint `fence` is given, the old
+ * database's rows that `fence` lacks are saved to a file. `fence` does not affect what is restored.
  */
 export async function restoreGeneration(
   start: StartOptions,
@@ -45,8 +47,8 @@ export async function restoreGeneration(
   const search = new ChainSearch(objects, start.cluster, newestFirst);
   await search.findVanished(generation); // This adds full checkpoints that have disappeared to `search.damaged`.
 
-  // Just after the operator's restore, the seeds may still have their old data. Copying from them is therefore safe
-  // only once this generation has had a checkpoint, even a damaged one.
+  // Just after an operator's restore, the seeds may still have their old data. A checkpoint of this generation, even a
+  // damaged one, shows that a member has already restored the new data. Only then may the agent copy from its seeds.
   const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
   const isConfiguredToCopy = !start.bootstrap;
   if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
@@ -55,29 +57,30 @@ export async function restoreGeneration(
   try {
     return await restoreFromStore(restore);
   } catch (thrown) {
-    // If the backup is damaged, but a seed is running and safe to copy, the agent can do without the backup.
+    // Tolerate a damaged backup if a seed is running and `mayCopyFromSeeds` is true.
     await rethrowUnlessSeedHasData(restore, thrown);
     return "start-empty";
   }
 }
 
 /**
- * Restores the newest usable chain (a full checkpoint and its deltas), however old it is. If there is none, it restores
- * the checkpoint that the operator chose. Throws `checkpoint-damaged` if damage prevents a restore.
+ * Restores the newest usable chain (a full checkpoint and its deltas), however old the chain is. If no chain is usable,
+ * restores the initial checkpoint. Throws `checkpoint-damaged` if damage prevents a restore.
  */
 async function restoreFromStore(restore: Restore): Promise<Outcome> {
   const { start, objects, operatorRestore, fence, search } = restore;
-  // Narrow the search, to avoid checkpoints from a revoked host or a replaced CA, and those with future timestamps.
+  // `trustedSearch` wraps `search`, and avoids checkpoints with a revoked host, a replaced CA or future timestamps.
   const trustedSearch = await onlyTrusted(search, restore, operatorRestore);
   // Each attempt has several chains if, for example, both sides of a network partition took checkpoints.
   for (let chains = await trustedSearch.next(); chains !== undefined; chains = await trustedSearch.next()) {
     // This throws if a damaged checkpoint had writes that these chains lack, unless a running seed can supply them.
     await requireNoLossOrRunningSeed(restore, chains);
     try {
-      // The other chains are merged into the first. If the operator's checkpoint is among them, it must be that one,
-      // so that the database rejects the writes which the operator reverted.
+      // The first chain becomes the database, and the other chains are merged into it. If one chain is the initial
+      // checkpoint, that chain must be first. Only then is the database set up to reject the writes that the operator
+      // has reverted.
       const orderedChains = initialCheckpointFirst(chains, operatorRestore);
-      // This builds the database. The guard throws if the rows reveal that a chain is from a revoked host.
+      // Build the database. `trustedSearch` throws if the restored rows reveal that a chain's host was revoked.
       await beginFrom({ ...start, objects, ...orderedChains, fence, guard: trustedSearch });
       return "restored";
     } catch (thrown) {
@@ -85,10 +88,10 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
     }
   }
 
-  // No chain was restored (`[]`). This throws if that loses the writes of a damaged checkpoint.
+  // No chain could be restored. Throw if going on with no chains (`[]`) would lose a damaged checkpoint's writes.
   await requireNoLoss(restore, []);
 
-  // Fall back on the checkpoint that the operator chose (`manifestId`), if there is one.
+  // Fall back on the initial checkpoint (`manifestId`), if this generation has one.
   if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
   const options = { ...start, objects, opened: operatorRestore, fence, refused: trustedSearch.refusedIds };
   await beginFromInitialCheckpoint(options, operatorRestore.manifestId);

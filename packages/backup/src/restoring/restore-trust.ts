@@ -1,6 +1,7 @@
 /**
- * Collects what one restore learns about whom it can trust. The rules in `admission.ts` refuse a checkpoint if it comes
- * from a revoked host or a replaced CA, or has timestamps in the future. This class holds the facts for those rules.
+ * Tracks which checkpoints and writers one restore can trust. A checkpoint is refused if it comes from a revoked host
+ * or a replaced CA, or has timestamps in the future. The restore learns some of these facts only as it proceeds, so
+ * this class collects the facts, and applies the rules to what is known so far.
  */
 import { type Hlc, originNode } from "@patina/base";
 import type { Manifest } from "@patina/checkpoint";
@@ -12,8 +13,9 @@ export class RestoreTrust {
   readonly #cluster: string;
   #facts: Admission;
   /**
-   * Every node that took a refused checkpoint. If A and B were excluded together, A's checkpoint may have B's writes,
-   * so ignoring only the writes of a checkpoint's own author would not be enough.
+   * The nodes that took a refused checkpoint. Their writes are ignored in all refused checkpoints. Suppose that A and B
+   * were both excluded from the cluster, but kept replicating with each other. A's checkpoint then has B's writes too,
+   * so ignoring only A's writes in that checkpoint would let B's writes through.
    */
   readonly #distrustedNodes = new Set<string>();
   readonly #toleratedCheckpointIds = new Set<string>();
@@ -23,7 +25,7 @@ export class RestoreTrust {
     this.#facts = facts;
   }
 
-  /** Returns a function that gives the reason for refusing a checkpoint, or undefined to accept it. */
+  /** Returns a function that says why a checkpoint is refused, if it is. The function ignores facts learned later. */
   currentCheck(): (checkpoint: Manifest) => string | undefined {
     return rejectionCheck(this.#facts);
   }
@@ -48,7 +50,7 @@ export class RestoreTrust {
     this.#facts = { ...this.#facts, revoked: [...this.#facts.revoked, ...found] };
   }
 
-  /** The keys of the database rows that record the known revocations. */
+  /** Returns the keys of the rows that record the known revocations, so that the restore can preserve those rows. */
   revocationRowIds(): ReadonlySet<string> {
     return new Set(this.#revokedNodes().map((node) => ACCESS_RECORDS.revocation.key.of(hostId(this.#cluster, node))));
   }
@@ -57,7 +59,7 @@ export class RestoreTrust {
     this.#distrustedNodes.add(checkpoint.by.node);
   }
 
-  /** Lets checkpoints that break the rules pass `allowsAll`, because the restore cannot avoid them. */
+  /** Exempts refused checkpoints that the restore cannot avoid from `allowsAll`. Their authors stay distrusted. */
   tolerate(checkpoints: readonly Manifest[]): void {
     for (const checkpoint of checkpoints) {
       this.distrustAuthorOf(checkpoint);
@@ -70,7 +72,10 @@ export class RestoreTrust {
     return checkpoints.every((it) => this.#toleratedCheckpointIds.has(it.id) || whyRefused(it) === undefined);
   }
 
-  /** A refused checkpoint also has other members' writes. Returns a filter for the writers that are still trusted. */
+  /**
+   * Returns a filter that says whose writes may be rescued from a refused checkpoint. A writer passes unless its node
+   * is distrusted or revoked, or its latest write is dated in the future.
+   */
   trustedWritersIn({ takenAtMs }: Manifest): (writer: string, latestWrite: Hlc) => boolean {
     const excludedNodes = new Set([...this.#distrustedNodes, ...this.#revokedNodes()]);
     return (writer, latestWrite) => {

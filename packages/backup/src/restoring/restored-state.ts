@@ -1,8 +1,8 @@
 /**
  * Gives an operator's command a temporary database with a cluster's backed-up state, for example as of ten minutes ago.
- * It restores the newest checkpoints of each branch, and merges them. (The backup has several branches if both sides of
- * a network partition took checkpoints.) If a checkpoint proves to be damaged, or to come from a revoked host, the
- * restore starts again without it.
+ * A branch is a full checkpoint and its deltas. The backup has several branches if both sides of a network partition
+ * took checkpoints, and all branches are merged. If a checkpoint proves to be damaged, or to come from a revoked host,
+ * the restore starts again without that checkpoint.
  */
 import { authoritiesOf, type Branches, type Damaged, ChainSearch } from "@patina/checkpoint";
 import type { RevokedHost } from "./admission.js";
@@ -12,13 +12,13 @@ import { type RestoreAside, restoreAside } from "./restore-aside.js";
 
 export interface RestoreState extends Omit<RestoreAside, "chain"> {
   readonly cluster: string;
-  /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
+  /** What to restore: `latest` for everything, a time for everything up to then, or the id of one checkpoint. */
   readonly which: string;
   /** Called, before `use`, for each damaged checkpoint whose writes are lost. */
   readonly onDamaged?: (damaged: Damaged) => void;
   /** Revocations that the checkpoints may lack. */
   readonly revoked?: readonly RevokedHost[];
-  /** Checkpoints with timestamps after this time are rejected. */
+  /** Checkpoints with timestamps after this time are refused. */
   readonly stampsUntilMs?: number;
   readonly say?: (message: string) => void;
 }
@@ -27,32 +27,33 @@ export interface RestoredState {
   /** A temporary file, which the caller may change. */
   readonly database: string;
   readonly branches: Branches;
-  /** Checkpoints that were left out, because they cannot be restored, and whose writes are missing. */
+  /** The checkpoints that could not be restored, and whose writes are therefore missing from `database`. */
   readonly damaged: readonly Damaged[];
-  /** The last checkpoints of branches that were left out, because members would refuse their rows. */
+  /** The id of the last checkpoint of each branch that was refused as untrusted. */
   readonly refused: readonly string[];
 }
 
 /**
- * Calls `use` with the most complete state that can be restored, and returns its result. Throws `checkpoint-damaged` if
- * there is none.
+ * Calls `use` with the most complete state that can be restored, and returns the result of `use`. Throws
+ * `checkpoint-damaged` if nothing can be restored.
  */
 export async function withRestoredState<T>(
   restore: RestoreState,
   use: (state: RestoredState) => T | Promise<T>,
 ): Promise<T> {
-  // `search` finds checkpoints, and tracks the damaged ones. `guard` filters out the untrustworthy ones.
+  // `search` finds checkpoints, and tracks damage. `trustedSearch` wraps `search`, and refuses untrusted checkpoints.
   const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
-  const guard = await rejectingUntrusted(search, restore);
-  // Each pass tries the best checkpoints that are left, and returns if they can be restored.
-  for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
+  const trustedSearch = await refusingUntrusted(search, restore);
+  // Each attempt restores the best checkpoints that have not been ruled out yet.
+  for (let branches = await trustedSearch.next(); branches !== undefined; branches = await trustedSearch.next()) {
+    // The flag lets the `catch` block tell a failed restore from a failure in a later step, such as `use`.
     const attempt = { isRestored: false };
     try {
       // Restore the first branch to a file, which exists only during the callback, and merge the others into it.
       return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
-        await mergeBranches(database, branches, restore, guard);
-        // A rejected branch may have the only copy of other members' writes, so its acceptable parts are merged too.
-        await mergeRelayed(database, guard, restore);
+        await mergeBranches(database, branches, restore, trustedSearch);
+        // A refused branch may have the only copy of trusted members' writes, so merge those writes too.
+        await mergeRelayed(database, trustedSearch, restore);
         attempt.isRestored = true;
         const damaged = await search.lossesOf(branches);
         for (const each of damaged) restore.onDamaged?.(each);
@@ -60,12 +61,12 @@ export async function withRestoredState<T>(
           database,
           branches,
           damaged,
-          refused: guard.refusedIds,
+          refused: trustedSearch.refusedIds,
         });
       });
     } catch (thrown) {
-      if (attempt.isRestored) throw thrown; // A later step such as `use` has failed, so no checkpoint is to blame.
-      guard.reject(branches, thrown); // The next attempt avoids the bad checkpoint. Unexpected errors are rethrown.
+      if (attempt.isRestored) throw thrown;
+      trustedSearch.reject(branches, thrown); // Rules out the bad checkpoint, or rethrows an unexpected error.
     }
   }
   for (const each of search.damaged) restore.onDamaged?.(each);
@@ -73,11 +74,11 @@ export async function withRestoredState<T>(
   throw search.exhausted;
 }
 
-/** Like the members, the search rejects checkpoints from a revoked host or a replaced CA, or with future timestamps. */
-async function rejectingUntrusted(search: ChainSearch, restore: RestoreState): Promise<GuardedSearch> {
+/** Wraps `search` so that, like the members, it refuses revoked hosts, replaced CAs and future timestamps. */
+async function refusingUntrusted(search: ChainSearch, restore: RestoreState): Promise<GuardedSearch> {
   const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
   const { ended: caReplacementTimes } = await authoritiesOf(objects, cluster);
-  // With this clock, every timestamp after the caller's limit counts as being in the future.
+  // The search refuses timestamps after `nowMs`, so passing `stampsUntilMs` as the present enforces that limit.
   const clock = { nowMs: stampsUntilMs, behindMs: 0 };
   return new GuardedSearch(search, { cluster, revoked, ended: caReplacementTimes, clock, say });
 }

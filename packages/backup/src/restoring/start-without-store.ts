@@ -1,6 +1,6 @@
 /**
- * Decides whether an agent starts although it cannot read the backup's object store, and in which generation (the
- * numbered period between two restores of the cluster by an operator).
+ * Decides what a starting node does if it cannot read the backup's object store. The result is either "must-wait", or
+ * the generation in which the node starts. A generation is the numbered period between two restores by an operator.
  */
 import type { AppError } from "@patina/base";
 import { FIRST_GENERATION } from "./choose-generation.js";
@@ -19,21 +19,22 @@ export async function startWithoutStore(
     return generation;
   };
 
-  // A node without a database can copy the data of its running seeds (the peers to join). If the seeds have missed a
-  // restore, the node finds that out once the store is back.
+  // A node without a database can copy the data of its running seeds (the peers to join). The seeds may have missed an
+  // operator's restore, but the node will learn of that restore once the store is back.
   if (node.isEmpty) {
     // `mustRestore` means that the node is configured to start from a checkpoint, or has begun to restore one. Such a
-    // node waits if the fleet has moved to another store, because the old store would never reveal a missed restore.
+    // node must not rely on its seeds if the fleet has moved to another store. The node would keep checking the old
+    // store, and so would never learn of a restore.
     if (node.mustRestore && code === "object-store-moved") return "must-wait";
     const seedGeneration = await start.generationAtSeeds?.();
-    // Never follow the seeds into an older generation than the store reported before it failed.
+    // If the store named generation 3 before it failed, do not join seeds that are still in generation 2.
     const oldestAllowed = node.attemptedGeneration ?? FIRST_GENERATION;
     if (seedGeneration !== undefined && seedGeneration >= oldestAllowed) return startIn(seedGeneration);
   }
 
-  // A node that needs a checkpoint keeps waiting. Without the store, it cannot tell a lost region from a new one.
+  // A node that needs a checkpoint must wait. Only the store can show whether the region is new or has lost its data.
   if (node.mustRestore) return "must-wait";
 
-  // Any other node starts with what it has.
+  // Any other node starts with its own data, or empty.
   return startIn(node.localGeneration ?? FIRST_GENERATION);
 }

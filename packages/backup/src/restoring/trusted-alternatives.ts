@@ -1,11 +1,18 @@
 /**
- * Looks for other checkpoints after a restore has refused the newest ones, such as those of a revoked host. The search
- * returns chains, each of which is a full checkpoint and its deltas. Only a chain's last checkpoint must be trusted.
+ * Looks for trusted checkpoints after a restore has refused the newest checkpoints, such as those of a revoked host.
+ * The result consists of chains. A chain is a full checkpoint and its deltas, and is trusted if its last checkpoint is.
  */
 import type { Branches, ChainSearch, Manifest } from "@patina/checkpoint";
 import type { RestoreTrust } from "./restore-trust.js";
 
-/** Returns undefined if there is no alternative. Its decisions are recorded in `trust`, for the rest of the restore. */
+/**
+ * Returns the chains to restore instead of `refused`, or undefined if there are none. Also records two kinds of
+ * decision in `trust`:
+ *
+ * - `distrustAuthorOf`: when the restore later rescues writes from refused checkpoints, it skips this host's writes.
+ * - `tolerate`: when the restore finally verifies that all restored checkpoints are trusted, it skips these
+ *   checkpoints.
+ */
 export async function findTrustedAlternatives(
   search: ChainSearch,
   trust: RestoreTrust,
@@ -13,24 +20,22 @@ export async function findTrustedAlternatives(
 ): Promise<Branches | undefined> {
   const whyRefused = trust.currentCheck();
   const isRefused = (checkpoint: Manifest): boolean => whyRefused(checkpoint) !== undefined;
-  // The restore later rescues other hosts' writes from refused checkpoints. It must leave out their authors' own.
   for (const checkpoint of refused) trust.distrustAuthorOf(checkpoint);
 
   // Search again, skipping every checkpoint for which the callback returns true.
   const chains = await search.without((checkpoint) => {
     if (!isRefused(checkpoint)) return false;
-    trust.distrustAuthorOf(checkpoint); // As above, for an older checkpoint that only this search has come across.
+    trust.distrustAuthorOf(checkpoint); // This checkpoint may be older than those in `refused`.
     return true;
   });
   if (chains === undefined) {
-    // The caller may now restore the refused checkpoints after all, rather than start with no data. A restore ends by
-    // checking its checkpoints' trust once more, and `tolerate` exempts these from that check.
+    // Rather than start with no data, the caller may now restore the refused checkpoints after all.
     trust.tolerate(refused);
     return undefined;
   }
 
-  // Despite the filter, the search always keeps the checkpoint to which an operator last restored the cluster. An
-  // earlier release of Patina may have chosen one that is refused now. It cannot be avoided, so exempt it too.
+  // The search never skips the checkpoint to which an operator last restored the cluster. If an earlier release of
+  // Patina chose that checkpoint, today's rules may refuse it. The restore cannot avoid the checkpoint, so tolerate it.
   const lastCheckpoints = chains.flatMap((chain) => chain.slice(-1));
   trust.tolerate(lastCheckpoints.filter(isRefused));
   return chains;

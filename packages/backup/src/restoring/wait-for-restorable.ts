@@ -1,7 +1,7 @@
 /**
- * Keeps a starting agent waiting while its cluster's newest checkpoint is damaged, because starting from an older one
- * would silently lose writes. The wait ends when a member with data is running, when the store is repaired, or when an
- * operator accepts the loss by running a restore.
+ * Keeps a starting agent waiting while its cluster's newest checkpoint is damaged, because starting from an older
+ * checkpoint would silently lose writes. The wait ends when a seed (a peer to join) with data is running, when the
+ * store is repaired, or when an operator accepts the loss by running a restore.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
@@ -12,10 +12,10 @@ import { isAnyRunning } from "./running-seeds.js";
 import type { StartOptions } from "./start-options.js";
 import { WaitingReport } from "./waiting-report.js";
 
-/** A restore attempt may download the whole region, so the wait after each failed attempt doubles. */
+/** The first wait between restore attempts. The wait doubles, because each attempt may download the whole region. */
 const FIRST_RETRY_AFTER_MS = 1000;
 const TRY_AFTER_MS_MAX = 10 * 60_000;
-/** During that wait, the agent polls at least this often for a reason to retry early. A poll costs a few requests. */
+/** While it waits, the agent polls at least this often for a reason to retry early. A poll costs a few requests. */
 const POLL_AFTER_MS = 10_000;
 
 /**
@@ -47,8 +47,8 @@ export async function prepareOrWait(
 }
 
 /**
- * After `lookWithinMs`, an agent stops waiting for a slow store, and starts with its local data. Retries omit that
- * timeout, because the first attempt has shown that the local data cannot be used.
+ * Returns the options without the timeout `lookWithinMs`, after which an agent gives up on a slow store and starts with
+ * its local data. A retry must not time out, because the first attempt has shown that the local data is unusable.
  */
 function withoutStoreTimeout(start: StartOptions): StartOptions {
   const { lookWithinMs: _, ...otherOptions } = start;
@@ -68,7 +68,10 @@ class ChangeWatch {
     this.#report = report;
   }
 
-  /** Also returns after `timeoutMs`, because only another restore attempt can show that the store was repaired. */
+  /**
+   * Waits for a change, but at most for `timeoutMs`. A poll cannot detect that the store was repaired, so the agent
+   * must retry the restore from time to time even without a change.
+   */
   async waitForChange(timeoutMs: number, pause: (ms: number) => Promise<unknown>): Promise<void> {
     const pauseMs = Math.min(timeoutMs, POLL_AFTER_MS);
     for (let waitedMs = 0; ; waitedMs += pauseMs) {
@@ -86,7 +89,7 @@ class ChangeWatch {
   async #pollForChange(): Promise<boolean> {
     const { cluster, seeds = [] } = this.#start;
     const before = this.#lastPoll;
-    const generation = await recordedGeneration(this.#objects, cluster); // Each operator's restore increases it.
+    const generation = await recordedGeneration(this.#objects, cluster); // Rises with each restore by an operator.
     const isSeedRunning = await isAnyRunning(seeds);
     this.#lastPoll = { generation, isSeedRunning };
     if (before === undefined) return false;

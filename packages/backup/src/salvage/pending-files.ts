@@ -19,7 +19,10 @@ export interface PendingFile extends Omit<SalvageFile, "id"> {
 const SALVAGE_FILE = /^(salvage|state\.).*\.ndjson$/;
 const REPLACED = ".replaced-by-generation-";
 
-/** This runs every second, so it does not read the files' content. */
+/**
+ * Lists the pending files in the current and the old data directories. This function runs every second, so it does not
+ * read the salvaged rows.
+ */
 export function findPendingFiles(nodeDir: string): PendingFile[] {
   const parentDir = dirname(nodeDir);
   const prefix = basename(nodeDir) + REPLACED;
@@ -44,8 +47,8 @@ function pendingIn(dir: string, generation: number | null): PendingFile[] {
     if (stats === undefined || !stats.isFile() || stats.size === 0) return [];
     const version = `${stats.size} ${stats.mtime.toISOString()}\n`;
     if (unlessUnreadable(() => readFileSync(`${path}.dismissed`, "utf8")) === version) return [];
-    // The rollback wrote only `salvage.ndjson`. Any other file was already there, and gets `rollback: null`, so that it
-    // is still reported as an unintended loss of rows.
+    // `rollback` names the rollback that discarded the rows on purpose, and is null if the loss was unintended. A
+    // rollback writes only `salvage.ndjson`. Any other file was in the directory before the rollback, and so gets null.
     return [{ path, version, bytes: stats.size, rollback: name === "salvage.ndjson" ? generation : null }];
   });
 }
@@ -54,6 +57,7 @@ function unlessUnreadable<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {
-    return undefined; // Operators delete old directories at any time, and the agent may not be allowed to list their parent.
+    // Operators delete old directories at any time, and the agent may not be allowed to list the parent directory.
+    return undefined;
   }
 }

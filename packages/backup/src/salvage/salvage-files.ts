@@ -1,9 +1,9 @@
 /**
- * Serves the salvage files on an agent's host to `patina salvage`. A salvage file holds rows that were saved when a
- * restore discarded them. The agent reports each file until an operator has replayed or dismissed it.
+ * Lists, serves and dismisses the salvage files on an agent's host, for `patina salvage`. A salvage file holds rows
+ * that a restore discarded. A file is "pending", and the agent reports it, until an operator replays or dismisses it.
  *
- * If an operator's rollback discarded the rows, the file's `rollback` is the number of the generation that the rollback
- * began. It is null for any other file, such as the rows of a rejected checkpoint.
+ * Each rollback by an operator begins a new numbered generation. If a rollback discarded the rows, the file's
+ * `rollback` field has that number. The field is null for any other file, such as the rows of a rejected checkpoint.
  */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -18,7 +18,7 @@ export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;
   readonly #cluster: string;
   readonly #onDismissed: () => void;
-  /** Caches ids by path, because computing one reads the whole file. `version` is the file's size and mtime. */
+  /** Caches ids by path, because computing an id reads the whole file. `version` is the file's size and mtime. */
   readonly #ids = new Map<string, { readonly version: string; readonly id: string }>();
 
   constructor(nodeDir: string, cluster: string, onDismissed: () => void) {
@@ -57,7 +57,10 @@ export class SalvageFiles implements SalvagePort {
     return Readable.toWeb(createReadStream((await this.#find(id)).path)) as ReadableStream<Uint8Array>;
   }
 
-  /** Leaves the file on disk, and writes a marker beside it. The file is reported again only if its version changes. */
+  /**
+   * Stops reporting a file, without deleting it. The marker `FILE.dismissed` records the file's size and mtime, so the
+   * file becomes pending again if it is rewritten.
+   */
   async dismiss(id: string): Promise<void> {
     const { path, version } = await this.#find(id);
     try {

@@ -1,13 +1,14 @@
 /**
- * Repairs a damaged backup by taking a new base, the full checkpoint on which later deltas build. `Upkeep` calls it at
- * each check. Suppose that an object of base A has been deleted:
+ * Repairs a damaged backup by taking a new base, the full checkpoint on which later deltas build. Suppose that a
+ * periodic check finds that an object of base A has been deleted:
  *
  * 1. `onDamageFound` records the damage, and that A was the newest base.
  * 2. `replaceDamagedBase` takes base B, unless another member has claimed that job.
- * 3. `testRestoreIfNeeded` sees that the newest base is no longer A, and runs a test restore ("drill"). A success
- *    clears the damage. If B is damaged too, the steps repeat for B.
+ * 3. `testRestoreIfNeeded` sees that the newest base is now B, and runs a test restore ("drill"). A success clears the
+ *    damage. If B is damaged too, the steps repeat for B.
  *
- * `AnnouncedCheckpoints` has the ids of the cluster's newest checkpoint and base, and its last successful test restore.
+ * `announced` is what the members have told each other: the ids of the `newest` checkpoint and the newest `base`, and
+ * the last successful test restore (`verified`).
  */
 import { asAppError } from "@patina/base";
 import { isDamage, readProofs } from "@patina/checkpoint";
@@ -20,10 +21,7 @@ import type { UpkeepOptions } from "./upkeep-options.js";
 /** The backoff for bases and test restores is long, because they transfer the whole database. */
 const WORK_AGAIN_MS = { min: 10_000, max: 3_600_000 } as const;
 
-/**
- * Deltas start to build on a new base within this time. Damage that is found earlier may still belong to the previous
- * base.
- */
+/** How long deltas may keep building on base A after base B has appeared. */
 const FOLLOWED_WITHIN_MS = 60_000;
 
 interface Damage {
@@ -32,7 +30,7 @@ interface Damage {
   readonly base: string | undefined;
   /** Whether this member holds the claim to take the replacement base. */
   hasClaim?: boolean;
-  /** When this member first saw a newer base. */
+  /** When this member first saw a newer base than `base`, whether in step 1 or in step 3. */
   replacementSeenAtMs?: number;
 }
 
@@ -52,20 +50,21 @@ export class BackupRepair {
     return this.#damage?.reason;
   }
 
-  /** Step 1. Checks keep reporting the same damage until it is repaired, so repeated reports are ignored. */
+  /** Step 1: records the damage. Every check reports the damage again until it is repaired, so repeats are ignored. */
   onDamageFound(reason: string, newestBase: string | undefined, nowMs: number): void {
     const known = this.#damage;
     if (known !== undefined) {
       const isAlreadyRecorded = known.base === newestBase;
       if (isAlreadyRecorded) return;
-      // B has replaced A, but deltas may build on A for another minute. Until then, this report may still be about A.
+      // B has replaced A, but deltas may build on A for another minute. A report in that minute may still be about A,
+      // so do not blame B yet.
       known.replacementSeenAtMs ??= nowMs;
       if (nowMs - known.replacementSeenAtMs < FOLLOWED_WITHIN_MS) return;
     }
     this.#damage = { reason, base: newestBase };
   }
 
-  /** Step 2. Returns whether this member has taken a new base. */
+  /** Step 2: takes a new base if the newest base is damaged. Returns whether this member has taken a base. */
   async replaceDamagedBase(announced: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
     const { takeBase, onFailed } = this.#options;
     const damage = this.#damageRecordedFor(announced.base);
@@ -82,7 +81,10 @@ export class BackupRepair {
     }
   }
 
-  /** Step 3. It also repeats a test that has failed, or whose record of success (its "proof") the store has lost. */
+  /**
+   * Step 3: runs a test restore if the replacement base is untested. Also repeats a test that has failed, or whose
+   * record of success (its "proof") the store has lost.
+   */
   async testRestoreIfNeeded(announced: AnnouncedCheckpoints, nowMs: number): Promise<void> {
     const { base } = announced;
     if (this.#damageRecordedFor(base) !== undefined) return; // There is no replacement to test yet.
@@ -105,7 +107,10 @@ export class BackupRepair {
     this.#backoff.reset();
   }
 
-  /** Lets a new base be tested at once. An operator may have taken it while our own attempts were backing off. */
+  /**
+   * Resets the backoff when the replacement base first appears. This member's attempts at step 2 may have failed until
+   * an operator took the base by hand. The backoff from those failures must not delay the test of the new base.
+   */
   #resetBackoffIfJustReplaced(nowMs: number): void {
     const damage = this.#damage;
     if (damage === undefined || damage.replacementSeenAtMs !== undefined) return;
@@ -122,12 +127,13 @@ export class BackupRepair {
       if (isDamage(thrown)) this.onDamageFound(thrown.message, base, nowMs);
       // A full disk is detected before anything is downloaded, so retrying is cheap and needs no backoff.
       if (asAppError(thrown).code === "disk-full") return;
-      // Do not back off if the current base has just proved to be damaged, so that it is replaced immediately.
+      // Step 2 shares the backoff. If the newest base has just proved to be damaged, skip the backoff, so that step 2
+      // replaces the base immediately.
       if (this.#damageRecordedFor(base) === undefined) this.#backoff.holdOff(nowMs);
     }
   }
 
-  /** Returns the recorded damage if it concerns this base. In the example, that holds for A, but not for B. */
+  /** Returns the recorded damage if `base` is the damaged base (A), and undefined for its replacement (B). */
   #damageRecordedFor(base: string | undefined): Damage | undefined {
     return this.#damage?.base === base ? this.#damage : undefined;
   }

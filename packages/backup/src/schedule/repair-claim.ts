@@ -1,30 +1,31 @@
 /**
- * Lets only one member replace a damaged base (full checkpoint), although several may find the damage. Each tries to
- * create the same record in the object store, called a claim. The winner takes the new base.
+ * Lets only one member replace a damaged base (full checkpoint), although several members may find the damage. Each
+ * member tries to create the same record, called a claim, in the object store. The winner takes the new base.
  */
 import { claimPeriod, partsOfId } from "@patina/checkpoint";
 import type { AnnouncedCheckpoints } from "./announced.js";
 import type { UpkeepOptions } from "./upkeep-options.js";
 
-/** If the member that claimed a repair has not taken a new base within this time, another member may do so. */
+/** How long a claim normally lasts. If the winner has taken no base by then, another member can claim the repair. */
 const CLAIM_TTL_MS = 10 * 60_000;
 
 /**
- * If a replacement base has not passed a test restore, the next replacement waits this long. The store may be damaging
- * every upload, and agents must not fill it with useless bases.
+ * How long a claim lasts if the winner has taken a base, but the base has not passed a test restore. The store may be
+ * damaging every upload. With the normal lifetime, the members would then upload a useless base every ten minutes.
  */
 const UNVERIFIED_CLAIM_TTL_MS = 6 * 3_600_000;
 
 /**
- * Returns whether this member has won. `base` is the newest base's id, which contains its date. `verified` has the time
- * of the last successful test restore, and the id that it tested (`manifest`).
+ * Tries to claim the repair, and returns whether this member has won. `base` is the id of the newest base. `verified`
+ * describes the last successful test restore: its time (`atMs`), and the id of the tested checkpoint (`manifest`).
  */
 export async function claimRepair(
   { objects, cluster, self: by }: UpkeepOptions,
   { base, verified }: AnnouncedCheckpoints,
 ): Promise<boolean> {
-  // Members compete for one claim per period. Here, each successful test restore starts a period, and its time serves
-  // as the period's number. Damage that appears after a successful repair thus need not wait for the old claim.
+  // `claimPeriod` allows one claim for each period number. The number used here is the time of the last successful test
+  // restore. A successful repair ends with such a test, and so changes the number. If new damage appears afterwards,
+  // the members compete for a new claim, and need not wait for the old claim to expire.
   const periodNumber = verified?.atMs ?? 0;
   const newestBase = { takenAtMs: partsOfId(base ?? "")?.takenAtMs ?? 0, hasPassedTest: verified?.manifest === base };
   return claimPeriod(objects, cluster.name, {
@@ -32,7 +33,7 @@ export async function claimRepair(
     period: periodNumber,
     generation: cluster.generation,
     by,
-    // If the claim already exists, this member can win only after it has expired.
+    // If a claim for this period already exists, this member can win only after that claim has expired.
     ttlMs: (claimedAtMs) => lifetimeOfExistingClaim(claimedAtMs, newestBase),
   });
 }

@@ -1,12 +1,13 @@
 /**
- * Holds the object store and key that an agent currently uses, and lets `patina fleet move-store` change them without a
- * restart. The command sends each agent three steps:
+ * Holds the object store and key that an agent currently uses, and checks the store periodically. `patina fleet
+ * move-store` can switch the agent to another store without a restart. The command sends each agent three steps:
  *
- * 1. `check`: the command has prepared the new store. Write a test object to it.
- * 2. `pause`: the command has closed the old store with a "move marker". Notice it, and finish the writes in progress.
- * 3. `switch`: the command has copied the checkpoints. Open the new store, and remember it in a local "move note".
+ * 1. `check`: the command has prepared the new store. The agent writes a test object to the new store.
+ * 2. `pause`: the command has closed the old store by writing a "move marker" to it. The agent stops writing.
+ * 3. `switch`: the command has copied the checkpoints. The agent saves the new URL in a local file, the "move note",
+ *    and opens the new store.
  *
- * The new URL is only ever taken from an operator's request.
+ * The agent takes the new URL only from an operator's request.
  */
 import type { CheckpointStorePort } from "@patina/api";
 import { AppError, asAppError } from "@patina/base";
@@ -37,11 +38,11 @@ const FAIL_FAST = { s3Limits: S3_LIMITS.short };
 export class AgentStore implements CheckpointStorePort {
   /** Forwards each request to the current store, so callers can keep this object across a move. */
   readonly objects: CheckpointStore;
-  /** Periodically calls `keepKey`, which checks that the store still opens, and renews the stored copies of its key. */
+  /** Periodically checks that the store still opens, and renews the stored copies of the store's key. */
   readonly watch: StoreWatch;
   /** Periodically checks that the store still refuses to overwrite objects. */
   readonly createOnly: CreateOnlyWatch;
-  /** A move updates this object in place, so read its fields for each use. */
+  /** The current URL and key file. A move updates this object in place, so do not keep copies of its fields. */
   readonly location: { store: string; keyFile: string | undefined };
   /** The same object as `objects`, with the methods that only this class may call. */
   readonly #switching: SwitchingStore;
@@ -57,7 +58,7 @@ export class AgentStore implements CheckpointStorePort {
     // The store and its watch refer to each other, but neither callback runs during construction.
     this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
     this.objects = this.#switching;
-    // Each periodic check first picks up a changed URL or key file.
+    // `keepKey` is the watch's periodic check. Before each check, pick up a changed URL or key file.
     const reopenAndKeepKey = async () => this.#queueReopen().then(async () => this.objects.keepKey());
     this.watch = new StoreWatch({ keepKey: reopenAndKeepKey }, log);
     this.createOnly = new CreateOnlyWatch(this.objects, log);
@@ -65,7 +66,8 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Opens the store without sending any request. */
   static async open(config: Config, log: Logger): Promise<AgentStore> {
-    // A move note overrides the configured store. It is obsolete once the configuration names the new store too.
+    // Delete the move note if the configuration now names the new store. Otherwise, the note overrides the configured
+    // store.
     await dropSettledNote(config).catch((err: unknown) =>
       log.warn({ err }, "cannot delete the note of a store's move"),
     );
@@ -88,8 +90,8 @@ export class AgentStore implements CheckpointStorePort {
   }
 
   /**
-   * A warning while the configuration still names the old store. The agent then knows the new store only from a local
-   * file, which would be lost with its disk.
+   * A warning while the configuration still names the old store. The agent then knows the new store only from its move
+   * note, which would be lost with the agent's disk.
    */
   get outdatedSetting(): string | undefined {
     const { store } = this.#config.checkpoint;
@@ -97,7 +99,7 @@ export class AgentStore implements CheckpointStorePort {
     return `its configuration still names the former checkpoint store ${store}, which it would use if it lost its disk. Join it with its new join bundle, or enrol it again, and restart its agent. Keep the former store until then`;
   }
 
-  /** Set while the host names a proxy that requests to this store do not use. */
+  /** A warning if the host is configured with a proxy that requests to this store do not use. */
   get ignoredProxy(): string | undefined {
     return ignoredProxy(this.location.store);
   }
@@ -133,7 +135,7 @@ export class AgentStore implements CheckpointStorePort {
     return {};
   }
 
-  /** Tests write access to the new store. It writes only if a move has prepared that store. */
+  /** Tests write access to the new store. Throws without writing unless the command has prepared that store. */
   async #writeTestObject(store: string, ring: KeyRing | undefined): Promise<string> {
     // The command records its progress in the new store, and `readIncomingMove` reads that record.
     if ((await readIncomingMove(openObjectStore(store, FAIL_FAST))).state === "none") {
@@ -145,8 +147,8 @@ export class AgentStore implements CheckpointStorePort {
   }
 
   /**
-   * Makes the store handle notice the move marker, after which it rejects every request, and waits for writes in
-   * progress.
+   * Stops writing to the old store, and waits for the writes in progress. Once `objects` has seen the move marker, it
+   * rejects every new request.
    */
   async #pause(): Promise<void> {
     if (!(await this.#discoverMoveMarker())) throw this.#notMovedError();
@@ -154,10 +156,10 @@ export class AgentStore implements CheckpointStorePort {
     await this.#switching.settle();
   }
 
-  /** Returns whether the store is marked as moved. */
+  /** Makes `objects` look for the move marker, and returns whether the marker exists. */
   async #discoverMoveMarker(): Promise<boolean> {
     try {
-      // The marker lies beside the stored key, so the routine check of the key comes across it, and then throws.
+      // `keepKey` reads the store's key records. The marker lies beside those records, and makes `keepKey` throw.
       await this.objects.keepKey();
       return false;
     } catch (thrown) {
@@ -167,10 +169,10 @@ export class AgentStore implements CheckpointStorePort {
     }
   }
 
-  /** Switches only if the command has closed the old store, and has recorded in the new one that its copy is done. */
+  /** Switches to the new store. Throws unless the command has closed the old store and copied all checkpoints. */
   async #switch(store: string, ring: KeyRing | undefined): Promise<void> {
     const former = this.location.store;
-    // If the old store were still open, this agent would miss a restore that an operator starts there.
+    // If the old store were still open, an operator could start a restore in it, which a switched agent would miss.
     if ((await readMoveMarker(openObjectStore(former, FAIL_FAST))) === undefined) throw this.#notMovedError();
     const copyProgress = await readIncomingMove(openObjectStore(store, FAIL_FAST));
     if (copyProgress.state !== "done") throw unfinishedMove({ url: store }, copyProgress);
@@ -218,7 +220,10 @@ function validateUrlAndParseKey(store: string, key: string | undefined): KeyRing
   }
 }
 
-/** With `readsKeyLater`, an unreadable key file fails only the store's requests, so that the agent can still start. */
+/**
+ * Opens a store for the agent. With `readsKeyLater`, opening succeeds even if the key file is unreadable, so that the
+ * agent can start. The requests to the store then fail instead.
+ */
 async function openAt(
   location: StoreLocation,
   onKeyChanged: () => void,

@@ -24,7 +24,7 @@ import { removeDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
 import type { CheckpointConfig } from "../config.js";
 
-/** The most old stores that a note lists. Forgetting one is safe, because it is still marked as moved. */
+/** The most old stores that a note lists. A store that drops off the list is still marked as moved, and unusable. */
 const REPLACED_MAX = 16;
 
 const noteSchema = z.object({
@@ -45,13 +45,13 @@ export interface StoreLocation {
 export interface StoreConfig {
   readonly node_dir: string;
   readonly checkpoint: CheckpointConfig;
-  /** Key files that come from a join bundle or a signer are put in the directory of the gossip keyring. */
+  /** The keyring's directory also receives the key files that are delivered in a join bundle or by a signer. */
   readonly gossip?: { readonly keyring?: string | undefined } | undefined;
 }
 
 /**
- * Returns the store and key file to use. The note applies only if the configuration names its new store or one that it
- * replaces.
+ * Returns the store and key file to use. After a move from store A to store B, the note applies if the configuration
+ * names A or B. If the configuration names an unrelated store, the note is ignored.
  */
 export async function storeLocationOf(config: StoreConfig): Promise<StoreLocation> {
   const { store, key_file: keyFile } = config.checkpoint;
@@ -68,8 +68,8 @@ export async function storeLocationOf(config: StoreConfig): Promise<StoreLocatio
 }
 
 /**
- * Finds the new store's key file. The copy beside the note is the last choice, because a key rotation updates only the
- * files that the operator delivers.
+ * Returns the path of the new store's key file. The choices are, in order: the configured file, a delivered file, and
+ * the copy beside the note. The copy comes last, because a key rotation updates only the other two files.
  */
 async function findKeyFile(config: StoreConfig, keyName: string): Promise<string> {
   const gossipKeyring = config.gossip?.keyring;
@@ -77,13 +77,14 @@ async function findKeyFile(config: StoreConfig, keyName: string): Promise<string
   for (const path of [config.checkpoint.key_file, deliveredPath]) {
     if (path === undefined) continue;
     const ring = await readKeyRing(path).catch(() => undefined);
-    // The name is computed from a field that rotations keep, so it shows whether this file belongs to the new store.
+    // Check that this file is for the new store. `keyFileNameOf` gives each store's key file its own name, which stays
+    // the same when the keys are rotated.
     if (ring !== undefined && keyFileNameOf(ring) === keyName) return path;
   }
   return beside(config, keyName);
 }
 
-/** Records a move. The note is written after the key file, so an interruption has no effect. */
+/** Records a move. The key file is written first, so an interruption cannot leave a note without its key file. */
 export async function noteMove(config: StoreConfig, store: string, ring: KeyRing | undefined): Promise<void> {
   const previousNote = await readNote(config);
   const earlierStores = previousNote === undefined ? [] : [previousNote.store, ...previousNote.replaces];
@@ -94,7 +95,10 @@ export async function noteMove(config: StoreConfig, store: string, ring: KeyRing
   writeSecret(beside(config, "store.json"), `${JSON.stringify(note)}\n`);
 }
 
-/** Deletes the note and its key file once the configuration has caught up, so that no retired key stays on the disk. */
+/**
+ * Deletes the note and the copy of the key file, once the configuration names the new store and its key file.
+ * Otherwise, the copy would keep keys on the disk after a rotation has retired them.
+ */
 export async function dropSettledNote(config: StoreConfig): Promise<void> {
   const note = await readNote(config);
   const { keyFile } = await storeLocationOf(config);

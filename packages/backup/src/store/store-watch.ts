@@ -1,19 +1,22 @@
 /**
- * Periodically checks that a new process could still open the object store, and renews the records of the store's
- * encryption key. A running agent has that key cached, so its ordinary writes would not reveal most problems, such as a
- * retired key file or a store that has moved.
+ * Periodically checks that a new process could still open the object store. A running agent has cached the store's
+ * encryption key, so its ordinary writes would not reveal most problems, such as a retired key file or a store that has
+ * moved. Each check also renews the key records, the objects in which the store keeps that key.
  */
 import { asAppError } from "@patina/base";
 import { type CheckpointStore, isDamage, isWrongStore } from "@patina/checkpoint";
 import { everySecondsWithoutOverlap, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
-/** The whole cluster checks about once in this time, so a large cluster sends no more requests than a small one. */
+/**
+ * How often the cluster as a whole checks the store. Each agent multiplies this time by the number of members, so that
+ * a large cluster sends no more requests than a small cluster.
+ */
 const CLUSTER_CHECKS_EVERY_MS = 5 * 60_000;
 const PAUSE_MAX_MS = 6 * 3_600_000;
 /** The pause after a check has found a wrong or damaged store, and after `checkSoon`. */
 const RECHECK_PAUSE_MS = 5000;
-/** The pause after a check that could not finish, as in an outage, which is reported elsewhere. */
+/** The pause after a check that could not finish, as in an outage. Outages are reported elsewhere, not as `fault`. */
 const FAILED_PAUSE_MS = 60_000;
 const NOT_SHORTENED = Infinity;
 
@@ -22,7 +25,7 @@ export class StoreWatch {
   readonly #log: Logger;
   #stop: Stop | undefined;
   #checkedAtMs = -Infinity;
-  /** Shortens the pause before the next check only. */
+  /** An upper limit on the pause before the next check. Each check resets the limit. */
   #shortPauseMs = NOT_SHORTENED;
   #fault: string | undefined;
   #latestCheckNumber = 0;
@@ -32,11 +35,11 @@ export class StoreWatch {
     this.#log = log;
   }
 
-  /** `members` returns the number of running agents in the cluster. */
+  /** Starts the periodic checks. `members` returns the number of running agents in the cluster. */
   start(members: () => number): void {
     this.#stop = everySecondsWithoutOverlap(1, async () => {
       const pauseMs = Math.min(this.#shortPauseMs, PAUSE_MAX_MS, CLUSTER_CHECKS_EVERY_MS * members());
-      // With `Math.abs`, the checks continue even if the clock is set far back.
+      // If the clock is set far back, the difference is negative. Without `Math.abs`, the checks would then stop.
       if (Math.abs(systemNow().wallMs - this.#checkedAtMs) >= pauseMs) await this.check();
     });
   }
@@ -57,9 +60,9 @@ export class StoreWatch {
     this.#shortPauseMs = NOT_SHORTENED;
     const checkNumber = ++this.#latestCheckNumber;
     try {
-      // `keepKey` does both jobs: it throws if the store can no longer be opened, and renews the key's records.
+      // `keepKey` throws if the store can no longer be opened, and otherwise renews the key records.
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
-      // A slow success must not clear the problem that a newer check has found.
+      // Checks can overlap. If a newer check has started, this older success must not clear the newer check's fault.
       if (checkNumber === this.#latestCheckNumber) this.#fault = undefined;
       if (isRepair === true)
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");

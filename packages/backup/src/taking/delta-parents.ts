@@ -1,7 +1,8 @@
 /**
- * Chooses a delta's parent, the earlier checkpoint to which it adds its changes. Checkpoints have four levels: `base`
- * (a full copy), `d2` (hourly), `d1` (every five minutes) and `d0` (every ten seconds). The parent is the newest
- * checkpoint of the same or a longer level. A `d1`, for example, skips all `d0` deltas, so a restore needs fewer files.
+ * Chooses a delta's parent. A delta is a checkpoint that holds only the changes since its parent. Checkpoints have four
+ * levels, from the longest interval to the shortest: `base` (a full copy), `d2` (hourly), `d1` (every five minutes) and
+ * `d0` (every ten seconds). The parent is the newest checkpoint whose level has the same or a longer interval. For
+ * example, a `d1` never builds on a `d0`, so a restore can skip all `d0` deltas before the `d1`.
  *
  * Members announce their checkpoints in a replicated table, so the choice normally needs no listing of the store.
  */
@@ -33,13 +34,13 @@ export class DeltaParents {
     this.#options = options;
   }
 
-  /** Returns the parent for a delta of this level. Without a usable parent, the caller must take a new base instead. */
+  /** Returns the parent for a delta of this level, or undefined if the caller must take a new base instead. */
   async find(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, database, divergence, onVanished } = this.#options;
     const announced = this.#announcedParents(level, nowMs);
     const baseTakenAtMs = announced.findLast((note) => note.level === "base")?.atMs ?? 0;
-    // Replicas have diverged if they have the same transactions but different rows. The last base may then contain the
-    // wrong rows, so no further delta may build on it.
+    // Replicas have diverged if they have the same transactions but different rows. A base that was taken before the
+    // divergence was found may contain the wrong rows, so no further delta may build on that base.
     const hasDivergedSinceBase = !divergence.isSound(baseTakenAtMs);
     if (hasDivergedSinceBase) return undefined;
     const id = announced.at(-1)?.manifest ?? (await this.#searchStore(level, nowMs));
@@ -55,8 +56,8 @@ export class DeltaParents {
   }
 
   /**
-   * Checks that the parent still exists. If an operator has emptied the bucket, a delta would be useless, and a base is
-   * needed.
+   * Whether the parent is still in the store. An operator may have emptied the bucket, and a delta without its parent
+   * cannot be restored.
    */
   async existsInStore({ id }: Manifest): Promise<boolean> {
     const { objects, database, onVanished } = this.#options;
@@ -68,7 +69,7 @@ export class DeltaParents {
 
   /** Returns the announced checkpoints on which a delta of this level may build, oldest first. */
   #announcedParents(level: Level, nowMs: number): CheckpointNote[] {
-    // A note's `manifest` is a checkpoint's id. A `verified` note announces a test restore, and no new checkpoint.
+    // Each note is one announcement, whose `manifest` is a checkpoint's id. A `verified` note announces a test restore.
     return this.#options.database.checkpoints
       .list()
       .filter((note) => note.level !== "verified" && this.#canBeParent(note.manifest, level, nowMs))
@@ -82,7 +83,7 @@ export class DeltaParents {
     return recent.findLast(({ id }) => this.#canBeParent(id, level, nowMs))?.id;
   }
 
-  /** Whether a delta of this level may follow the checkpoint. Nothing can follow a checkpoint dated in the future. */
+  /** Whether a delta of this level may build on the checkpoint `id`. A future-dated checkpoint is never a parent. */
   #canBeParent(id: string, level: Level, nowMs: number): boolean {
     const parts = partsOfId(id);
     if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;

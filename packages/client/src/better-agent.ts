@@ -15,12 +15,12 @@ export interface AgentSearch {
   readonly watchedList: () => Listing;
 }
 
-/** Asks all agents at once, and returns the first one in the user's order that is worth moving to. */
+/** Asks all agents for their lists at once. Returns the first agent, in the user's order, that is worth moving to. */
 export async function findBetterAgent(search: AgentSearch): Promise<string | undefined> {
   const { caller, probes, urlInUse, watchedList } = search;
   const { preference } = caller.agents;
-  // The agent in use gets the same request, so that like is compared with like. If we compared its watch with the
-  // others' responses, two agents could each look better than the other, and the watch would move back and forth.
+  // Ask the agent in use too, because a watch's list and a lookup's response are not directly comparable. Otherwise B's
+  // response could beat the watch at A, then A's response could beat the watch at B, and so on forever.
   const responses = new Map(
     preference.userOrder.map((url) => [url, probes.getEndpoints(caller, url).catch(() => undefined)]),
   );
@@ -31,19 +31,20 @@ export async function findBetterAgent(search: AgentSearch): Promise<string | und
     if (url === urlInUse) continue;
     const candidateList = await response;
     if (candidateList === undefined) continue;
-    // Without the option `near`, each agent prefers the regions near itself, so a move could send traffic farther away.
+    // `hasNear` says whether the client has stated its location. If not, each agent lists its own nearest regions
+    // first, so `compare` also checks that the move would not send traffic farther away.
     const verdict = compare(candidateList, listInUse, probes.hasNear);
     if (verdict === "worse") continue;
-    // An equally good agent is worth the move only if the user listed it earlier.
+    // An equally good agent is worth the move only if the user listed it before the agent in use.
     if (verdict === "same" && !preference.before(urlInUse).includes(url)) continue;
-    // An agent may serve lookups and still reject watches.
+    // Try a watch before moving, because an agent may serve lookups and still reject watches.
     const firstList = await probes.openWatch(caller, url).catch(() => undefined);
     if (firstList !== undefined) return url;
   }
   return undefined;
 }
 
-/** `compare` needs to know which regions are up to date. Only a watch reports that, so this copies them over. */
+/** Returns the response with the watch's up-to-date regions added. `compare` needs them, but a response has none. */
 function withCurrentRegions(response: Listing, watchedList: Listing): Listing {
   return { ...response, regions: watchedList.regions?.filter(isCurrent) ?? [] };
 }

@@ -39,17 +39,17 @@ export interface Call<T> extends Ask {
   /** Set for a request that must not run twice. */
   readonly isWrite?: true;
   /**
-   * Set only for app lookups, which return to a preferred agent once it has recovered. It says whether that agent's
-   * result is at least as good as the current agent's.
+   * Marks the call as a lookup of an app. After a failover, lookups return to a preferred agent (an agent that the user
+   * listed earlier) once this function finds that agent's result at least as good as the current agent's.
    */
   readonly isNoWorse?: (preferredResult: T, currentResult: T) => boolean;
-  /** The HTTP statuses from 300 up that count as results rather than errors. */
+  /** The HTTP statuses from 300 up that count as results, unless the agent says that it is unready or overloaded. */
   readonly accept?: readonly number[];
-  /** Returns true to take an error response as a result. Unlike `accept`, it works even if the agent is not ready. */
+  /** Returns true if a response with a status from 300 up counts as a result, whatever the agent's state. */
   readonly isAnswer?: (answer: Answer) => boolean;
   /**
-   * A custom rule for whether to try the next agent after this error. It replaces the default rules, including those
-   * for rejected tokens and for proxies' web pages. Only Patina's own programs set it.
+   * Returns whether to try the next agent after this error. Setting it turns off the default failover rules, including
+   * the handling of denied requests and of proxies' web pages. Only Patina's own programs set it.
    */
   readonly goesOn?: (error: PatinaError) => boolean;
   /** Parses the response. If it throws a retryable error, the next agent is tried. */
@@ -66,8 +66,8 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   let clearestError: PatinaError | undefined;
   // The agents that work, but have denied this request, for example because they reject its token.
   const denyingUrls: string[] = [];
-  // Reads and writes of rows stay with the agent that works. Lookups of an app return to the preferred agents (those
-  // that the user listed earlier) once they recover, because each agent sorts its results by distance from itself.
+  // A lookup starts with the user's preferred agents, because each agent sorts its results by distance from itself. Any
+  // other request starts with the agent that last worked.
   const isLookup = request.isNoWorse !== undefined;
   for (const url of isLookup ? agents.preference.urls : agents.urls) {
     signal?.throwIfAborted();
@@ -95,7 +95,7 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       throw writeError(error);
     }
 
-    // 3. Demote a failing agent. One that denied the request keeps its place for now, since the token may be wrong.
+    // 3. Demote a failing agent. An agent that denied the request is not demoted yet, since our token may be wrong.
     if (!isAborted && isAgentFailing) agents.demote(url);
     else if (isDenied) denyingUrls.push(url);
     signal?.throwIfAborted();
@@ -115,10 +115,7 @@ export async function callAt<T>(caller: Caller, url: string, request: Call<T>, w
   return outcome.value;
 }
 
-/**
- * Repeats a lookup in the background at the agents that are preferred to the one that responded, to find out whether
- * they have recovered.
- */
+/** Repeats a lookup in the background at preferred agents that have failed, to find out whether they have recovered. */
 function probePreferredAgents<T>(caller: Caller, answeringUrl: string, request: Call<T>, currentResult: T): void {
   const { preference } = caller.agents;
   preference.noteAnswer(answeringUrl);
@@ -147,8 +144,7 @@ async function askOne<T>(
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
     return failureIn(answer, url, request) ?? { value: request.read(answer) };
   } catch (thrown) {
-    // A `PatinaError` comes from encoding the request or from `read`. Any other error means that no usable response
-    // came.
+    // A `PatinaError` comes from encoding the request or from `read`. Other errors mean that no usable response came.
     return thrown instanceof PatinaError ? { error: thrown, mayHaveRun: false } : unanswered(url, thrown);
   } finally {
     clearTimeout(timer);
@@ -170,7 +166,8 @@ function failureIn<T>(answer: Answer, url: string, request: Call<T>): Failure | 
   if (isAgentUnreadyOrOverloaded) return { error, mayHaveRun: false }; // This holds even for a status in `accept`.
   if (request.accept?.includes(answer.status) === true) return undefined;
   if (!usesDefaultFailover(request)) return { error, mayHaveRun: true };
-  // If the agent itself denied access, nothing ran. The same status from a proxy (code `http`) does not prove that.
+  // If the agent itself denied the request, the request did not run. An error with the code `http` comes from a proxy,
+  // which may already have forwarded the request.
   const isDeniedByAgent = isDenial(error) && error.code !== "http";
   return { error, mayHaveRun: !isDeniedByAgent };
 }

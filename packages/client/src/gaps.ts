@@ -8,28 +8,28 @@
 import type { EndpointList, PlacedRegion, Placement } from "./placement.js";
 
 /**
- * Either the state of a watch, which has `regions` with the freshness (`grade`) of each, or a response of `/endpoints`,
- * which does not. `missing` names the regions for which the agent has no data.
+ * An app's endpoint list, from a watch or from a response of `/endpoints`. `missing` names the regions for which the
+ * agent has no data. Only a watch's list has `regions`, which gives each region's freshness (`grade`).
  */
 export type Listing = Partial<
   Pick<Placement, "complete" | "endpoints" | "missing" | "regions"> & Pick<EndpointList, "ageMs">
 >;
 
 /**
- * Of two lists with the same gaps, the candidate is better if it is younger by more than this, and worse if it is older
- * by more than half of this. The margin keeps a watch from flapping between agents.
+ * How much younger a candidate's list must be to count as better, if the gaps are the same. A list that is older by
+ * more than half of this margin counts as worse. The margins keep a watch from flapping between agents.
  */
 export const YOUNGER_BY_MS = 10_000;
 
 type Verdict = "better" | "same" | "worse";
 
-/** The agent has said that its endpoints may not be all. */
+/** The agent has said that the app may have further endpoints. */
 const INCOMPLETE = "incomplete list";
 /** The response has no `endpoints` field at all. */
 const NO_LIST = "no list";
 /**
- * An agent may not know which regions it is missing, for example if it cannot reach the global index of apps. It then
- * reports a placeholder in parentheses instead of a region's name. All placeholders count as this one gap.
+ * The agent cannot tell which regions it lacks, for example because it cannot reach the global index of apps. Such an
+ * agent reports a placeholder in parentheses instead of a region's name.
  */
 const UNKNOWN_REGIONS = "unnamed regions";
 
@@ -37,10 +37,7 @@ export function isCurrent({ grade }: PlacedRegion): boolean {
   return grade !== "stale" && grade !== "expired";
 }
 
-/**
- * Lists what a response lacks: the names of missing and stale regions, and the special gaps above. An expired region,
- * though not current either, is a gap only if the agent reports it in `missing`.
- */
+/** Returns a list's gaps. A stale region is always a gap. An expired region is a gap only if it is in `missing`. */
 export function gapsOf({ complete, endpoints, missing = [], regions = [] }: Listing): string[] {
   const stale = regions.filter(({ grade }) => grade === "stale");
   const gaps = [...missing, ...stale].map(({ region }) => (region.startsWith("(") ? UNKNOWN_REGIONS : region));
@@ -57,14 +54,14 @@ export function isNoWorse(candidate: Listing, inUse: Listing): boolean {
   return gapsOf(candidate).every((gap) => hasOrMayHaveGap(inUse, gap));
 }
 
-/** A list that lacks unknown regions may have more gaps than it names. */
+/** Whether the list has this gap, either explicitly or possibly hidden behind `UNKNOWN_REGIONS`. */
 function hasOrMayHaveGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   if (gaps.includes(gap)) return true;
   const lacksUnknownRegions = gaps.includes(UNKNOWN_REGIONS);
   if (!lacksUnknownRegions || list.regions === undefined) return false;
-  // The list says, for example, "I have iad, and do not know what else exists". That rules out only the gaps "iad" and
-  // `NO_LIST`. Any other gap, such as "fra" or `INCOMPLETE`, is possible.
+  // The list says, for example, "I have iad, and do not know what else exists". The list clearly exists and has iad,
+  // but it may have any other gap, such as "fra" or `INCOMPLETE`.
   const isListedRegion = list.regions.some(({ region }) => region === gap);
   return gap !== NO_LIST && !isListedRegion;
 }
@@ -92,14 +89,16 @@ function compareAges(candidate: Listing, inUse: Listing): Verdict {
   const olderByMs = -youngerByMs;
   if (olderByMs > YOUNGER_BY_MS / 2) return "worse";
   if (youngerByMs <= YOUNGER_BY_MS) return "same";
-  // The candidate is much younger, but would also look so if it had simply never heard of the outdated regions.
+  // The candidate is much younger. But if old data from fra makes the list in use old, a candidate that has never heard
+  // of fra looks younger too. The candidate must therefore have machines in all the same regions.
   const coversAllRegions = (inUse.endpoints ?? []).every(({ region }) => hasMachinesIn(candidate, region));
   return coversAllRegions ? "better" : "same";
 }
 
 /** Whether the candidate certainly has something that the list in use lacks. */
 function closesGap(candidate: Listing, inUse: Listing): boolean {
-  // The candidate's response has no `regions`, and so cannot show stale ones. To be fair, ignore them on both sides.
+  // Ignore the stale regions of the list in use. The candidate's response cannot show stale regions, so it would always
+  // seem to close those gaps.
   const comparableGaps = gapsOf({ ...inUse, regions: [] });
   return comparableGaps.some((gap) => !hasOrMayHaveGap(candidate, gap));
 }

@@ -17,17 +17,15 @@ export interface AgeLine {
 }
 
 /**
- * Agents of release 0.4.0 do not report how late their own data sources are. They disconnect from a source whose
- * response is overdue by this long, so this is the most delay that can go unreported.
+ * The most delay that an agent can leave unreported. Agents of release 0.4.0 do not report how late their own data
+ * sources are, but they disconnect from a source whose response is overdue by this long.
  */
 export const UNREPORTED_MS = 10_000;
 /** Two hosts' clocks are assumed to differ in speed by less than this. */
 const DRIFT_MAX = 0.001;
 
 export class ListAge {
-  /**
-   * The last recorded age, and when it was recorded by the monotonic and the wall clock. It is infinite until `set`.
-   */
+  /** The last recorded age, and when it was recorded by the monotonic clock (`atMs`) and the wall clock. */
   #last = { ageMs: Infinity, atMs: 0, wallMs: 0 };
 
   /**
@@ -45,12 +43,10 @@ export class ListAge {
   }
 }
 
-/**
- * Estimates the age of a list for which the agent has sent no `AgeLine`. Its regions' ages were reported `sinceMs` ago.
- */
+/** Estimates a list's age without an `AgeLine`, from the regions' ages that the agent reported `sinceMs` ago. */
 export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>, sinceMs: number): number {
-  // Two kinds of region do not age the list: one with age 0, whose changes arrive live, and one known only from the
-  // global index, which says where an app runs but has no machines.
+  // Leave out a region with age 0, because its changes arrive live. Also leave out a region that is known only from the
+  // global index, because such a region adds no machines to the list.
   const agedRegions = (regions ?? []).filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   return UNREPORTED_MS + Math.max(0, ...agedRegions.map(({ ageMs }) => ageMs + sinceMs));
 }
@@ -63,7 +59,7 @@ export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>,
 export class Transit {
   /** When the client sent the request (1000 in the example), plus the corrections for clock drift so far. */
   #startMs: number;
-  /** The delay of the first line, which is one round trip, measured before the clocks could drift apart. */
+  /** The first line's delay, which is one round trip. It serves as the normal delay, because it includes no drift. */
   #firstDelayMs: number | undefined;
   /** The `openMs` of the previous line. */
   #previousOpenMs = 0;
@@ -75,7 +71,7 @@ export class Transit {
 
   /** Returns an upper bound for the time in transit of a line that arrived at `nowMs`. */
   delayMs({ openMs }: AgeLine, nowMs: number): number {
-    // Judging by this line alone, the request was sent at 6300 - 5000 = 1300. The gap to the real start is the delay.
+    // Had this line arrived instantly, the request would have been sent at 6300 - 5000 = 1300.
     const apparentStartMs = nowMs - openMs;
     this.#firstDelayMs ??= Math.max(0, apparentStartMs - this.#startMs);
     this.#correctForClockDrift(openMs, apparentStartMs - this.#firstDelayMs);
@@ -83,9 +79,12 @@ export class Transit {
   }
 
   /**
-   * If the agent's clock loses 1 ms per second, every line would seem 3.6 s late after an hour. To cancel that, this
-   * moves the start forward by the most that the clocks can have drifted since the previous line. The clocks may
-   * not have drifted at all, so it stops at `latestStartMs`, where this line's delay equals that of the first line.
+   * Moves `#startMs` to cancel clock drift. If the agent's clock loses 1 ms per second, every line would otherwise seem
+   * 3.6 s late after an hour.
+   *
+   * The start advances by the most that the clocks can have drifted since the previous line. If they have drifted less,
+   * that would make lines seem ever faster. The start therefore never passes `latestStartMs`, at which this line has
+   * the normal delay.
    */
   #correctForClockDrift(openMs: number, latestStartMs: number): void {
     const possibleDriftMs = (openMs - this.#previousOpenMs) * DRIFT_MAX;

@@ -9,13 +9,14 @@ export interface Endpoint {
   readonly host: string;
   readonly port?: number;
   readonly worker?: string;
-  /** `critical` means that the machine's worker, registrar or region is unreachable. */
+  /** `critical` means that the machine's worker, its region, or the process that registered it is unreachable. */
   readonly health: "passing" | "critical";
   readonly tags?: readonly string[];
   /** The weight relative to the other machines in the region. Omitted if it is 1. */
   readonly weight?: number;
   /**
-   * The machine's share of the traffic, from 0 to 1. Omitted while the first region's usable machines get equal shares.
+   * The machine's share of the traffic, from 0 to 1. Omitted if the traffic is simply divided equally among the first
+   * region's usable machines.
    */
   readonly share?: number;
 }
@@ -34,7 +35,7 @@ export interface Placement {
   readonly complete?: boolean;
   /** The regions that did not respond. Watches omit this field. */
   readonly missing?: EndpointList["missing"];
-  /** Only for a request that waits for a write: whether a region with that write has answered. */
+  /** Whether a region that has the awaited write has responded. Set only if the request waits for a write. */
   readonly hasWaited?: boolean;
 }
 
@@ -46,13 +47,13 @@ export interface EndpointList {
   readonly endpoints: readonly Endpoint[];
   /** False if a region did not respond, and may have more machines. */
   readonly complete: boolean;
-  /** The list has every change that is older than this. */
+  /** The most by which the list can be out of date. */
   readonly ageMs: number;
-  /** The regions that did not answer. */
+  /** The regions that did not respond. */
   readonly missing?: readonly { readonly region: string; readonly reason: string }[];
 }
 
-/** One region of a placement. Its details explain the endpoint list, and are not needed to connect. */
+/** One region of a placement. A client needs none of this to connect, because `endpoints` already accounts for it. */
 export interface PlacedRegion {
   readonly region: string;
   /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
@@ -61,7 +62,9 @@ export interface PlacedRegion {
   readonly grade: "live" | "fresh" | "stale" | "expired";
   /** The age of the data. It is 0 if the region has just confirmed it. */
   readonly ageMs: number;
-  /** Where the data is from: the region now, an earlier response of the region, or the index, which has no rows. */
+  /**
+   * The data's source: the `region` just now, a response `kept` from earlier, or the `index`, which has no machines.
+   */
   readonly source: "region" | "kept" | "index";
   readonly instances: readonly Row[];
   /** The number of machines that were omitted because the app is too large. */
@@ -69,8 +72,8 @@ export interface PlacedRegion {
   /** The rows lack long values or some columns, since the app is too large. */
   readonly shortened?: true;
   /**
-   * The workers that are down or drained. `{ worker: { "iad-2": "dead" } }` applies to the rows whose column `worker`
-   * is `iad-2`. `endpoints` already accounts for `hosts`, `out` and `moves`.
+   * The workers that are down or drained, grouped by the column that names them. For example,
+   * `{ worker: { "iad-2": "dead" } }` applies to the machines whose column `worker` is `iad-2`.
    */
   readonly hosts?: Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
   readonly out?: Out;
@@ -81,11 +84,11 @@ export interface PlacedRegion {
   /** Set if the region is unreachable, or has only just returned. It then ranks behind the other regions. */
   readonly contact?: "lost" | "returning";
   /**
-   * Fewer than half of the region's agents are left. `contact` then says `returning`, but the region keeps its rank,
-   * and only its excess traffic goes to other regions.
+   * Set if fewer than half of the region's agents are left. Such a region keeps its rank, although `contact` says
+   * `returning`. Only its excess traffic goes to other regions.
    */
   readonly minority?: true;
-  /** If this region is ranked low because it is lost or on standby: the more distant regions that rank before it. */
+  /** The more distant regions that rank before this region, because this region is lost or on standby. */
   readonly nearerThan?: readonly string[];
   /** Describes a limitation of this region's data. */
   readonly note?: string;
@@ -98,7 +101,7 @@ interface Out {
   readonly workers?: Readonly<Record<string, "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed">>;
   /** The id prefixes of machines whose registrar, the process that registers them, has let its lease expire. */
   readonly registrars?: readonly string[];
-  /** By worker, the ids of machines that came from a former host of that name. */
+  /** For each worker, the ids of the machines that came from an earlier host with the same worker name. */
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
   /** Workers that have been unreachable for over an hour. */
   readonly departed?: readonly string[];
@@ -107,7 +110,7 @@ interface Out {
    * `returning` or `flapping`.
    */
   readonly unconfirmed?: Readonly<Record<string, string>>;
-  /** By id, the failed check of a stopped machine. */
+  /** The failed check of each stopped machine, by machine id. */
   readonly checks?: Readonly<Record<string, string>>;
 }
 
@@ -116,10 +119,10 @@ interface Out {
  * records `here`.
  */
 interface MoveNote {
-  /** Higher than that of every earlier move of this id. */
+  /** The move's number, which rises with each move of this machine id. */
   readonly number: number;
   readonly state: "leaving" | "gone" | "here";
-  /** The destination, or for `here` the source. */
+  /** The other region of the move: fra in iad's record, and iad in fra's record. */
   readonly region: string;
   /** A copy of the machine's new row, which lookups use until the destination has responded. */
   readonly row?: Row;
@@ -129,7 +132,7 @@ interface MoveNote {
   readonly origin?: string;
   /** Set while the move is unfinished. */
   readonly open?: true;
-  /** If the destination had lost the machine: the time at which it was restored from the copy in `row`. */
+  /** When the machine was restored from the copy in `row`. Set only if the destination had lost the machine. */
   readonly copied?: number;
   /** Set once the index has had time to list the destination. Lookups then ignore the copy in `row`. */
   readonly late?: true;

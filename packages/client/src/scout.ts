@@ -1,6 +1,6 @@
 /**
- * Searches in the background for a better agent while a client's watch stays open at its present one. Each watch has
- * its own scout, because an agent may have good endpoint lists for only some apps.
+ * Searches in the background for a better agent, while a client's watch stays connected to the agent in use. Each watch
+ * has its own scout, because an agent may have good endpoint lists for only some apps.
  */
 import type { AgentProbes } from "./agent-probes.js";
 import { type AgentSearch, findBetterAgent } from "./better-agent.js";
@@ -15,16 +15,16 @@ const CHECK_EVERY_MS = TRIAL_EVERY_MS / 4;
 
 export class Scout {
   readonly #probes: AgentProbes;
-  /** The watch's latest state. Until the first one arrives, any list is good enough, and normal failover finds one. */
+  /** The watch's latest endpoint list. It is `{}` until the first list arrives. */
   #watchedList: Listing = {};
-  /** Remembers the gaps in the watch's list, such as a missing region, and decides from them when to search. */
+  /** This scout's own search schedule. It depends on the list's gaps, such as a missing region, and so tracks them. */
   readonly #timer = new SearchTimer();
 
   constructor(probes: AgentProbes) {
     this.#probes = probes;
   }
 
-  /** Takes the watch's latest state. A new gap brings the next search forward. */
+  /** Records the watch's latest list. A new gap brings the next search forward. */
   note(present: Listing): void {
     this.#watchedList = present;
     this.#timer.noteGaps(gapsOf(present));
@@ -46,13 +46,15 @@ export class Scout {
     }
   }
 
+  /** Runs whichever of three searches fits the situation, and returns the URL of the agent to move to, if any. */
   async #searchIfDue(search: AgentSearch): Promise<string | undefined> {
     const { preference } = search.caller.agents;
-    // If the list has gaps, any other agent may have a better one.
+    // 1. The list has gaps, so look for any agent with a better list.
     if (this.#timer.hasGaps) return this.#runOnOwnSchedule(findBetterAgent, search);
-    // The list is fine, so the only reason to move is to return to an agent that the user listed earlier.
+    // 2. The list is fine, but the user prefers another agent, which is believed to work. Try to return to that agent.
     if (preference.hasWorkingAgentBefore(search.urlInUse)) return this.#runOnOwnSchedule(findPreferredAgent, search);
-    // All earlier agents have failed. The whole client shares one retry schedule for them, so they get few requests.
+    // 3. All preferred agents have failed, so check whether any has recovered. This search follows a schedule that the
+    //    whole client shares, so that many watches do not flood a failed agent.
     return findRecoveredAgent(search);
   }
 

@@ -19,25 +19,25 @@ export interface Follower extends Caller {
 export interface Stream<T> extends StreamRequest {
   /** Converts a batch of events into the values to yield. Throwing counts as a failure of the agent at `url`. */
   readonly read: (events: readonly unknown[], url: string) => T[];
-  /** Returns true if the stream has changed its next request so that this error will not recur. */
+  /** Tries to change the stream's next request so that this error will not recur. Returns true if it succeeds. */
   readonly tryToFixRequest?: (error: PatinaError) => boolean;
-  /** Searches for a better agent in the background. Only a watch has one. */
+  /** Searches for a better agent in the background. A watch has a scout, and a live query has none. */
   readonly scout?: Scout;
 }
 
-/** Yields events in the batches in which they arrive. */
+/** Yields the stream's values in batches as they arrive, and reconnects whenever the connection ends. */
 export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGenerator<T[], void, void> {
   const { agents, timeoutMs, signal, onRetry } = follower;
   const isWatch = stream.scout !== undefined;
   const reconnects = new Reconnects(agents, onRetry);
-  /** If set, the next attempt goes to this agent instead of the next one in order. */
+  /** The agent for the next connection, if cases 2 or 3 below have chosen a specific agent. */
   let nextUrlOverride: string | undefined;
   for (;;) {
     // A watch follows the user's order of preference, whereas a live query stays with the agent that last worked.
     const url = reconnects.chooseAgent(isWatch ? agents.preference.urls : agents.urls, nextUrlOverride);
     nextUrlOverride = undefined;
 
-    // These two describe how this connection ended, for `noteFailure` at the bottom of the loop.
+    // Why this connection ended. The initial value applies if the agent closes the stream without an error.
     let endReason = new PatinaError("agent-unreachable", `${url} has ended the stream`);
     let isRejection = false; // True if retrying at this agent cannot help, as with an invalid token.
     const attempt = new LinkedController(signal);
@@ -54,7 +54,8 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
         reconnects.noteReceived();
         if (isWatch && values.length > 0) agents.preference.noteAnswer(url);
         yield values;
-        // Only a temporary error gets this far, because our caller throws when it is given a permanent one.
+        // The agent may end the stream with an error line, which the consumer has just received in `values`. The
+        // consumer throws if the error is permanent. Since this generator has resumed, any error is temporary.
         const closingError = parseErrorLine(events.at(-1));
         if (closingError !== undefined) {
           endReason = closingError;
@@ -65,7 +66,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       // 1. The application has aborted: stop.
       signal?.throwIfAborted();
 
-      // 2. `switchToBetterAgent` has aborted: connect to that agent at once.
+      // 2. `switchToBetterAgent` has aborted: connect to the better agent at once.
       const hasFoundBetterAgent = attempt.signal.aborted;
       if (hasFoundBetterAgent) continue;
 
@@ -79,7 +80,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       // 4. A live query's SQL is wrong: stop, because no other agent would accept it.
       if (!isWatch && isStatementAtFault(endReason)) throw endReason;
 
-      // 5. Anything else may be specific to this agent: go on to the next one.
+      // 5. Any other error may be specific to this agent: go on to the next agent.
       isRejection = reconnects.isRejection(endReason, thrown);
     } finally {
       attempt.abort();
@@ -91,14 +92,14 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
   }
 }
 
-/** An agent says in its last line why it ends a stream. Status 503 marks the error as retryable. */
+/** Returns the error if the event is an agent's closing error line. Status 503 marks the error as retryable. */
 function parseErrorLine(event: unknown): PatinaError | undefined {
   const line = (event ?? {}) as { error?: unknown; code?: string; hint?: string };
   const { error, code = "agent-unreachable", hint } = line;
   return typeof error === "string" ? new PatinaError(code, error, { status: 503, hint }) : undefined;
 }
 
-/** Whether the error is neither the agent's failure nor a denial, such as of a token that another agent may accept. */
+/** Whether the SQL caused the error. That is assumed unless the agent has failed or has denied access. */
 function isStatementAtFault(error: PatinaError): boolean {
   const hasAgentFailed = error.retryable || error.status >= 500;
   return !hasAgentFailed && !isDenial(error);

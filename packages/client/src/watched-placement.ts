@@ -11,7 +11,7 @@ import { placementAfter, type WatchEvent } from "./watch-events.js";
 export class WatchedPlacement {
   /** The placement after the latest event. Undefined until a snapshot arrives. */
   latest: Placement | undefined;
-  /** The agent that sent `latest`, and when it arrived. */
+  /** Which agent sent `latest`, and when `latest` arrived. */
   arrival: { readonly url: string; readonly atMs: number } | undefined;
   /** The position from which the next connection resumes. If it is undefined, the agent starts with a snapshot. */
   resumeToken: string | undefined;
@@ -24,8 +24,8 @@ export class WatchedPlacement {
   }
 
   /**
-   * Applies a batch of events from the agent at `url`, and returns the successive placements for the application.
-   * Throws if that agent is too old or has no endpoint list, which makes the watch reconnect to the next agent.
+   * Applies a batch of events from the agent at `url`, and returns the placement after each change. Throws if the
+   * agent's release is too old, or if the agent has no endpoint list. The watch then reconnects to the next agent.
    */
   apply(events: readonly unknown[], url: string): Placement[] {
     try {
@@ -55,6 +55,7 @@ export class WatchedPlacement {
     return placements;
   }
 
+  /** Passes the placement to `onChange`. Throws instead if it has no endpoint list and an untried agent remains. */
   #acceptOrFailOver(placement: Placement, lastEvent: WatchEvent, url: string): void {
     this.arrival = { url, atMs: performance.now() };
     const lacksList = isLocationUnknown(lastEvent) || placement.endpoints === undefined;
@@ -64,24 +65,27 @@ export class WatchedPlacement {
   }
 }
 
-/** The agent could not find out where the app runs. The application is not told, so it keeps its last list. */
+/**
+ * Whether the agent could not find out where the app runs. `apply` returns no placement for such an event, so that the
+ * application keeps its last list.
+ */
 function isLocationUnknown(event: WatchEvent): boolean {
   return "snapshot" in event && event.snapshot.missing !== undefined;
 }
 
-/** Some old agents report only their own region, in events whose `region` is a name instead of an object. */
+/** Whether the event is from an old agent that reports only its own region, by name instead of as an object. */
 function hasOldEventFormat(event: WatchEvent): boolean {
   return "region" in event && typeof event.region === "string";
 }
 
-/** Other old agents can be recognised by the absence of the field `complete`. */
+/** Whether the placement is from an old agent that does not send the field `complete`. */
 function hasOldPlacementFormat(placement: Placement | undefined): boolean {
   return placement !== undefined && placement.complete === undefined;
 }
 
 /**
- * A watch of 0.3.0 or older ignores `tags` and `regions`, so its lists must not be used. The status makes the
- * client try the next agent.
+ * Returns the error for an agent of 0.3.0 or older. Such an agent ignores a watch's `tags` and `regions`, so its lists
+ * must not be used. Status 503 makes the client try the next agent.
  */
 function agentTooOld(url: string): PatinaError {
   const message = `${url} runs Patina 0.3.0 or older, whose watches this client cannot use`;

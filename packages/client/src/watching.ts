@@ -12,9 +12,9 @@ import { WatchOutput } from "./watch-output.js";
 import { WatchedPlacement } from "./watched-placement.js";
 
 /**
- * An internal option: a tracker that the watch updates with the list's _age_, which is how far out of date the list may
- * be. It travels in the options, so that it also gets through a user's own wrapper of the client.
- * Only `followApp`, the client's cache of an app's endpoints, sets it.
+ * The key of an internal option. Its value is a tracker, which the watch updates with the endpoint list's _age_: how
+ * far out of date the list may be. The tracker is an option rather than a parameter, so that a user's own wrapper of
+ * `watch` passes it on.
  */
 export const AGE = Symbol("age");
 
@@ -28,6 +28,7 @@ export async function* watch(
   for await (const placements of follow(clientSettings, stream)) yield* placements;
 }
 
+/** Returns the callbacks with which `follow` opens each connection, and turns the agent's events into placements. */
 function watchStream(
   clientSettings: Follower,
   app: string,
@@ -36,11 +37,12 @@ function watchStream(
 ): Stream<Placement> {
   // `everywhere` asks the agent for all regions, and not only for its own.
   const query = { everywhere: "true", ...selectionOf(options), ages: ageTracker === undefined ? undefined : "true" };
-  // The scout compares the other agents' lists with ours. `follow` moves the watch if the scout finds a better one.
+  // Searches in the background for an agent with a better endpoint list. `follow` then moves the watch to that agent.
   const scout = new Scout(probesFor(app, options));
   // Builds the current placement from the agent's events, and fails over if the agent has no list for the app.
   const received = new WatchedPlacement(new MissingListFailover(clientSettings, app), (latest) => scout.note(latest));
-  // After a failover, holds back placements that are older than those that the application already has.
+  // Chooses which placements to yield. After a failover, the new agent may be behind the previous agent, so its
+  // placements are held back while they are older than the application's.
   const output = new WatchOutput(received, ageTracker);
   let requestSentMs = 0;
   let eventsAwaitingAge: AgeLineBuffer | undefined;
@@ -54,7 +56,9 @@ function watchStream(
       return { path: pathOf(app, "watch", { ...query, from: received.resumeToken }) };
     },
 
-    /** With this header, the agent promises to follow its events with a line that states their age. */
+    /**
+     * Starts buffering events if the agent promises, with `patina-ages`, to follow them with a line giving their age.
+     */
     onOpen(headers: Headers): void {
       eventsAwaitingAge = headers.has("patina-ages") ? new AgeLineBuffer(requestSentMs) : undefined;
     },

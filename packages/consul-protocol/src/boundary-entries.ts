@@ -1,9 +1,9 @@
 /**
- * Generates entries of the table that tells users which Consul features Patina supports (`boundary.ts`). An entry is
+ * Generates entries of the table that tells users which Consul features Patina supports. An entry rates a feature as
  * `carried` (supported), `harmless` (ignored without affecting lookups) or `unsupported`.
  *
- * The entries are derived from the parsers' rules, so that the two cannot disagree. For example, the parsers refuse the
- * field `udp`, so `UDP` is listed as unsupported, with their reason.
+ * The entries are derived from the rules by which Patina parses Consul's requests and files, so that the table cannot
+ * disagree with the parsers. For example, a rule refuses the field `udp`, so the table lists `UDP` as unsupported.
  */
 import { type Fields, plainKey } from "./fields.js";
 import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
@@ -11,8 +11,10 @@ import { SCOPES } from "./scopes.js";
 
 export interface Entry extends Treatment {
   /**
-   * What happens if a client uses the feature. `reported`: it is ignored with a warning from the registrar. `refused`:
-   * the request gets status 400. `unanswered`: the DNS name has no records.
+   * What happens if a client uses the feature:
+   * - `reported`: Patina ignores the feature with a warning.
+   * - `refused`: the request gets status 400.
+   * - `unanswered`: the DNS name has no records.
    */
   readonly reaction?: "reported" | "refused" | "unanswered";
 }
@@ -24,12 +26,12 @@ const SPELLINGS =
   `AI AliasNode AliasService CheckID DeregisterCriticalServiceAfter DisableRedirects DockerContainerID EnableTagOverride
   FailuresBeforeCritical FailuresBeforeWarning GRPC GRPCUseTLS H2PING H2PingUseTLS HTTP ID OSService OutputMaxSize ScriptArgs ServiceID
   SocketPath SuccessBeforePassing TaggedAddresses TCP TCPUseTLS TLSServerName TLSSkipVerify TTL UDP`.split(/\s+/);
-/** Ignoring these fields changes no lookup, so they are listed as harmless, even though the registrar warns of them. */
+/** The fields that are listed as harmless. Patina warns that it ignores them, but ignoring them changes no lookup. */
 const HARMLESS_FIELDS = ["locality", "token", "id", "serviceid"];
 /** Patina's own `weight` is not listed, because Consul has no such field. Consul's `weights` is a different field. */
 const PATINA_ONLY_FIELD = "weight";
 
-/** `fields` says how a parser handles each field of a service or check definition, by its name in lower case. */
+/** Returns an entry for each field of a service or check. `fields` has the parser's rules, by lower-case field name. */
 export function fieldEntries(fields: Fields): Entries {
   const consulSpelling = (key: string): string =>
     SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
@@ -37,6 +39,7 @@ export function fieldEntries(fields: Fields): Entries {
   return Object.fromEntries(consulFields.map(([key, handling]) => [consulSpelling(key), fieldEntry(key, handling)]));
 }
 
+/** Translates the parser's rule for one field (`handling`) into the table's entry. */
 function fieldEntry(key: string, handling: Fields[string]): Entry {
   if (handling.kind === "followed") {
     // The parser always honours the field. Among such fields, only `Weights` comes with a note.
@@ -46,8 +49,8 @@ function fieldEntry(key: string, handling: Fields[string]): Entry {
   // The parser honours the field in one kind of check, like `TCPUseTLS` in a TCP check.
   if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
   if (handling.kind === "reported") {
-    // The parser ignores the field with a warning, but perhaps only in files. `DeregisterCriticalServiceAfter`, for
-    // example, works in an HTTP request, and so counts as supported.
+    // The parser ignores the field with a warning. If it does so only in files, and honours the field in HTTP requests,
+    // the field counts as supported. `DeregisterCriticalServiceAfter` is an example.
     const { only: ignoredOnlyIn } = handling;
     const worksInRequests = ignoredOnlyIn !== undefined && !ignoredOnlyIn.includes("request");
     if (worksInRequests) return carried(`only in a request, since ${handling.why}`);
@@ -61,7 +64,7 @@ function fieldEntry(key: string, handling: Fields[string]): Entry {
 export function scopeEntries(selectedBy: "parameters" | "header"): Entries {
   const entries: Record<string, Entry> = {};
   for (const scope of Object.values(SCOPES)) {
-    // Selecting a scope is refused, except with the values in `own`: `?ns=staging` fails, but `?ns=default` works.
+    // `own` has the only values that Patina accepts for the scope: `?ns=default` works, but `?ns=staging` is refused.
     const accepted = scope.own.map((value) => `\`${value}\``).join(" and ");
     const note = scope.own.length === 0 ? scope.why : `${scope.why}, so it accepts ${accepted}`;
     const names = [scope[selectedBy] ?? []].flat();

@@ -21,14 +21,13 @@ export interface NewestManifestsQuery {
   readonly known?: Pick<ReadonlySet<string>, "has">;
 }
 
-/**
- * The number of keys in one S3 listing. Even a busy region that is partitioned in two needs more than `PAGE_MS` to fill
- * a page.
- */
+/** The most keys in one S3 listing. */
 const PAGE = 1000;
+/** A period whose checkpoints always fit in one page, even in a busy region that is partitioned in two. */
 const PAGE_MS = 3_600_000;
 /**
- * This many listings find the last active hour among several years. At the limit, the newest page found so far is used.
+ * The most listings in one search, which is enough to find the last active hour among several years. At this limit, the
+ * search returns the newest page found so far.
  */
 const LISTS_MAX = 20;
 /**
@@ -36,7 +35,7 @@ const LISTS_MAX = 20;
  * checkpoint has all writes of the same agent's earlier checkpoints.
  */
 const READ_MAX = 64;
-/** Their total size is limited too, because manifests grow with the number of members. */
+/** The limit on the total size of those manifests, because a manifest grows with the number of members. */
 const READ_BYTES_MAX = 8 * 2 ** 20;
 const READS_AT_ONCE = 16;
 
@@ -51,12 +50,13 @@ export async function readNewestManifests(objects: ObjectStore, query: NewestMan
 }
 
 /**
- * Finds the last page of checkpoints. A store lists only forwards from a given time, so this searches for a starting
- * time whose page is neither empty (too late) nor full (too early). It tries:
+ * Returns the last page of checkpoints, newest first. A store lists only forwards from a given time. An empty page
+ * means that the listing started too late, and a full page means that it may have started too early. The function tries
+ * these starting times until it gets a partly filled page:
  *
- * 1. an hour ago, which is enough unless the region has been down;
- * 2. `sinceMs`, which shows whether there is any checkpoint at all;
- * 3. the middle of the remaining range, repeatedly, as in a binary search.
+ * 1. An hour ago, which works unless the region has been down.
+ * 2. `sinceMs`, which shows whether there is any checkpoint at all.
+ * 3. The middle of the remaining range, repeatedly, as in a binary search.
  */
 async function listNewest(
   objects: ObjectStore,
@@ -82,7 +82,8 @@ async function listNewest(
       // A page that is not full ends with the newest checkpoint. After a full page, more may follow.
       if (page.length < PAGE) break;
     }
-    // Halve the range, unless nothing has been found yet (step 2), or the whole range fits in one page.
+    // List from the lower bound if nothing has been found yet (step 2), or if the remaining range fits in one page.
+    // Otherwise, list from the middle (step 3).
     const listsWholeRange = newestPage.length === 0 || upperBoundMs - lowerBoundMs <= PAGE_MS;
     listFromMs = listsWholeRange ? lowerBoundMs : (lowerBoundMs + upperBoundMs) / 2;
   }

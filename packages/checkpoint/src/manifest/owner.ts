@@ -1,8 +1,9 @@
 /**
- * Records and checks which fleet owns a cluster's checkpoints, so that a staging fleet with a wrong URL, for example,
- * cannot write into production's backup. The records under `owners/` identify a fleet by the cluster's certificate
- * authorities (CAs), because those outlive every disk and host. This protects only against mistakes. The store's own
- * permissions and the signing of objects protect against attackers.
+ * Records and checks which fleet owns a cluster's checkpoints. This stops mistakes, such as a staging fleet with a
+ * wrong URL writing into production's backup. It is no protection against attackers.
+ *
+ * Numbered records under `owners/` identify the fleet by the cluster's certificate authorities (CAs), because CAs
+ * outlive every disk and host. When the fleet rotates its CA, it adds further records.
  */
 import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -14,7 +15,7 @@ import { type Owners, parseOwners, readOwnerTexts } from "./owner-records.js";
 import { withChecksum } from "./record-text.js";
 import { readSpare } from "./spare.js";
 
-/** An agent or operator that wants to use the store, described by the evidence of which fleet it belongs to. */
+/** An agent or operator that wants to use the store. The fields show which fleet the claimant belongs to. */
 export interface Claimant {
   /** The fingerprints of the CAs that the claimant trusts for the cluster. There are two during a CA rotation. */
   readonly authorities: readonly string[];
@@ -25,8 +26,8 @@ export interface Claimant {
 }
 
 /**
- * Whether the checkpoints belong to the claimant's fleet. `unproven` means that an earlier release wrote them without
- * an owner record, and that they contain no writes of the claimant's members.
+ * Whether the checkpoints belong to the claimant's fleet. `unproven` means that there is no evidence either way: an
+ * earlier release wrote the checkpoints without an owner record, and they have no writes of the claimant's members.
  */
 export type OwnershipVerdict = "own" | "unproven" | "foreign";
 
@@ -47,7 +48,10 @@ export async function checkOwnership(
   return decideOwnership(objects, cluster, claimant, await readOwners(objects, cluster, claimant));
 }
 
-/** Checks the ownership, and brings the records up to date if the store is the claimant's or `isForced` is set. */
+/**
+ * Checks the ownership. If the store belongs to the claimant's fleet, it also records any change of the claimant's CAs.
+ * `isForced` skips the check, and takes over the store.
+ */
 export async function claimStore(
   objects: ObjectStore,
   cluster: string,
@@ -75,7 +79,7 @@ export async function claimStore(
 interface NewOwnerRecord {
   /** The CAs that the claimant trusts. */
   readonly authorities: readonly string[];
-  /** The CAs that it has stopped trusting. */
+  /** The CAs that the claimant has stopped trusting. */
   readonly replaced: readonly string[];
   /** Makes `authorities` valid again, although an earlier record says that they were replaced. */
   readonly adopted: boolean;
@@ -89,11 +93,12 @@ function recordToAdd(claimant: Claimant, owners: Owners, isForced: boolean): New
   const { authorities } = claimant;
   const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
 
-  // An agent that trusts only B declares the older CA A as replaced, unless that is recorded. Operators may not.
+  // For a claimant that trusts only B, `replacedBy` returns A, unless A's replacement is already recorded. Only an
+  // agent may declare a CA replaced.
   const isAgent = claimant.issuer !== undefined;
   const replaced = isAgent ? replacedBy(authorities, owners.records) : [];
 
-  // If the claimant still trusts A after that, only a forced claim makes A valid again.
+  // A claimant may still trust A although A is recorded as replaced. Only a forced claim makes A valid again.
   const isRecordedAsReplaced = (authority: string): boolean => replacementTimes(owners.records).has(authority);
   const adopted = isForced && authorities.some(isRecordedAsReplaced);
   return hasNewAuthority || replaced.length > 0 || adopted ? { authorities, replaced, adopted } : undefined;
@@ -122,13 +127,14 @@ async function decideOwnership(
     if (writers.some((origin) => nodes.includes(originNode(origin)))) return "own";
   }
   if (owners.authorities.size > 0) return "foreign";
-  // There is no owner record. An empty store is free to take, and a claimant that knows no members cannot be checked.
+  // There is no owner record. Anyone may take an empty store. A claimant that knows no members is accepted too, because
+  // the search above cannot test its claim.
   return newest.length === 0 || nodes.length === 0 ? "own" : "unproven";
 }
 
 /**
- * Reads the owner records. The store also has a spare copy of each. Every member calls this regularly, so the copies
- * are skipped in the usual case, in which all originals are intact and the claimant has nothing to add.
+ * Reads the owner records. It also reads their spare copies if a record is lost, or if the claimant may be about to add
+ * a record. Otherwise it saves those requests, because every member calls this function regularly.
  */
 async function readOwners(
   objects: ObjectStore,
@@ -139,7 +145,7 @@ async function readOwners(
   const originals = await readOwnerTexts(objects, cluster);
   const owners = parseOwners(cluster, originals, []);
   const areAuthoritiesRecorded = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
-  // Records are numbered consecutively from 1, so a lower count means that one is missing or damaged.
+  // Records are numbered consecutively from 1, so a lower count means that a record is missing or damaged.
   const hasAllRecords = owners.records.length === owners.next - 1;
   // The claimant has neither gained nor dropped a CA since the last record.
   const isUpToDate = areAuthoritiesRecorded && replacedBy(authorities, owners.records).length === 0;

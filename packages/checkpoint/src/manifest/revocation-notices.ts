@@ -1,7 +1,7 @@
 /**
- * Members leave a notice in the object store for each revoked host. The revocation itself is a replicated row, but a
- * revoked host may be unable to reach any member, and would then never receive that row. It learns of its revocation
- * from the notice instead.
+ * Writes and reads the notices in the object store that tell hosts of their revocation. The revocation itself is a
+ * replicated row. A revoked host may be unable to reach any member, and would then never receive that row, so the
+ * members also post a notice.
  */
 import type { ObjectStore } from "../object-store.js";
 import { noticeKey, noticePrefix } from "./keys.js";
@@ -26,7 +26,8 @@ export async function hasNotice(objects: ObjectStore, cluster: string, node: str
   const text = await textAt(objects, key);
   const hasAuthenticNotice = text !== undefined && text !== UNREADABLE_TEXT;
   if (hasAuthenticNotice) return true;
-  // A missing notice may have expired from the bucket, and an unreadable one may be forged, so the copies decide.
+  // The notice is missing or unreadable, which proves nothing: a real notice may have expired from the bucket, and an
+  // unreadable notice may be forged. The host counts as revoked if the spare has a copy of the notice.
   const { copies } = spare ?? (await readSpare(objects, cluster));
   return copies.some((copy) => copy.key === key);
 }

@@ -1,16 +1,19 @@
 /**
  * Wraps an object store, and fails requests once the fleet has moved to another store. `patina fleet move-store` leaves
- * a move marker under `sealing/` in the old store. The encryption layer above this wrapper lists that folder before its
- * first request anyway, so finding the marker costs no extra request.
+ * a move marker under `sealing/` in the old store. The wrapper looks for the marker whenever its caller lists that
+ * folder. The encryption layer does so before its first request, so this check needs no extra request.
  *
- * Each restore of a cluster takes the next "generation" number by writing a restore record. During a move, two restores
- * could use the same number, one in each store, so these records get extra checks.
+ * The wrapper also looks for the marker whenever a restore record is written or read.
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/stored-key-records.js";
 import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./move-records.js";
 
+/**
+ * Whether the key names a restore record, with which a restore takes the cluster's next "generation" number. Without
+ * extra checks during a move, two restores could take the same number, one in each store.
+ */
 function isRestoreRecord(key: string): boolean {
   return generationOfKey(key) !== undefined;
 }
@@ -29,19 +32,22 @@ export class MoveCheckingObjectStore implements ObjectStore {
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     if (!isRestoreRecord(key)) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
     await this.#listSealingOrThrowIfMoved();
-    // If this is the new store, the move must have finished, because the old store's records may still be on their way.
+    // If this store is the destination of an unfinished move, a record with the same number may still arrive from the
+    // old store.
     const arrival = await readIncomingMove(this.#inner);
     if (arrival.state === "begun") throw unfinishedMove(this, arrival);
     const outcome = await this.#inner.putIfAbsent(key, bytes);
-    // A move writes its marker before it lists the records to copy. If there is still no marker, any later move will
-    // therefore copy this record. Otherwise the move may have missed it, so the restore must fail.
+    // A move may have begun during the write. A move writes its marker first, and then lists the records to copy. If
+    // there is still no marker, any move will copy this record. If there is a marker, the move may have missed the
+    // record, so the restore must fail.
     await this.#listSealingOrThrowIfMoved();
     return outcome;
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     const bytes = await (await this.#storeUnlessMoved()).get(key);
-    // A restore that failed in this way leaves its record behind, so a reader must check for the marker too.
+    // If the last check in `putIfAbsent` fails a restore, the record stays in the old store. A reader must not take
+    // that record for a successful restore, so the reader checks for the marker too.
     if (bytes !== undefined && isRestoreRecord(key)) await this.#listSealingOrThrowIfMoved();
     return bytes;
   }
@@ -70,8 +76,8 @@ export class MoveCheckingObjectStore implements ObjectStore {
   }
 
   /**
-   * Returns the wrapped store. If a marker was seen earlier, it checks again, because an operator may have deleted a
-   * false marker.
+   * Returns the wrapped store, or throws if a marker was seen earlier and is still there. It looks again because an
+   * operator may have deleted a false marker.
    */
   async #storeUnlessMoved(): Promise<ObjectStore> {
     if (this.#isMoved) await this.#listSealingOrThrowIfMoved();

@@ -24,14 +24,14 @@ type Explain = (thrown: unknown, earlier: unknown) => AppError;
 
 export class Retries {
   readonly #limits: S3Limits;
-  /** Whether an outage is worth waiting out. Any success sets this, and an outage longer than `outageMs` clears it. */
+  /** Whether to keep retrying through an outage. It is true after a success, until an outage outlasts `outageMs`. */
   #expectsRecovery = false;
 
   constructor(limits: S3Limits) {
     this.#limits = limits;
   }
 
-  /** Calls `attempt` until it succeeds or the retries are used up, and then throws the last attempt's error. */
+  /** Calls `attempt` until it succeeds. Throws the last error if that error is permanent or the retries are used up. */
   async run<T>(attempt: Attempt<T>, explain: Explain, attemptMs = this.#limits.attemptMs): Promise<T> {
     let outageDeadline: AbortSignal | undefined;
     let earlier: unknown;
@@ -56,12 +56,16 @@ export class Retries {
     const hasAttemptsLeft = attemptCount < this.#attemptsMaxAfter(thrown);
     // A one-off failure affects only this request, such as a write conflict or bytes corrupted in transit.
     if (isOneOffFailure(thrown)) return hasAttemptsLeft;
-    // The store is down. If that lasts too long, later requests, such as those that clean up, must not wait again.
+    // The store is down. Once the deadline has passed, stop expecting a recovery. Otherwise each later request, such as
+    // the cleanup after this failure, would wait another `outageMs`.
     if (outageDeadline.aborted) this.#expectsRecovery = false;
     return hasAttemptsLeft || this.#expectsRecovery;
   }
 
-  /** A working server may close a keep-alive connection at any time, so that gets a retry even if retries are off. */
+  /**
+   * Returns how many attempts are allowed after this error. A closed connection gets a second attempt even if retries
+   * are turned off, because a working server may close a keep-alive connection at any time.
+   */
   #attemptsMaxAfter(thrown: unknown): number {
     const { attempts } = this.#limits;
     return this.#expectsRecovery && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;

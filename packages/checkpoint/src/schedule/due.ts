@@ -16,7 +16,7 @@ import { type Level, LEVELS } from "../manifest/keys.js";
 export interface ScheduleConfig {
   /** The length of a level's period, in milliseconds. */
   readonly periodMs: Readonly<Record<Level, number>>;
-  /** Before it takes a due checkpoint, a member waits this long for each member that is ahead of it (see `turn.ts`). */
+  /** Members take turns: before it takes a due checkpoint, a member waits this long for each member ahead of it. */
   readonly turnMs: number;
   /** While no data changes, a checkpoint is still taken this often, to show that the backup is current. */
   readonly heartbeatMs: number;
@@ -28,7 +28,7 @@ export const DEFAULT_SCHEDULE: ScheduleConfig = {
   heartbeatMs: 300_000,
 };
 
-/** When the newest checkpoint of each level was taken. A longer level counts for the shorter ones, too. */
+/** When the newest checkpoint of each level was taken. */
 export type Newest = ReadonlyMap<Level, number>;
 
 export interface Due {
@@ -38,8 +38,8 @@ export interface Due {
 }
 
 /**
- * Returns the first of `levels` that has no checkpoint in its current period, or undefined if nothing is due. Levels
- * are ordered base, d2, d1, d0. `announced` has the checkpoint times that members have reported.
+ * Returns the level that is due, if any. A level is due if its current period has no checkpoint of that level or a
+ * longer level. The longest level is checked first. `announced` has the checkpoint times that members have reported.
  */
 export function dueAt(
   nowMs: number,
@@ -48,7 +48,7 @@ export function dueAt(
   levels: readonly Level[] = LEVELS,
 ): Due | undefined {
   const plausibleTimes = new Map([...announced].filter(([, atMs]) => !isFutureDated(atMs, nowMs)));
-  // Every delta builds on a base, so without one there are no periods to compare.
+  // Every delta builds on a base, so a base is due at once if none exists.
   if (!plausibleTimes.has("base") && levels.includes("base"))
     return { level: "base", period: Math.floor(nowMs / periodMs.base) };
   for (const level of levels) {

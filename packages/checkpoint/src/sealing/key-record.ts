@@ -1,7 +1,7 @@
 /**
- * Encodes and decodes a key record. A signed or encrypted object store has its own key, which it keeps in such records.
- * Each record holds the key wrapped (encrypted) with one of the keys in the operator's key file, which is called the
- * ring:
+ * Encodes and decodes key records. Two kinds of key are involved. The store's key signs or encrypts the objects of an
+ * object store. A wrapping key, from the operator's key file (the "ring"), encrypts the store's key. A key record is an
+ * object in the store that holds the result:
  *
  *     {"fmt":1, "mode":…, "by":"<id of the wrapping key>", "nonce":…, "wrapped":…}
  */
@@ -20,12 +20,12 @@ const recordSchema = z.strictObject({
   wrapped: z.string().regex(/^[0-9a-f]{96}$/),
 });
 
-/** A record has 188 bytes. Larger objects are not searched for a flipped bit. */
+/** The largest object that `repairFlippedBit` tries to repair. A record has 188 bytes. */
 const REPAIRED_BYTES_MAX = 256;
 
 export interface Opened {
   readonly kind: "opened";
-  /** The id of the ring's key that wrapped the store's key. */
+  /** The id of the wrapping key. */
   readonly by: string;
   readonly mode: KeyRing["mode"];
   readonly key: Buffer;
@@ -44,7 +44,7 @@ export type UnwrapResult =
   | { readonly kind: "unknown-key" | "undecryptable"; readonly by: string }
   | { readonly kind: "junk" };
 
-/** Returns a new record of `key`, encrypted with the ring's current key. */
+/** Returns a new record that holds the store's `key`, encrypted with the ring's current wrapping key. */
 export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Array {
   const current = must(ring.keys[0], "a current key");
   const nonce = Buffer.from(entropy(12));
@@ -73,8 +73,8 @@ export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
 }
 
 /**
- * Opens a record in which one bit has flipped, by flipping each bit in turn until the authentication tag matches. This
- * can save a store from an earlier release, which wrote only one record.
+ * Opens a record in which one bit has flipped, by flipping each bit in turn until the authentication tag matches.
+ * Earlier releases wrote only one record, so a single flipped bit could otherwise make a whole store unreadable.
  */
 export function repairFlippedBit(bytes: Uint8Array, ring: KeyRing): Opened | undefined {
   if (bytes.length > REPAIRED_BYTES_MAX) return undefined;
@@ -88,8 +88,10 @@ export function repairFlippedBit(bytes: Uint8Array, ring: KeyRing): Opened | und
 }
 
 /**
- * A record opens only if these values are the same as when it was written. `ring.names` is the secret from which the
- * names of encrypted objects are derived. A key file with the wrong secret could find no objects, so it must fail here.
+ * Returns the values that must be the same for decryption as they were for encryption.
+ *
+ * They include `ring.names`, the secret from which the names of encrypted objects are derived. With the right wrapping
+ * key but the wrong secret, a host would open the store and then find no objects. Instead, its decryption fails.
  */
 function authenticatedData(ring: KeyRing, mode: string, by: string): Buffer {
   return Buffer.from(canonicalJson({ by, fmt: 1, mode, names: sha256Hex(ring.names) }));

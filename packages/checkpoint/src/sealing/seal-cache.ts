@@ -1,10 +1,9 @@
 /**
- * Loads and caches the secret key that signs or encrypts the backups in an object store. A host gets it in two steps:
+ * Loads and caches the store's key, the secret that signs or encrypts the backups in an object store. Callers get the
+ * key as a `Seal`, the pair of functions that protect and open objects.
  *
- * 1. It reads the operator's key file (a `KeyRing`, or `ring`).
- * 2. With that, it decrypts one of the key records, which are small objects in the store that each hold the key.
- *
- * Callers get the key as a `Seal`, the pair of functions that protect and open objects.
+ * The store holds its key in several small objects, called records. Each record is encrypted, and opens only with the
+ * operator's key file (a `KeyRing`, or `ring`). If the store loses its records, this class writes the cached key back.
  */
 import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -41,7 +40,7 @@ export class SealCache {
   readonly #options: SealingOptions;
   #cachedKey: CachedKey | undefined;
   #lastGoodKeyFile: KeyRing | undefined;
-  /** Whether the key was written back to the store since `maintainRecords` last ran, which reports that as a repair. */
+  /** Whether `#writeKeyBack` has made a repair that `maintainRecords` has yet to report. */
   #hasUnreportedRepair = false;
 
   constructor(store: ObjectStore, sealing: SealingOptions) {
@@ -50,15 +49,12 @@ export class SealCache {
     this.#lastGoodKeyFile = sealing.ring;
   }
 
-  /**
-   * The key file's content, which is available after the first read or write. Once the store has been opened, it can be
-   * replaced only by another key file for the same store.
-   */
+  /** The key file's content, which is available after the first read or write. */
   get ring(): KeyRing {
     return must(this.#lastGoodKeyFile, "a key file that was read");
   }
 
-  /** Returns undefined while the store is empty. It never creates a key, so readers need no write permission. */
+  /** Returns the seal, or undefined for an empty store. It never creates a key, so readers need no write permission. */
   async forReading(): Promise<Seal | undefined> {
     if (this.#cachedKey !== undefined) return this.#cachedKey.seal;
     const found = await findStoreKey(this.#store, await this.#rereadKeyFile());
@@ -74,28 +70,29 @@ export class SealCache {
       const storeKey = await makeStoreKey(this.#store, await this.#rereadKeyFile(), this.#options.entropy);
       return this.#cacheAndMakeSeal(storeKey);
     }
-    // If someone has emptied the bucket, the records are gone, and no new process could read what this one writes.
+    // Check that the key's record still exists. If someone has emptied the bucket, the key is only in memory, and a new
+    // process could not read the objects that this process writes.
     if (await this.#isRecordUnchanged(cached)) return cached.seal;
     return this.#findOtherRecordOrWriteOne(cached);
   }
 
-  /** Handles the loss of the record from which the cached key was read. */
+  /** Returns the seal for writing, after the cached key's record has vanished or changed. */
   async #findOtherRecordOrWriteOne(cached: CachedKey): Promise<Seal> {
     this.#options.onKeyChanged?.();
     const ring = await this.#rereadKeyFile();
     // `found` is the key from a record that opens with the key file, and `failed` lists the records that do not open.
     const { found, failed } = await searchStoreKey(this.#store, ring);
     if (found !== undefined) return this.#cacheAndMakeSeal(found);
-    // A rotation changes the key file and the records, but never the store's key. An agent whose key file has missed
-    // the rotation can therefore keep its seal.
+    // The records need a newer key file, so this agent has missed a rotation. A rotation only re-encrypts the records,
+    // and never changes the store's key, so the cached seal is still right.
     if (needsOtherKeyFile(failed)) return cached.seal;
     // All records are gone or damaged.
     return this.#cacheAndMakeSeal(await this.#writeKeyBack(cached, ring, failed));
   }
 
   /**
-   * Reloads the key if its record has changed. Call it when an object fails authentication, since the store may have a
-   * new key. Unlike `forWriting`, this never writes to the store.
+   * Returns the seal, after reloading the key if its record has changed. Call it when an object fails authentication,
+   * since the store may have a new key. It never writes to the store.
    */
   async reload(): Promise<Seal | undefined> {
     const cached = this.#cachedKey;
@@ -113,7 +110,7 @@ export class SealCache {
     await this.forReading(); // Fills the cache, unless the store is empty.
     const cached = this.#cachedKey;
     if (cached === undefined) return undefined;
-    // First make sure that one record opens with the key file, as it must for a new process.
+    // First make sure that at least one record opens with the key file, because a new process has no cached key.
     const ring = await this.#rereadKeyFile();
     const { found, failed } = await searchStoreKey(this.#store, ring);
     if (found === undefined && needsOtherKeyFile(failed)) throw noUsableRecordError(this.#store, failed, ring);
@@ -133,13 +130,12 @@ export class SealCache {
   }
 
   /**
-   * Writes the cached key back to a store that has lost its key records. The store need not be empty, because uploads
-   * may have been in progress, and other agents still use the same key.
-   *
-   * If none of the sampled objects opens with the key, this throws instead. Another fleet's unencrypted store may have
-   * replaced ours, and a key record there would lock that fleet out.
+   * Writes the cached key back to a store that has lost its records. Throws if the store holds another fleet's data.
    */
   async #writeKeyBack({ seal, key }: CachedKey, ring: KeyRing, failed: KeySearch["failed"]): Promise<StoreKey> {
+    // Even an emptied store may have objects again, because this fleet's agents keep uploading with their cached keys.
+    // Those objects open with our key. If no sample opens, another fleet's unencrypted store may have replaced ours,
+    // and writing a record would lock that fleet out.
     const backupObjects = await this.#store.list("v1/");
     const samples = await samplesOf(this.#store, backupObjects);
     const opened = await Promise.all(samples.map(async ({ key: path, stored }) => seal.open(path, stored)));
@@ -152,8 +148,7 @@ export class SealCache {
   }
 
   /**
-   * Rereads the key file. If the file is gone, or now belongs to another store, the remembered content is used instead.
-   * Until the store has been opened, any file is accepted, because an operator may have just replaced a wrong one.
+   * Returns the key file's current content, or its last good content if the file is gone or belongs to another store.
    */
   async #rereadKeyFile(): Promise<KeyRing> {
     const ringInFile = await this.#options.rereadRing?.().catch((thrown: unknown) => {
@@ -161,6 +156,7 @@ export class SealCache {
       return undefined;
     });
     if (ringInFile === undefined) return this.ring;
+    // Until the store has been opened, accept any file, because an operator may have just replaced a wrong file.
     const hasOpenedStore = this.#cachedKey !== undefined;
     if (!hasOpenedStore || areForSameStore(ringInFile, this.ring)) this.#lastGoodKeyFile = ringInFile;
     return this.ring;

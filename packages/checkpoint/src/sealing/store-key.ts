@@ -1,10 +1,9 @@
 /**
- * Finds or creates the key of a signed or encrypted ("sealed") object store, before a process first uses the store. The
- * key is kept in numbered records under `sealing/`, each of which is wrapped (encrypted) with a key from the operator's
- * key file (the ring). All records hold the same store key, so any one is enough. The checkpoints are under `v1/`.
+ * Finds or creates the store's key, the secret with which an object store is "sealed" (signed or encrypted).
  *
- * Records are tried from the newest to the oldest, so an older key file keeps working until its records are deleted. A
- * wrong key file is detected here, before anything is downloaded.
+ * The store has its checkpoints under `v1/`, and numbered records under `sealing/`. Every record holds an encrypted
+ * copy of the store's key. A record "opens" if the operator's key file (the `ring`) can decrypt it. One such record is
+ * enough, so an older key file keeps working until its records are deleted.
  */
 import { AppError } from "@patina/base";
 import { CONTENT_NAMED } from "../manifest/keys.js";
@@ -23,7 +22,7 @@ import {
   recordNumber,
 } from "./stored-key-records.js";
 
-/** If no record opens, this many of the newest are searched for a flipped bit. */
+/** How many of the newest records are searched for a flipped bit if no record opens. */
 const REPAIR_TRIES_MAX = 4;
 /**
  * How many objects are sampled to tell whether a store without a usable record is sealed. A single object might be
@@ -31,10 +30,12 @@ const REPAIR_TRIES_MAX = 4;
  */
 const SAMPLES_MAX = 8;
 
-/** The store's key, with the name and the bytes of the record that it was found in. */
+/** The store's key, and the record in which it was found. */
 export interface StoreKey {
   readonly key: Buffer;
+  /** The record's path. */
   readonly object: string;
+  /** The record's content. */
   readonly bytes: Uint8Array;
 }
 
@@ -45,7 +46,7 @@ export interface KeySearch {
 }
 
 /**
- * Looks for a record that the ring can decrypt. Throws `sealing-mismatch` if the store is only signed while the key
+ * Tries the records, newest first, until one opens. Throws `sealing-mismatch` if the store is only signed while the key
  * file is for encryption, or the reverse.
  */
 export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise<KeySearch> {
@@ -75,7 +76,7 @@ export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<S
   if (failed.length > 0) throw noUsableRecordError(store, failed, ring);
   const listed = await store.list("v1/");
   if (listed.length === 0) return undefined;
-  // Another process may have begun to fill the store since its records were listed.
+  // The store had no records, but has checkpoints. Another process may just have written both, so search again.
   const keyCreatedMeanwhile = (await searchStoreKey(store, ring)).found;
   if (keyCreatedMeanwhile !== undefined) return keyCreatedMeanwhile;
   // The store has objects but no key record. Either it was never sealed, or it has lost its records.
@@ -90,7 +91,8 @@ export async function samplesOf(
   listed: readonly StoredObject[],
 ): Promise<{ key: string; stored: Uint8Array }[]> {
   const samples = [];
-  // Skip the data chunks, which are named after their content. They look the same in a signed and an unsealed store.
+  // Skip the data chunks (`CONTENT_NAMED`). A chunk looks the same in a signed and an unsealed store, so it cannot show
+  // whether the store is sealed.
   for (const { key: path } of listed.filter((it) => !CONTENT_NAMED.test(it.key)).slice(0, SAMPLES_MAX)) {
     const stored = await store.get(path);
     if (stored !== undefined) samples.push({ key: path, stored });
@@ -104,8 +106,8 @@ export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: E
 }
 
 /**
- * Writes records of `key` to a store in which no record opens. If another process was faster, it returns that process's
- * key instead.
+ * Writes records of `key` to a store in which no record opens, and returns the store's key. If another process writes
+ * its record first, the result is that process's key.
  */
 export async function recordStoreKey(
   store: ObjectStore,
@@ -114,7 +116,8 @@ export async function recordStoreKey(
   key: Buffer,
   failed: KeySearch["failed"],
 ): Promise<StoreKey> {
-  // `failed` is sorted newest first. All processes compete for the next number, and only the winner adds the copies.
+  // Concurrent processes all try to create the same record: the next after the newest, `failed[0]`. Only one process
+  // succeeds, and adds further copies. Every process then reads the winner's key back.
   const nextNumber = recordNumber(failed[0]?.object) + 1;
   const newRecord = (): Uint8Array => wrapKey(key, ring, entropy);
   const isWinner = (await store.putIfAbsent(recordName(nextNumber), newRecord())) === "created";

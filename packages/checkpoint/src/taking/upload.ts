@@ -1,9 +1,9 @@
 /**
  * Uploads a checkpoint's file in chunks, and returns the description of the content for the manifest.
  *
- * A chunk's name consists of its content hash and a copy number that includes the day of the upload, so checkpoints
- * share chunks only within one day. A new checkpoint therefore never depends on an old object that pruning, or a
- * bucket's expiry rule, is about to delete.
+ * A chunk is stored under its content hash and a copy number, and an existing copy is reused. Each day has its own
+ * range of copy numbers, so only copies from the same day are reused. Otherwise, a new checkpoint could depend on an
+ * old copy that pruning, or a bucket's expiry rule, is about to delete.
  */
 import { stat } from "node:fs/promises";
 import { AppError } from "@patina/base";
@@ -30,7 +30,7 @@ export interface Upload {
 }
 
 /**
- * The copy numbers that each day has for one chunk. The next number is used only if all earlier copies are unusable.
+ * The size of each day's range of copy numbers. A chunk needs a further copy only if its earlier copies are unusable.
  */
 const COPIES_A_DAY = 100;
 /**
@@ -59,7 +59,7 @@ export async function uploadContent(upload: Upload): Promise<ContentDescription>
   return { bytes: total, sha256: reader.sha256(), chunks };
 }
 
-/** Tries today's copy numbers in order, until one is free or already holds a usable copy of the chunk. */
+/** Stores a chunk under today's first free copy number, unless it finds a usable copy on the way. */
 async function putChunk(
   { objects, cluster, beganMs }: Upload,
   { id, bytes }: Chunk,
@@ -75,10 +75,10 @@ async function putChunk(
     const shouldSend = isSmall || (await objects.head(key)) === undefined;
     if (shouldSend && (await objects.putIfAbsent(key, stored)) === "created") return described;
 
-    // The object already exists. An archived one is of no use, because a new checkpoint must be restorable at once.
+    // This copy already exists. Skip an archived copy, because a new checkpoint must be restorable at once.
     const existing = await objects.head(key);
     if (existing?.isArchived === true) continue;
-    // Read the object in full before reusing it, because its size would not reveal a flipped bit.
+    // Read the copy in full before reusing it, because its size would not reveal a flipped bit.
     const intactCopy = await intactObject(objects, key, described);
     if (intactCopy !== undefined) return intactCopy.described;
   }

@@ -1,7 +1,10 @@
 /**
  * Declares the API routes for service discovery, which say where an app runs now or ran earlier. A _machine_ is one
  * instance of an app, an _endpoint_ is the address of a machine that may receive traffic, and a _placement_ lists an
- * app's regions with their machines. The comments in the first route explain the fields of a declaration.
+ * app's regions with their machines.
+ *
+ * Two tiers of agents serve the routes: workers (`regional`) and routers (`global`). The comments in the first route
+ * explain the fields of a declaration.
  */
 import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
@@ -50,7 +53,8 @@ export const appRoutes = declare({
     summary:
       "Resolves where an app runs now. A worker looks in other regions if its own region has no healthy machine.",
     right: "discover", // The permission that the caller needs.
-    guestsAt: "global", // The agents of this tier also let members of other clusters call the route.
+    // The tier whose agents accept this request from members of other clusters. Here, a worker may ask a router.
+    guestsAt: "global",
     query: {
       near: NEAR,
       regions: REGIONS,
@@ -61,8 +65,9 @@ export const appRoutes = declare({
       everywhere: flag("At a worker: looks in all regions."),
     },
     answer: placement, // The schema of the response. A route that streams NDJSON has `lines` instead.
-    // The statuses in `answers` also come with that response. Its field `result` tells it from an error's body.
+    // A field that only `answer` has. A client uses it to tell the 404 below from an error with the same status.
     knownBy: "result",
+    // Further statuses that come with a normal response instead of an error.
     answers: { 404: "The app runs nowhere.", 503: "No region could answer for the app. Retry later." },
   },
   getEndpoints: {
@@ -100,7 +105,7 @@ export const appRoutes = declare({
         region: z.string(),
         passing: z.int(),
         counted,
-        // The region's capacity slots, which are the units of its weight in the caller's traffic.
+        // The region's capacity slots. The more slots a region has, the greater its weight in the caller's traffic.
         seats: z.int(),
         share,
         why: z.string(),
@@ -152,7 +157,7 @@ export const appRoutes = declare({
       }),
     ),
   },
-  // The next two routes share a path. Regional agents serve the first, and routers the second.
+  // The next two routes share a path. Workers serve `listRegionApps`, and routers serve `listIndexedApps`.
   listRegionApps: {
     at: "GET /v1/apps",
     summary: "Lists the apps of this region.",

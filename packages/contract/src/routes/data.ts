@@ -13,6 +13,7 @@ import { NEWER, row, strings, written } from "../shapes/values.js";
 const STATEMENT_HINT =
   'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.';
 
+/** The request header with which a client refuses data from an agent that is behind its peers. */
 const CAUGHT_UP = {
   "patina-caught-up": oneOf(
     "Makes an agent that has not caught up reject the request. By default it responds, and sets this header to `false`.",
@@ -20,6 +21,7 @@ const CAUGHT_UP = {
   ),
 };
 
+/** The query parameters that `subscribe` and `resumeSubscription` share. */
 const RESUMING = {
   from: whole("Resumes after the change with this id.", 0),
   skip_rows: flag("Sends only changes, without the initial rows."),
@@ -42,7 +44,7 @@ const rejectedLine = named("RejectedLine", () =>
 const WRITING_OBJECTS = {
   right: "write", // The permission that the caller needs.
   checksApps: true, // The route checks each row's app, so a token that is limited to some apps may call it.
-  // A retry could overwrite a change that another client has made in the meantime.
+  // A client must not retry after a lost response, because the retry could overwrite another client's newer change.
   isRepeatable: false,
   query: {
     on_error: oneOf(
@@ -61,6 +63,7 @@ const WRITING_OBJECTS = {
     "if-none-match": oneOf("Writes only if the object does not exist yet.", "*"),
   },
   body: lazy(() => z.union([row().transform((one) => [one]), z.array(row()).min(1, "send at least one object")])),
+  // The hint in the error for an invalid body.
   hint: "Send one JSON object of column names and values, or a list of such objects.",
   takes: NDJSON, // The body may also have this media type, instead of JSON.
   // The schema of the response.
@@ -78,6 +81,7 @@ const WRITING_OBJECTS = {
   ),
 } as const;
 
+/** The body of `handOff`. Each entry gives a row `to` another worker, or `claim`s the row. */
 const handoffs = lazy(() => {
   const value = z.union([z.string(), z.number(), z.bigint(), z.boolean()]);
   // A primary key is a single value, a list of values, or values by column name.
@@ -154,6 +158,7 @@ export const dataRoutes = declare({
     body: statement,
     hint: STATEMENT_HINT,
     lines: liveLine,
+    // The response continues until the client disconnects.
     isEndless: true,
   },
   resumeSubscription: {
@@ -196,7 +201,8 @@ export const dataRoutes = declare({
     answer: named("OwnerConflicts", () =>
       z.object({
         worker: z.string(),
-        // `doubtful` rows were claimed by two workers. `fenced` writes of this agent lost to another owner.
+        // `doubtful` rows were claimed by two workers. `fenced` writes are this agent's writes that lost to another
+        // owner. A row's `epoch` counts its changes of owner.
         counts: z.object({ doubtful: z.int(), fenced: z.int() }),
         doubtful: z.array(z.object({ ...ownedRow(), epoch: z.int(), other: z.string().nullable() })),
         fenced: z.array(z.object({ ...ownedRow(), epoch: z.int(), version: z.int() })),

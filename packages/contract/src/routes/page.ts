@@ -1,7 +1,9 @@
 /**
- * Declares the API routes behind the dashboard. Routers serve the dashboard, or the workers if the fleet has no
- * routers, and they ask each region for a report of its own health. Times are sent as ages, so that a wrong clock in
- * the browser does not matter. `route.ts` explains the fields of a declaration.
+ * Declares the API routes behind the dashboard. A router serves the dashboard, and asks each region for a health
+ * report. In a fleet without routers, the workers serve the dashboard. Times are sent as ages, so that a wrong clock in
+ * the browser does not matter.
+ *
+ * In a declaration, `right` is the permission that the caller needs, and `answer` is the schema of the response.
  */
 import { z } from "zod";
 import { flag, text } from "../parameters.js";
@@ -20,7 +22,7 @@ const tileState = named("TileState", () =>
     ),
 );
 
-/** The fields of a cluster's health report. `NEWER` is a sentence which says that older agents omit a field. */
+/** The fields of a cluster's health report. `NEWER` is the text "Missing from agents of an earlier release." */
 const reportFields = () => {
   const isProblem = z.boolean().optional().describe(`True if the notice makes \`patina status\` fail. ${NEWER}`);
   const kind = { name: z.string().optional().describe(NEWER), severity: severity().optional() };
@@ -74,9 +76,11 @@ const clusterReport = named("ClusterReport", () => z.object(reportFields()));
 const regionOverview = named("RegionOverview", () =>
   z.object({
     region: z.string(),
+    // Increases each time the region is restored from a backup.
     generation: z.int(),
     apps: z.int(),
     location: location().nullable(),
+    // Rates how recent the region's last heartbeat is.
     grade: indexGrade(),
     heardAgeMs: z.number().nullable().describe("Null for a region that has never sent a heartbeat."),
     report: z
@@ -108,6 +112,7 @@ const restorePoints = named("RestorePoints", () => {
     nowMs: z.number().describe("The current time by the object store's clock, which also dates the restore points."),
     total: z.int(),
     points: z.array(point).describe("A selection of the restore points, oldest first."),
+    // The last test restore.
     lastDrill: z.object({ tookMs: z.number(), bytes: z.int() }).nullable(),
   });
 });
@@ -140,7 +145,7 @@ export const pageRoutes = declare({
     right: "public",
     gives: "text/html",
   },
-  // Only routers serve this route. At a worker, the same path is `getClusterReport` below.
+  // Two routes share this path. Routers serve `getFleetOverview`, and workers serve `getClusterReport` below.
   getFleetOverview: {
     at: "GET /v1/overview",
     summary: "Sums up the health of every region.",
@@ -172,7 +177,8 @@ export const pageRoutes = declare({
     answer: restorePreview,
   },
 
-  // Workers serve the remaining routes, about their own region. `guestsAt` allows the routers to call them.
+  // Workers serve the remaining routes, about their own region. `guestsAt: "regional"` makes a worker accept the
+  // request from members of other clusters, such as routers.
   getClusterReport: {
     at: "GET /v1/overview",
     summary: "Sums up the health of this region.",

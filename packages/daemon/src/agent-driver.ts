@@ -1,8 +1,13 @@
 /**
- * Runs the replication logic in a real process. That logic, the class `Agent`, does no I/O: it takes an input and
- * returns effects, which is called a _step_. The driver connects it to the four sources of inputs, which also carry out
- * the effects: local writes, timers, _streams_ (TCP connections to members), and the membership thread (UDP probes).
- * The rest of the daemon reaches all of these through the driver.
+ * Runs the replication logic in a real process. That logic, the class `Agent`, does no I/O. In each _step_, it takes
+ * one input and returns effects. The driver collects the inputs from four components, and has them perform the effects:
+ *
+ * - local writes;
+ * - timers;
+ * - _streams_, the TCP connections to other members;
+ * - the membership thread, which probes other members over UDP.
+ *
+ * The rest of the daemon reaches these components through the driver.
  */
 import { Agent, type AgentEvent, type Effect } from "@patina/replication";
 import { type AppError, must, Rng } from "@patina/base";
@@ -53,11 +58,11 @@ export class AgentDriver {
   readonly #timers = new AgentTimers((timer) => this.#timerInputs.deliver(timer));
   readonly #listeners = new Set<AgentListener>();
   readonly #periodicTasks: Stop[] = [];
-  // `start` opens these two, so they are undefined only until it returns.
+  // `#membership` and `#streams` are undefined only until `start` returns.
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
 
-  /** `blackBox` records the current step, so that a watchdog in the membership thread can report one that hangs. */
+  /** `blackBox` records the current step, so that a watchdog in the membership thread can report a step that hangs. */
   private constructor({ dataDir, database, gossip, config }: AgentDriverOptions, blackBox: BlackBox) {
     this.database = database;
     this.upkeep = new DatabaseUpkeep(database, (event) => this.#emit(event));
@@ -65,7 +70,8 @@ export class AgentDriver {
     const remembered = dataDir.rememberedPeers();
     const isNewcomer = startsAsNewcomer({ dataDir, database, gossip }, remembered.length);
     this.beganEmpty = isNewcomer;
-    // An agent is not ready until it has caught up for the first time. A note on disk keeps it so across restarts.
+    // A newcomer has never caught up with a member, and is not ready until it does. Note this state on disk, so that an
+    // agent that restarts halfway is still a newcomer.
     dataDir.noteJoining(isNewcomer);
     this.#agent = new Agent({
       isNewcomer,
@@ -107,7 +113,8 @@ export class AgentDriver {
       await driver.#streams.stop();
       throw thrown;
     }
-    // Some timers' steps need SQLite's log on disk. Syncing it in the background first keeps the main thread free.
+    // Some steps sync SQLite's log to disk, which would block the main thread. The flusher syncs it in the background
+    // first.
     driver.#timerInputs.flusher = new LogFlusher(`${options.dataDir.databasePath}-wal`, options.database);
     driver.#steps.enqueue({ kind: "start" });
     driver.#startPeriodicTasks();
@@ -115,8 +122,8 @@ export class AgentDriver {
   }
 
   #startPeriodicTasks(): void {
-    // Runs one batch of housekeeping, and returns true if it should be called again soon. While other work has the
-    // database to itself (`isHeld`), the batch is postponed.
+    // `sweep` runs one batch of housekeeping, and returns true if work remains. While other work has exclusive use of
+    // the database (`isHeld`), `sweep` skips the batch and returns true.
     const sweep = (): boolean => this.#steps.queue.isHeld || this.upkeep.sweep();
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),
@@ -175,12 +182,14 @@ export class AgentDriver {
     this.#steps.observers.add(observer);
   }
 
-  /** Makes inputs wait while another SQLite connection writes, unless too many of them pile up. */
+  /**
+   * Pauses the steps while `during` writes on another SQLite connection. The pause ends early if the queue fills up.
+   */
   async holdWrites(during: () => Promise<unknown>): Promise<void> {
     await this.#steps.queue.runExclusively(async (queueFull) => untilFull(during(), queueFull));
   }
 
-  // The remaining methods only forward the daemon's calls to the parts above.
+  // The remaining methods only forward the daemon's calls to the components.
 
   /** This node's state as its own membership thread knows it. */
   get membership(): MembershipStatus {
@@ -212,7 +221,7 @@ export class AgentDriver {
     return this.#agent;
   }
 
-  /** The error to report while a newer process uses this node's id, which makes other members ignore this process. */
+  /** The error to report if a newer process uses this node's id. Other members then ignore this process. */
   get doubled(): AppError | undefined {
     return this.#writes.duplicateNodeError;
   }
@@ -228,8 +237,8 @@ export class AgentDriver {
   }
 
   /**
-   * While this is set, the agent waits to join like a new member. Set it when an outside source, such as the global
-   * index, casts doubt on this agent's view of the cluster, by showing members that it has not met.
+   * Makes the agent wait to join like a new member, or ends that wait. Pass true if an outside source, such as the
+   * global index, shows members that this agent has not met. `Agent` calls this state "doubted".
    */
   setMustJoin(mustJoin: boolean): void {
     this.#steps.enqueue({ kind: "doubted", isDoubted: mustJoin });

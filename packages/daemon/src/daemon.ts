@@ -3,8 +3,8 @@
  * instances, and routers index which regions run each app. This class has what both need: the database, replication,
  * checkpoints (backups), access control and the HTTP API.
  *
- * A tier calls `Daemon.start`, adds its own tables, routes and optional features, and then calls `serve`. Most methods
- * only give it access to one of the components that `assemble.ts` has created.
+ * A tier's code calls `Daemon.start`, adds its own tables, routes and optional features, and then calls `serve`. Most
+ * other methods only forward a call to one of the daemon's components.
  */
 import type { AgentPort, ExtraHandlers } from "@patina/api";
 import type { Now, Write, WriteOutcome } from "@patina/base";
@@ -40,14 +40,14 @@ export class Daemon {
   readonly access: Access;
   /** The cluster's event log, which records who did what. */
   readonly events: EventRecord;
-  /** Reads and writes data in the same way as the HTTP API, with the same checks. */
+  /** The interface behind the HTTP API. It lets a tier read and write data with the same checks as the API. */
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesHost;
   /** Members that were dead when this agent last ran. */
   readonly deadAtLastStop: ReadonlySet<string>;
   /** The API URLs of all members that this agent knew when it last ran. */
   readonly apisAtLastStop: readonly string[];
-  /** Runs gossip and replication. Its field `agent` is their state machine, and is not the `agent` above. */
+  /** Runs gossip and replication. `#replication.agent` is the replication state machine, not `this.agent`. */
   readonly #replication: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
@@ -78,7 +78,7 @@ export class Daemon {
     });
   }
 
-  /** Opens everything except HTTP, which starts with `serve`. Closes what it opened when a step throws. */
+  /** Opens every component except the HTTP API, which starts with `serve`. After an error, it closes them again. */
   static async start(options: DaemonOptions): Promise<Daemon> {
     const closing = new CleanupStack();
     try {
@@ -108,16 +108,16 @@ export class Daemon {
   }
 
   /**
-   * When a process that registers services stops renewing its lease, its agent normally writes that to the database.
-   * These are the expiries that agents could not write, and therefore report to each other directly.
+   * The lease expiries that are missing from the database. A process that registers services holds a lease, and its
+   * agent writes the lease's expiry to the database. An agent that cannot write tells its peers directly instead.
    */
   get lapses(): AgentDriver["agent"]["lapses"] {
     return this.#replication.agent.lapses;
   }
 
   /**
-   * Whether this agent has received the changes that a member made before it joined or returned, or before the
-   * monotonic time `untilMs`.
+   * Whether this agent has received all changes that the member `node` made before the monotonic time `untilMs`. By
+   * default, that is the time at which the member joined or returned.
    */
   hasCaughtUpWith(node: string, untilMs?: number): boolean {
     return this.#replication.agent.hasCaughtUpWith(node, untilMs);
@@ -127,9 +127,7 @@ export class Daemon {
     return this.#replication.members();
   }
 
-  /**
-   * Lets a tier steer how this agent joins its cluster, when the tier learns of members from outside, as from a router.
-   */
+  /** The controls for joining the cluster. A tier uses them when an outside source, such as a router, names members. */
   get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "setMustJoin"> {
     return this.#replication;
   }
@@ -161,14 +159,14 @@ export class Daemon {
   }
 
   /**
-   * An agent distrusts its clock until another agent agrees with it. Call this when a signed request between a region
-   * and a router has shown that both have the same time.
+   * Marks this agent's time as right. An agent distrusts its time until another agent agrees. Call this when a signed
+   * request between a region and a router has shown such agreement.
    */
   confirmTime(): void {
     this.#parts.time.confirm();
   }
 
-  /** Commits one durable transaction; see `AgentDriver.write`. */
+  /** Commits one transaction, and resolves once it is on disk. */
   async write(write: Write): Promise<WriteOutcome> {
     this.#assertMayWrite(write);
     return this.#replication.write(write);
@@ -186,7 +184,7 @@ export class Daemon {
     this.#tierUnreadyReasons = reasons;
   }
 
-  /** Runs a query in a separate process, so that it does not block the main thread; see `ReaderPool.query`. */
+  /** Runs a query in a separate process, so that the query does not block the main thread. */
   async query(sql: string, deadlineMs: number): ReturnType<ReaderPool["query"]> {
     return this.#parts.readers.query(sql, [], deadlineMs);
   }
@@ -202,14 +200,16 @@ export class Daemon {
   }
 
   /**
-   * Creates a separate pool of query processes that run `program`, so that the clients of another listener cannot
-   * occupy the API's processes. The processes start with the first query.
+   * Creates a separate pool of query processes that run `program`. A listener with its own pool cannot occupy the
+   * processes that the HTTP API needs. The processes start with the first query.
    */
   openReaders(program: URL): ReaderPool {
     return openReaders(this.#parts, program);
   }
 
-  /** Restarts the write-ahead log of another SQLite file of this agent; see `Maintenance.restartLogOf`. */
+  /**
+   * Keeps the write-ahead log of another SQLite file short, by restarting it. The file's writer must pause meanwhile.
+   */
   async restartLogOf(path: string): Promise<void> {
     await this.#parts.maintenance.restartLogOf(path);
   }
@@ -244,15 +244,12 @@ export class Daemon {
     return this.#parts.agentStore && this.#parts.checkpoints.waitingMs();
   }
 
-  /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */
+  /** Stops serving requests, leaves the cluster, and closes everything. If any step fails, it throws at the end. */
   async stop(): Promise<void> {
     await this.#closing.closeAll();
   }
 
-  /**
-   * Throws if the tier forbids the write, or if this host is revoked, because the write would then reach no other
-   * agent.
-   */
+  /** Throws if the tier forbids the write, or if this host is revoked. A revoked host's writes reach no other agent. */
   #assertMayWrite(write: Write): void {
     const { revoked } = this.access;
     if (revoked !== undefined) throw revoked;

@@ -1,7 +1,9 @@
 /**
  * Changes the database outside of replication: operators' repairs, housekeeping, and work on the _quarantine_, which
- * holds replicated changes that could not be applied. This work bypasses the replication logic, so the class emits the
- * agent's events itself: `changed` for rows, which live queries need, and `store-failed` for a database error.
+ * holds replicated changes that could not be applied.
+ *
+ * Normally the replication logic emits the events `changed`, which live queries need, and `store-failed`. This class
+ * bypasses that logic, and so must emit those events itself.
  */
 import type { AgentEvent } from "@patina/replication";
 import { AppError, asAppError } from "@patina/base";
@@ -33,6 +35,7 @@ export class DatabaseUpkeep {
       cursor = next;
       if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
       for (const conflict of outcome.conflicts) this.#emit(conflict);
+      // Let other work run between batches.
       await slices.next();
     } while (cursor !== undefined && !this.#isStopped);
     return { applied, remaining: this.#isStopped ? 0 : this.#database.quarantinedCount() };
@@ -43,7 +46,7 @@ export class DatabaseUpkeep {
     return this.#reportingFailure(() => this.#database.discardQuarantined(change));
   }
 
-  /** Repairs a bucket (one part of a table) with a peer's copy of its rows, and reports the changed rows. */
+  /** Repairs some rows of a table from a peer's copy of those rows, and emits an event for the rows that change. */
   repair(table: string, localRows: readonly BucketRow[], peerRows: readonly BucketRow[]): Repaired {
     const repaired = this.#reportingFailure(() => this.#database.repairs.repair(table, localRows, peerRows));
     if (repaired.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: repaired.rows });
@@ -56,7 +59,7 @@ export class DatabaseUpkeep {
       return this.#reportingFailure(() => !this.#database.refusesWrites && this.#database.maintain(SWEEP_ENTRIES));
     } catch (thrown) {
       if (!(thrown instanceof AppError)) throw thrown;
-      // The database was busy, or has failed, which `#reportingFailure` has reported. Either way, the work remains.
+      // The database was busy or has failed, so the batch must run again. A failure has already been emitted.
       return true;
     }
   }
@@ -66,7 +69,9 @@ export class DatabaseUpkeep {
     this.#isStopped = true;
   }
 
-  /** Runs database work. If that fails for any reason but a busy database, emits `store-failed` before throwing. */
+  /**
+   * Runs `work`, and rethrows any error as an `AppError`. It also emits `store-failed`, unless the database was busy.
+   */
   #reportingFailure<T>(work: () => T): T {
     try {
       return work();

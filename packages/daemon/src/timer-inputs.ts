@@ -1,6 +1,7 @@
 /**
- * Delivers expired timers to the replication logic (`Agent`). A timer waits in the queue like any other input, with two
- * exceptions: `marks`, which measures replication lag, and `sync`, which starts a round of anti-entropy with a peer.
+ * Delivers expired timers to the replication logic (`Agent`). Most timers simply wait in the agent's input queue. The
+ * timer `marks`, which measures replication lag, may skip the queue. The timer `sync`, which starts a round of
+ * anti-entropy with a peer, may also have to wait for the disk.
  */
 import type { Agent, AgentTimer, Input } from "@patina/replication";
 import { systemNow } from "@patina/system";
@@ -11,7 +12,10 @@ export class TimerInputs {
   /** Flushes SQLite's write-ahead log in a background thread. `AgentDriver` sets it during startup. */
   flusher: LogFlusher | undefined;
   readonly #agent: Agent;
-  /** Passes an input to the agent at once (`runNow`), or in its turn (`enqueue`). Its `queue` takes any function. */
+  /**
+   * Passes an input to the agent at once (`runNow`) or through the queue (`enqueue`). `queue.enqueue` puts a function
+   * into the same queue.
+   */
   readonly #steps: StepRunner;
 
   constructor(agent: Agent, steps: StepRunner) {
@@ -27,19 +31,21 @@ export class TimerInputs {
   }
 
   /**
-   * The queue is held while other work, such as a user's long transaction, needs the database to itself. The agent must
-   * still notice that its replica is becoming stale. Measuring lag writes nothing, so it can skip the queue.
+   * Delivers `marks`, and skips the queue if the queue is held. A user's long transaction, for example, holds the queue
+   * so that nothing else writes. The agent must still notice meanwhile that its replica is becoming stale, and
+   * measuring the lag writes nothing.
    */
   #measureReplicationLag(input: Input): void {
-    // The exception is a restarted agent that still defers local writes, because any timer may make it commit them.
+    // A restarted agent defers local writes until peers confirm that its database is not an old copy. Any timer may
+    // make the agent commit those writes, so in that state even `marks` must wait.
     const skipsQueue = this.#steps.queue.isHeld && !this.#agent.defersWrites;
     if (skipsQueue) this.#steps.runNow(input);
     else this.#steps.enqueue(input);
   }
 
   /**
-   * Runs when the timer's turn has come. Some rounds sync the database to disk (`syncsAt`), which would block the main
-   * thread. The background thread then flushes the log first, and the round runs afterwards.
+   * Delivers `sync`, once the timer has reached the front of the queue. `syncsAt` says whether this round will flush
+   * the log to disk, which would block the main thread. If so, the background thread flushes the log before the round.
    */
   #startAntiEntropyRound(input: Input): void {
     const steps = this.#steps;

@@ -27,8 +27,8 @@ export interface AdoptImage {
   /** The cluster's generation, a number that rises whenever an operator restores the cluster. */
   readonly generation: number;
   /**
-   * The timestamp that all changes of the new generation must exceed. It is given only if this restore starts the
-   * generation, and not if the replica joins a running one.
+   * The timestamp that all changes of the new generation must exceed. Set it if this restore starts the generation, and
+   * omit it if the replica joins an existing generation.
    */
   readonly floor?: Hlc;
 }
@@ -44,21 +44,21 @@ const ERASED_AT_ONCE = 5000;
  */
 export function adoptImage(imagePath: string, options: AdoptImage): void {
   const { cluster, digest, deltas = [] } = options;
-  // `checkFacts` compares only the cluster name and the digest that the file has recorded.
+  // `checkFacts` is a quick check of the cluster name and the digest that the file has recorded. It reads no rows.
   inImage(imagePath, (image) => checkFacts(image, { cluster, digest }));
-  // Even without deltas, an image that lacks system tables has to be opened, because that creates them.
+  // Opening the image as a database also creates any missing system tables, so it may be needed even without deltas.
   if (deltas.length > 0 || lacksSystemTables(imagePath)) openAndApplyDeltas(imagePath, options, deltas);
   extendSchema(imagePath, options);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
-    // `checkRows` hashes every row again, which is slow, so it runs only on the final result. Rows from deltas were
-    // hashed as they were applied. A verified image therefore needs only the quick check of its stored hashes' sum.
+    // `checkRows` hashes every row again, which is slow. It is unnecessary if the image was scrubbed, because the
+    // deltas' rows were hashed as they were applied. It is then enough that the stored hashes add up to the digest.
     if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
     recordGeneration(image, options);
   });
 }
 
-/** An image from an earlier release can lack system tables. */
+/** Whether any system table is missing, as it can be in an image from an earlier release. */
 function lacksSystemTables(imagePath: string): boolean {
   const names = inImage(imagePath, (image) => image.prepare("SELECT name FROM sqlite_schema").pluck().all());
   return SYSTEM_TABLES.some(({ name }) => !names.includes(rowsTable(name)));
@@ -80,9 +80,11 @@ function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, 
 }
 
 /**
- * Adopts the schemas that the deltas' manifests name. Schema files are not replicated, so only the manifests know of a
- * table that was added to those files after the image was taken. Without this step, the table's rows would be restored
- * but stay invisible. As with an agent's schema files, a schema is adopted only if it extends the database's own.
+ * Gives the image each delta's schema, if that schema extends the image's schema.
+ *
+ * Suppose that an operator added a table to the agents' schema files after the image was taken. Schema files are not
+ * replicated, so the deltas have the table's rows, but only their `schemaSql` has its definition. Without this step,
+ * the rows would be restored but stay invisible.
  */
 function extendSchema(imagePath: string, options: AdoptImage): void {
   const deltaSchemas = options.deltas?.flatMap(({ schemaSql }) => schemaSql ?? []) ?? [];
@@ -103,7 +105,7 @@ function openAndApplyDeltas(imagePath: string, options: AdoptImage, deltas: NonN
         const isDamage = thrown instanceof AppError && thrown.code === "checkpoint-damaged";
         throw isDamage ? damaged(thrown.message, part) : thrown;
       }
-      // The delta's digest was taken after the data of dropped tables and columns had been erased.
+      // A delta may drop tables or columns. The expected digest excludes their data, so finish erasing that data first.
       while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
       const actualDigest = database.digest();
       if (actualDigest !== digest)
@@ -120,10 +122,11 @@ function recordGeneration(image: Database, { generation, floor }: AdoptImage): v
   image.transaction(() => {
     image.prepare("DELETE FROM _patina_meta WHERE key IN ('node', 'db')").run();
     writeMeta(image, "generation", String(generation));
-    writeMeta(image, FROM_CHECKPOINT, ""); // A flag that stays until the replica has caught up with all members.
+    // Mark the database as restored. The mark has no value, and stays until the replica has caught up with all members.
+    writeMeta(image, FROM_CHECKPOINT, "");
     if (floor === undefined) return;
-    // A member that missed the restore may still send the reverted writes. To reject them, record the floor, and close
-    // each of the checkpoint's writers (origins) at its last transaction (`head`).
+    // A member that missed the restore may still send the writes that the restore has reverted. Two records let the
+    // replica reject those writes: the floor, and the last valid transaction (`head`) of each writer in the checkpoint.
     writeMeta(image, "floor", String(floor));
     image.exec("INSERT OR REPLACE INTO _patina_closed SELECT idx, head FROM _patina_origins");
   })();

@@ -1,8 +1,7 @@
 /**
- * Declares the API routes that connect the regions with the global tier, and those with which operators inspect and
- * control that connection. Each region's publisher ("border" in the paths) sends its apps and heartbeats to the
- * routers, which keep an index of the regions of each app. A route's `right` is the permission that it requires, and
- * `guestsAt` names the tier at which agents of other clusters may also call it.
+ * Declares the API routes that write, audit and control the global index, which records the regions of each app.
+ * Routers (the `global` tier) keep the index. In each region, one agent of the `regional` tier sends them the region's
+ * apps and heartbeats. That agent is the publisher, called "border" in the paths.
  */
 import { INDEX_PARTS_MAX } from "@patina/base";
 import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/placement";
@@ -23,14 +22,16 @@ const TEXT_MAX = 1024;
 
 /** The parts of the declaration that `publish` and `heartbeat` share. */
 const FROM_PUBLISHERS = {
+  // The permission that the caller needs.
   right: "member",
+  // The tier whose agents accept this request from members of other clusters. Here, routers accept it from regions.
   guestsAt: "global",
   isSigned: true,
   isRepeatable: true,
   hint: "Regional agents send this request: do they run the same release as this router?",
 } as const;
 
-/** A timestamp, such as that of the latest change (`high_water`). A JSON number could not hold it exactly. */
+/** A timestamp in a request. It is a string of digits, because a JSON number could not hold it exactly. */
 export const sentStamp = lazy(() => z.string().regex(/^\d{1,18}$/));
 
 /** What an operator has switched off at a router. */
@@ -40,6 +41,9 @@ const switchFields = () => {
 };
 const switches = named("Switches", () => z.object(switchFields()));
 
+/**
+ * A page of a region's index rows. A row's `class` is `serving` if the app has a started machine, or else `standby`.
+ */
 const indexPage = named("IndexPage", () =>
   z.object({
     rows: z.array(z.object({ app: z.string(), class: z.string(), ...indexRow() })),
@@ -49,8 +53,8 @@ const indexPage = named("IndexPage", () =>
 );
 
 /**
- * In an audit, a publisher checks its region's index rows. They are divided into parts by a hash of the app's name, so
- * that it can compare checksums, and read only the parts that differ.
+ * The query parameters of an audit, in which a publisher checks its region's index rows. The rows are divided into
+ * parts by a hash of the app's name. The publisher compares the parts' checksums, and reads only the parts that differ.
  */
 const PARTS_QUERY = {
   region: text("The region's name."),
@@ -58,6 +62,7 @@ const PARTS_QUERY = {
 };
 
 export const tierRoutes = declare({
+  // Two routes share this path. Regional agents serve `explainInRegion`, and routers serve `explain`.
   explainInRegion: {
     at: "GET /v1/explain/:app",
     summary: "Shows what this agent knows about an app, and why.",
@@ -81,20 +86,23 @@ export const tierRoutes = declare({
     answer: named("Border", () =>
       z.object({
         region: z.string(),
-        // Here and below, a region's generation is a number that rises each time it is restored from a backup.
+        // Increases each time the region is restored from a backup.
         generation: z.int(),
         isPublishing: z.boolean(),
         transitions: z.int().describe("Published changes."),
         repaired: z.int().describe("Rows that an audit found missing, wrong, or of an older generation."),
         held: z.int().describe("Withdrawals of apps that are waiting for an operator's confirmation."),
-        // The rows that a router has acknowledged, that got no response and were sent again, and that are being sent.
+        // Rows that a router has acknowledged.
         published: z.int(),
+        // Rows that got no response, and were sent again.
         unanswered: z.int(),
+        // Rows that are being sent.
         waiting: z.int(),
-        // The number of index rows that routers have reported as wrong.
+        // Rows that routers have reported as wrong.
         doubts: z.int(),
-        // How often the publisher has read an app's class: `serving` if it has a started machine, or else `standby`.
+        // How many times this agent has read an app from its database to see whether the app's row must change.
         examined: z.int(),
+        // `NEWER` is the text "Missing from agents of an earlier release."
         audits: z.int().optional().describe(`Audits that have compared the whole index. ${NEWER}`),
         keepsSummary: z
           .boolean()
@@ -162,6 +170,7 @@ export const tierRoutes = declare({
     body: lazy(() =>
       z.strictObject({
         generation: z.int().positive(),
+        // The timestamp of the region's latest change.
         high_water: sentStamp(),
         apis: z.array(z.unknown()).max(APIS_MAX),
         agents: z.int().nonnegative(),

@@ -8,17 +8,19 @@ import { named } from "../schema.js";
 import { result } from "./placement.js";
 import { indexGrade, missingRegion, NEWER, placementClass, stamp, strings } from "./values.js";
 
-/** A router's explanation, which includes those of the regions. */
+/** A router's explanation, which includes each region's explanation. */
 export const explanation = named("Explanation", () => {
-  // A stored row's timestamp in milliseconds, the database that wrote it, and the number of that transaction.
+  // `high_water_ms` is the row's timestamp. The database `origin` wrote the row, in its transaction number `version`.
   const stored = { high_water_ms: z.number(), origin: z.string(), version: z.int() };
   const router = z.object({
     node: z.string(),
-    // Whether the router has caught up with the other routers, and how many of them it reaches.
+    // Whether this router has caught up with the other routers.
     synced: z.boolean(),
+    // How many other routers it reaches.
     peers: z.int(),
-    // `index` has the app's stored rows, and `map` the router's in-memory version of them.
+    // The app's index rows in the router's database.
     index: z.array(z.object({ region: z.string(), class: z.string(), ...indexRow(), ...stored })),
+    // The app's index rows in the router's memory.
     map: z.array(z.object({ region: z.string(), class: placementClass(), ...indexRow() })),
     // The regions that a lookup of the app would ask.
     asks: strings(),
@@ -64,23 +66,26 @@ export const regionExplanation = named("RegionExplanation", () =>
     // The class that the region has published to the index.
     advertised: placementClass().nullable(),
     problem: z.string().optional().describe("Why the app cannot be published."),
-    // Whether this agent is the one that publishes the region's apps.
+    // Whether this agent is the region's publisher.
     publishes: z.boolean(),
-    // How many of the region's index rows routers have reported as wrong.
+    // The number of index rows that routers have reported as wrong.
     doubts: z.int(),
-    // Whether this agent has caught up with its peers, and how many of them it reaches.
+    // Whether this agent has caught up with its peers.
     synced: z.boolean(),
+    // How many peers this agent reaches.
     peers: z.int(),
-    // The gaps in the transactions that it has received.
+    // The number of gaps in the sequences of transactions that this agent has received.
     gaps: z.int(),
-    // How many replicated changes it could not apply, and the reasons that concern this app.
+    // How many replicated changes this agent could not apply.
     quarantined: z.int(),
+    // Why changes could not be applied, as far as they concern this app.
     quarantine_reasons: strings().optional(),
-    // The latest timestamp in its whole database.
+    // The latest timestamp in this agent's whole database.
     hlc: stamp(),
   }),
 );
 
+/** A machine that gets no traffic, with the reason. */
 const excludedMachine = () =>
   z.object({
     id: z.string(),

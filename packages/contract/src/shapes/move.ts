@@ -1,8 +1,13 @@
 /**
- * The API schemas with which `patina move` moves a machine (an instance of an app) to another worker. Within a region,
- * the single step `take` is enough. Between regions, the command sends `leave` to the source, `arrive` to the
- * destination, and `depart` to the source. Each region records its progress in a note beside the machine's row. The
- * step `stay` updates only that note, for example to mark the move as finished.
+ * The API schemas with which `patina move` moves a machine (an instance of an app) to another worker. The command sends
+ * the move as steps. Within a region, the single step `take` is enough. Between regions, each region records its
+ * progress in a note beside the machine's row:
+ *
+ * 1. `leave` notes at the source that the machine is leaving.
+ * 2. `arrive` writes the row at the destination.
+ * 3. `depart` deletes the row at the source.
+ *
+ * A further step, `stay`, only updates a note, for example to mark the move as finished.
  */
 import { z } from "zod";
 import { lazy, named } from "../schema.js";
@@ -16,12 +21,14 @@ export const moveStep = lazy(() => {
   const machineFields = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
   const noteStepFields = {
     ...machineFields,
+    // The new note to write.
     note: z.strictObject(moveNoteFields()),
-    // The version of the old note, or null if there was none. The step fails if the note has changed since.
+    // The note's version as the command read it, or null without a note. The step fails if the note has changed since.
     seen: z.string().nullable(),
-    // The app to record in the note. Earlier releases send neither `app` nor `read`.
+    // The app to record in the note. Earlier releases omit this field.
     app: z.string().optional(),
-    // The row as the command has read it, or null if there was none. The step fails if the row has changed since.
+    // The row as the command read it, or null without a row. The step fails if the row has changed since. Earlier
+    // releases omit this field.
     read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
   };
   return z.discriminatedUnion("kind", [
@@ -36,7 +43,7 @@ export const moveStep = lazy(() => {
   ]);
 });
 
-/** What one region has of a machine: its row, and the note about its last move. Either may be null. */
+/** One region's data about a machine: the machine's row, and the note about its last move. Either may be null. */
 export const moveState = named("MoveState", () =>
   z.object({
     region: z.string(),
@@ -44,11 +51,13 @@ export const moveState = named("MoveState", () =>
     worker: z.string().nullable(),
     note: moveNote().nullable(),
     seen: z.string().nullable().describe("The note's version, for the next step."),
-    // The row's app, and when the row was written.
+    // The app that the row names.
     app: z.string().optional(),
+    // When the row was written.
     written_at: z.number().optional(),
-    // The same two facts for the note.
+    // The app that the note names.
     note_app: z.string().optional(),
+    // When the note was written.
     noted_at: z.number().optional(),
     now: z.number().optional().describe(`The region's clock. ${NEWER}`),
     // The names of the table's columns that hold a row's worker and its app.

@@ -41,19 +41,28 @@ const out = named("Out", () =>
     .describe("Why machines get no traffic. `endpoints` takes it into account."),
 );
 
-/** A region's record of a machine's move to or from another region. */
+/**
+ * A region's record of a machine's move. In a move from iad to fra, iad records `leaving` and later `gone`, and fra
+ * records `here`.
+ */
 export const moveNoteFields = () => ({
-  number: z.int().positive(), // Rises with each move of this machine id.
+  // The move's number, which rises with each move of this machine id.
+  number: z.int().positive(),
   state: z.enum(["leaving", "gone", "here"]),
   region: z.string().min(1).describe("The destination, or for `here` the source."),
-  row: row().optional(), // With `gone`, a copy of the destination's row.
-  life: z.int().optional(), // When the machine's first move began, which tells it from a later machine with its id.
-  origin: z.string().min(1).optional(), // The machine's first region.
-  open: z.literal(true).optional(), // The move is unfinished.
-  copied: z.int().optional(), // When the row was restored from that copy, if its region had lost it.
+  // In a `gone` note: a copy of the machine's row at the destination.
+  row: row().optional(),
+  // When the machine's first move began. It tells apart two machines that have had the same id.
+  life: z.int().optional(),
+  // The region in which the first move began.
+  origin: z.string().min(1).optional(),
+  // Set while the move is unfinished.
+  open: z.literal(true).optional(),
+  // When the machine was restored from the copy in `row`. Set only if the destination had lost the machine.
+  copied: z.int().optional(),
 });
 
-/** `late` means that the move is old enough for the global index to know of it. */
+/** A move note in a response. `late` is set once the global index has had time to list the move's destination. */
 export const moveNote = named("MoveNote", () => z.object({ ...moveNoteFields(), late: z.literal(true).optional() }));
 
 /** The fields that accompany an app's rows, and determine which of its machines may be used. */
@@ -173,6 +182,7 @@ export const endpointList = named("EndpointList", () =>
   }),
 );
 
+/** The fields with which a regional agent reports an app's machines in its own region. */
 export const instancesFields = () => ({
   region: z.string(),
   generation: z.int(),

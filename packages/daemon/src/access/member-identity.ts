@@ -1,19 +1,22 @@
 /**
- * The identity with which an agent calls the APIs of other agents. It signs an `authorization` header with the member's
- * certificate, and supplies the certificate authorities (CAs) with which the called agents are verified. Each header is
- * valid for one host, and is reused for a short time, so that not every request needs a new signature.
+ * The identity with which an agent calls other agents' APIs. `authorize` proves who this agent is, and `authorities`
+ * lets this agent verify the agent that it calls.
  */
 import type { Identity } from "@patina/api";
 import { type Credentials, portOfUrl, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 
-/** How long a header is reused. Receivers accept it for three times as long, which allows for clock differences. */
+/**
+ * How long a header is reused, to save signing each request. Receivers accept a header for three times as long, which
+ * allows for clock differences.
+ */
 const SIGN_EVERY_MS = 20_000;
-/** The most hosts whose headers are cached. An agent normally calls fewer hosts than this. */
+/** The most headers in the cache. An agent normally calls fewer hosts than this. */
 const HOSTS_MAX = 1000;
 
 interface Signed {
   readonly header: Promise<string>;
+  /** The certificate with which the header was signed. A new certificate needs a new header. */
   readonly certificate: string;
   readonly atMs: number;
 }
@@ -21,7 +24,7 @@ interface Signed {
 export class MemberIdentity implements Identity {
   readonly #credentials: () => Credentials;
   readonly #otherClustersCas: () => string;
-  /** The latest header for each called host, by URL origin, such as `https://iad-2:8080`. */
+  /** The latest header for each URL origin, such as `https://iad-2:8080`. A header is valid only at that origin. */
   readonly #headersByOrigin = new Map<string, Signed>();
 
   /** `otherClustersCas` returns certificates as PEM. */
@@ -30,6 +33,7 @@ export class MemberIdentity implements Identity {
     this.#otherClustersCas = otherClustersCas;
   }
 
+  /** Returns the `authorization` header for a request to `url`, signed with this member's certificate. */
   async authorize(url: string): Promise<string> {
     const target = new URL(url);
     const { monotonicMs, wallMs } = systemNow();
@@ -43,6 +47,7 @@ export class MemberIdentity implements Identity {
     return header;
   }
 
+  /** Returns the trusted certificate authorities (CAs) of this cluster and of the other clusters, as PEM. */
   authorities(): string {
     return this.#credentials().ca + this.#otherClustersCas();
   }

@@ -28,8 +28,8 @@ import { extensionRows, readToken, readTokens, tokenDeletions, tokenRows } from 
 import { limitIssuers, transferRow } from "./token-issuers.js";
 
 /**
- * A cached token is read again after this time, even if no change of the table was reported. The guard then verifies
- * its signatures again, and so notices a CA that has expired or was replaced.
+ * How long tokens stay cached, even if their table does not change. A token's signatures are verified again when the
+ * token is reread, which reveals a CA that has expired or was replaced.
  */
 const CACHE_FOR_MS = 1000;
 
@@ -81,8 +81,8 @@ export class Tokens implements TokensPort {
   }
 
   /**
-   * Creates a token. In a `signed` request, the operator has generated the secret, and sends only its id, its hash and
-   * a signature. The returned `token` text is then undefined.
+   * Creates a token, and returns its secret text as `token`. For a `signed` request, `token` is undefined: the operator
+   * has generated the secret, and has sent only the token's id, the secret's hash and a signature.
    */
   async create(request: TokenRequest, caller: Caller): ReturnType<TokensPort["create"]> {
     const { rules, host, commit } = this.#parts;
@@ -101,22 +101,22 @@ export class Tokens implements TokensPort {
   }
 
   /**
-   * Revokes a token or a join token, and returns the other tokens that are revoked with it, or undefined if the id is
-   * unknown. With `keepsIssued`, the tokens that it has issued stay valid.
+   * Revokes a token. Unless `keepsIssued` is set, it also revokes the tokens that this token has issued, and returns
+   * them. Returns undefined if the id is unknown.
    */
   async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
     const token = this.find(id);
     if (token === undefined) {
-      // Join tokens, with which new hosts enrol, are not among the tokens that `find` returns.
+      // The id may belong to a join token, with which new hosts enrol. `find` does not return join tokens.
       return this.#parts.isJoinToken(id) ? this.revokeCredential(credentialIdOf(id), caller) : undefined;
     }
-    // Only a token with the permission `operate` can have created others. Some of those may not have been replicated to
-    // this agent yet, so deleting rows is not enough, and a permanent revocation is recorded.
+    // Only an `operate` token can issue tokens. An issued token may not have replicated here yet, so deleting the known
+    // tokens would miss it. `revokeCredential` records a permanent revocation, which covers such a token too.
     if (token.right === "operate" && !keepsIssued) {
       const revokedTokens = await this.revokeCredential(credentialIdOf(id), caller);
       return revokedTokens.filter((it) => it.id !== id);
     }
-    // Deleting the rows invalidates only this token. Without a recorded revocation, any that it issued stay valid.
+    // Only delete this token. No revocation is recorded, so the tokens that it has issued stay valid.
     await this.#parts.commit(tokenDeletions(this.#parts.database, token));
     return [];
   }
@@ -136,9 +136,8 @@ export class Tokens implements TokensPort {
   }
 
   /**
-   * Revokes a credential of any kind, and returns the tokens that are revoked with it. `id` is a credential id, which
-   * `credentialIdOf` builds for a token. The tokens in `kept` stay valid, by being transferred to the caller as their
-   * new issuer.
+   * Records the revocation of any kind of credential, and returns the tokens that become invalid. `id` is a credential
+   * id, not a bare token id. The tokens in `kept` stay valid: they are transferred to the caller as their new issuer.
    */
   async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
     const { database, revocations, commit, rules, host } = this.#parts;
@@ -150,14 +149,14 @@ export class Tokens implements TokensPort {
     // `ids` has a token's own credential id and those of its issuers.
     const affectedTokens = this.list().filter((token) => this.check(token).ids.includes(id));
     const revokedTokens = affectedTokens.filter((token) => !isToBeKept(token));
-    // If the credential was already revoked, nothing is transferred, because that would make its tokens valid again.
+    // If the credential was revoked earlier, its tokens are already invalid, and a transfer must not revive them.
     const transferredTokens = revocations.has(id) ? [] : affectedTokens.filter(isToBeKept);
     const callerIds = caller.ids ?? [host.id];
     const transferRows = transferredTokens.map((token) =>
       transferRow(token, { revokedId: id, callerIds, signed: keepRequests.get(token.id)?.signed }, rules),
     );
-    // This is one transaction, so that no agent rejects a kept token in between. The revoked tokens' rows are deleted
-    // too, because agents of earlier releases do not know revocation records.
+    // Use one transaction, because an agent that saw the revocation without the transfers would reject the kept tokens.
+    // Also delete the revoked tokens' rows, because agents of earlier releases ignore revocation records.
     await commit([
       ...transferRows,
       ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),
@@ -167,8 +166,8 @@ export class Tokens implements TokensPort {
   }
 
   /**
-   * A cluster can require that `operate` tokens have a `grant`, the signature of an operator's certificate. Throws if a
-   * required grant is missing, if a grant is invalid, or if a signed token's id is taken.
+   * Throws if the token's `grant` (an operator's signature) is invalid, or if a signed token's id is taken. Also throws
+   * if an `operate` token has no grant in a cluster that requires grants.
    */
   #validateNewToken(token: StoredToken): void {
     const { cluster, authoritiesOf, needsGrants, isRevoked, wallMs } = this.#parts.rules;

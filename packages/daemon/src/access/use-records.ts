@@ -1,9 +1,9 @@
 /**
- * Decides which uses of a token or certificate to record, and which records lead to a warning about its expiry. Only
- * credentials that clients still use get a warning.
+ * Decides which tokens and certificates get a warning that they are about to expire. Only a credential that clients
+ * still use gets a warning, so this file also decides which uses to record.
  *
- * If warnings begin 10 days before the expiry, a use in the last 20 days counts as "shortly before" it. That period is
- * twice as long so that jobs that run rarely are noticed in time.
+ * Suppose that the warning period is a credential's last 10 days. A use then counts as "shortly before the expiry" in
+ * the last 20 days. This period is twice as long so that even a job that runs rarely is noticed in time.
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
 import { type ACCESS_RECORDS, type DetailsOf } from "@patina/database";
@@ -13,18 +13,18 @@ import type { Tokens } from "./tokens.js";
 export type UseRecord = DetailsOf<typeof ACCESS_RECORDS.use>;
 type TokenLookup = Pick<Tokens, "find" | "check">;
 
-/** Includes the expiry, so that an extended token gets a new record. */
+/** Returns a record's key. The key includes the expiry, so that an extended token gets a new record. */
 export function useKey({ id, endMs }: UseRecord): string {
   return `${id}:${endMs}`;
 }
 
-/** One use shortly before the expiry is enough for a warning, so only the first such use is recorded. */
+/** Whether to record this use. One use shortly before the expiry is enough for a warning, so later uses are skipped. */
 export function isWorthRecording(use: UseRecord, storedByKey: ReadonlyMap<string, UseRecord>): boolean {
   const stored = storedByKey.get(useKey(use));
   const isAlreadyRecorded = stored !== undefined && wasShortlyBeforeExpiry(stored);
   if (isAlreadyRecorded) return false;
   if (wasShortlyBeforeExpiry(use)) return true;
-  // The first use of a replacement certificate is recorded too, because it clears the warning about the old one.
+  // Also record a replacement certificate's first use, because that record ends the warning about the old certificate.
   const isNewCredential = stored === undefined;
   return isNewCredential && [...storedByKey.values()].some((older) => replacesCertificate(use, older));
 }
@@ -52,8 +52,8 @@ export function expiringInUse(
 }
 
 /**
- * Returns a token's validity period, or undefined if extending the token would not help, as after a revocation. A
- * token whose creation time was not recorded is treated as long-lived.
+ * Returns a token's validity period. Returns undefined if the token is unknown, or invalid for a reason other than its
+ * expiry, such as a revocation.
  */
 export function tokenValidity(
   tokens: TokenLookup,
@@ -63,6 +63,7 @@ export function tokenValidity(
   if (token === undefined) return undefined;
   const { endMs, defect } = tokens.check(token);
   const { name, origin, extension } = token;
+  // A token without a recorded creation time counts as long-lived.
   const createdMs = origin?.at ?? 0;
   // If an operator's extension has set the current expiry, the period starts when that extension was made.
   const fromMs = extension?.expiresMs === endMs ? extension.at : createdMs;

@@ -1,6 +1,7 @@
 /**
- * Prepares the data directory of a starting agent, before its database is opened. It restores a checkpoint if
- * necessary, rejects a database that belongs to another fleet, and locks the directory.
+ * Prepares a starting agent's data. `openData` runs before the database is opened: it restores a checkpoint if
+ * necessary, rejects another fleet's database, and locks the data directory. `prepareForWrites` runs once the database
+ * is open.
  */
 import { AppError } from "@patina/base";
 import { DataDir, FallbackCopy } from "@patina/data-dir";
@@ -42,26 +43,28 @@ export async function openData(
   closing.add(() => agentStore?.close());
   const objects = agentStore?.objects;
 
-  // SQLite cannot open a database on an unwritable disk. In that case, copy it elsewhere, so that reads still work.
+  // SQLite cannot open a database on an unwritable disk. In that case, copy the database elsewhere, so that the agent
+  // can still serve reads.
   const copyBeforeRestore = await FallbackCopy.ifNecessary(config.node_dir);
   closing.add(async () => copyBeforeRestore?.remove());
 
   const { store = "", keyFile } = agentStore?.location ?? {};
-  // Restore from the store that the agent uses now, which may differ from the one in its configuration.
+  // The fleet may have moved to another object store since the configuration was written, so use the current store.
   const restoreConfig = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
   const { generation, ...restoreCheck } = await restoreIfNecessary(restoreConfig, credentials, log, {
     databasePath: copyBeforeRestore?.databasePath,
     generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
   });
 
-  // Use the copy unless a restore has just changed the generation. The disk then works again, and has newer data.
+  // If the copy's generation differs, a restore has just written a new database to the disk. The disk therefore works
+  // again, and the copy is outdated, so the copy is not used.
   const fallbackCopy =
     copyBeforeRestore !== undefined && generationIn(copyBeforeRestore.databasePath) === generation
       ? copyBeforeRestore
       : undefined;
   await refuseForeignDatabase(config, credentials, objects, fallbackCopy?.databasePath);
 
-  // Lock the directory, and then remove what an earlier process has left behind.
+  // `DataDir` locks the directory. With the lock held, remove the files that an earlier process has left behind.
   const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, fallbackCopy?.databasePath);
   closing.add(() => dataDir.close());
   await Promise.all([removeLeftovers(dataDir.path), removeCheckpointTempFiles(dataDir.path)]).catch((err: unknown) =>
@@ -71,8 +74,10 @@ export async function openData(
 }
 
 /**
- * Call this before the first write. It normally moves the write-ahead log into the database file. For a temporary copy
- * it disables writes instead, because the real database would later issue the same version numbers again.
+ * Moves the write-ahead log into the database file. Call it before the first write.
+ *
+ * If the agent runs on a fallback copy, this disables writes instead. Suppose that the copy issued transaction 8. The
+ * real database would still end at 7, and would later issue a different transaction 8.
  */
 export function prepareForWrites(database: ReplicatedDatabase, fallbackCopy: FallbackCopy | undefined): void {
   if (fallbackCopy !== undefined) return database.disk.giveUp(new AppError("store-failed", fallbackCopy.reason));

@@ -1,7 +1,7 @@
 /**
- * Lists the checks of replication and checkpoints (backups) that every agent runs, and words their messages. Each check
- * belongs to one _finding_, a named problem that `patina status` shows. It returns the message, or undefined while the
- * problem does not exist. A component's `fault` property follows the same convention.
+ * Lists the health checks of replication and checkpoints (backups) that every agent runs. Each check detects one
+ * _finding_, a named problem that `patina status` shows. A check returns a message for the operator, or undefined if
+ * all is well. Many checks just return a component's `fault`, which is such a message.
  */
 import { originNode, usableApi } from "@patina/base";
 import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/backup";
@@ -14,7 +14,10 @@ import { ReportedFindings, type ReportedFindingsOptions } from "./reported-findi
 
 /** Overload is reported only after this time, because an agent is briefly busy while it catches up after its start. */
 const OVERLOADED_AFTER_SECONDS = 30;
-/** Missing datagrams are reported only after this time, by which a member that has simply died is declared dead. */
+/**
+ * How long datagrams must be missing before they count as blocked. A dead member sends no datagrams either, but is
+ * declared dead within this time.
+ */
 const NO_DATAGRAMS_AFTER_SECONDS = 20;
 
 interface AddressConfig {
@@ -36,10 +39,12 @@ export function watchFindings(
   agentStore?: AgentStore,
 ): ReportedFindings {
   const findings = new ReportedFindings({
-    // These three feed two built-in checks: for another agent with our address, and for seeds that never respond.
+    // `ReportedFindings` has two checks of its own. It uses `self` and `members` to find another agent with our
+    // address, and `silentSeeds` to report seeds that never respond.
     self: gossip.advertise ?? gossip.address,
     members: () => driver.members(),
     silentSeeds: () => driver.membership.silentSeeds,
+    // The other checks, by the name of their finding.
     others: {
       "separate-store": () => checkpoints?.separateStore.fault, // Our peers use another object store.
       "foreign-store": () => checkpoints?.ownership.fault, // The store belongs to another fleet.
@@ -61,6 +66,7 @@ export function watchFindings(
     },
     log,
   });
+  // These two findings are reported only once the problem has lasted for a while.
   findings.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
   findings.watch("blocked-datagrams", () => datagramFault(connectivityOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
   return findings;

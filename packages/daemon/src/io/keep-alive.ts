@@ -1,19 +1,19 @@
 /**
  * Detects a broken _stream_, a TCP connection between two members. TCP alone would wait longer and longer between
- * retries, and would still be waiting after the network had recovered. `StreamPinger` therefore calls `tick` regularly,
- * and learns whether to ping the stream or to close it. One ping shows both ends that the stream works.
+ * retries, and would still be waiting after the network had recovered. The caller therefore calls `tick` regularly, and
+ * the result says whether to ping the stream or to close it.
  */
 import type { Socket } from "node:net";
 
-/** The unit of these limits is one tick, which is normally one second. */
+/** In these names, a "unit" is one tick, which is normally one second. */
 export interface KeepAliveLimits {
   /** A stream is pinged after this many ticks without a received byte. */
   readonly silentUnits: number;
   /** A stream is closed after this many unanswered pings. */
   readonly unansweredMax: number;
   /**
-   * The rate of pings for all idle streams together. Pinging each at the full rate would be most of an idle agent's
-   * work.
+   * How many pings all idle streams together may send per tick. Without this limit, pings would be most of an idle
+   * agent's work.
    */
   readonly idlePingsPerUnit: number;
 }
@@ -27,7 +27,9 @@ export class KeepAlive {
   #ticksSinceWrite = 0;
   /** True if something was sent after the last byte was received. */
   #expectsResponse = false;
-  /** The ticks of silence that count against the peer. Ticks for which we have postponed our own ping do not count. */
+  /**
+   * Like `#ticksSinceRead`, but it stands still while a ping is postponed, since the peer has nothing to answer yet.
+   */
   #countedSilence = 0;
 
   constructor(transport: Counts) {
@@ -44,7 +46,7 @@ export class KeepAlive {
     const closeAtTicks = ticksPerPing * (unansweredMax + 1);
     if (this.#countedSilence >= closeAtTicks) return "close";
     const isPingDue = this.#countedSilence > 0 && this.#countedSilence % ticksPerPing === 0;
-    // An end that only receives must ping too, because the sender would otherwise hear nothing and close the stream.
+    // If this end only receives, it must ping too. The peer would otherwise hear nothing, and close the stream.
     const isOnlyReading = this.#ticksSinceWrite >= ticksPerPing && this.#ticksSinceRead < ticksPerPing;
     return isPingDue || isOnlyReading ? "ping" : undefined;
   }
@@ -60,16 +62,17 @@ export class KeepAlive {
     else if (hasWritten) this.#expectsResponse = true;
   }
 
+  /** Returns the value of `#countedSilence` after this tick. */
   #countSilence({ silentUnits: ticksPerPing, idlePingsPerUnit }: KeepAliveLimits, streams: number): number {
-    // Any received byte counts as a reply, because on a slow link the real one can wait minutes behind a large frame.
+    // Any received byte counts as a response, because on a slow link a pong can wait minutes behind a large frame.
     if (this.#ticksSinceRead === 0) return 0;
 
-    // A stream that expects no response is idle, and must wait for its turn. Of 40 streams, the other ends ping half,
-    // so at one ping per tick, a stream's turn comes after 20 ticks.
+    // A stream that expects no response is idle, and idle streams take turns to ping. One ping serves both ends, so an
+    // agent with 40 streams needs to ping only 20. At one ping per tick, a stream's turn comes after 20 ticks.
     const idlePingAfterTicks = streams / 2 / idlePingsPerUnit;
     const isPingPostponed = !this.#expectsResponse && this.#ticksSinceRead < idlePingAfterTicks;
     if (!isPingPostponed) return this.#countedSilence + 1;
-    // Until that turn, hold the count just short of the first ping. With a ping at 3, it goes 1, 2, 2, 2 and so on.
+    // Until the stream's turn, stop the count just short of a ping. If a ping is due at 3, the count goes 1, 2, 2, 2.
     const lastTickBeforePing = ticksPerPing - 1;
     return Math.min(this.#countedSilence + 1, lastTickBeforePing);
   }

@@ -1,9 +1,10 @@
 /**
  * Decides who may use one of an agent's listeners, such as the HTTP API or the Corrosion-compatible API. All listeners
- * share the API's `Guard`, which identifies callers, but rejects them only if the setting `api.access` is enforced.
+ * share the API's `Guard`. The guard identifies each caller, but rejects callers only if the setting `api.access` is
+ * enforced.
  *
- * A listener can add two settings of its own: a permission for anonymous callers, and a fixed token. A permission, such
- * as `read` or `write`, is called a `right` or a `Level`.
+ * A listener can add two settings of its own: a permission for anonymous callers, and a fixed token. The code calls a
+ * permission, such as `read` or `write`, a `right` or a `Level`.
  */
 import { timingSafeEqual } from "node:crypto";
 import {
@@ -30,8 +31,8 @@ export interface ListenerAccess {
    */
   readonly inheritsAnywhere?: boolean;
   /**
-   * Present if the listener supports a fixed token, which grants `write`. `key` is the setting's name, and `text` its
-   * value. Once a value is set, every caller needs a credential.
+   * The setting for a fixed token, if this kind of listener has such a setting. `key` is the setting's name, and `text`
+   * is the token, if the operator has set it. The token grants `write`, and shuts out anonymous callers.
    */
   readonly token?: { readonly key: string; readonly text: string | undefined };
 }
@@ -55,7 +56,7 @@ export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess):
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
   if (listener.inheritsAnywhere !== true || api.anonymous === "none") return "none";
-  // With `inheritsAnywhere`, a local listener gets the API's permission. One that other hosts can reach gets `read`.
+  // The listener inherits at another address. If other hosts can reach that address, anonymous callers get `read`.
   return isLocal(listener.address) ? api.anonymous : "read";
 }
 
@@ -80,8 +81,7 @@ export class ListenerAuth {
   }
 
   /**
-   * The text of the health warning `open-listener`, if the listener's token is not set and nothing else keeps other
-   * hosts out.
+   * A health warning if other hosts can use the listener without a credential, although it could have a fixed token.
    */
   get fault(): string | undefined {
     const { address, token } = this.#access;
@@ -92,8 +92,8 @@ export class ListenerAuth {
   }
 
   /**
-   * A synchronous shortcut for lookups. True means that the request may read. False means that `admit` must decide, as
-   * it always must for a listener with a fixed token.
+   * Returns true if a quick, synchronous check shows that the request may read. False is no rejection: the caller must
+   * then ask `admit`. With a fixed token, the result is always false.
    */
   isReader(request: ApiRequest): boolean {
     return this.#fixedTokenHash === undefined && this.#parts.guard.isReader(request);
@@ -101,7 +101,8 @@ export class ListenerAuth {
 
   /** Checks a request's credential and permission, and throws if it is rejected. The result names the caller. */
   async admit(request: Omit<ApiRequest, "anonymous">, requestedAccess: RequestedAccess): Promise<Lease> {
-    // The guard does not know the listener's token, so its holder is passed on as an anonymous caller that may write.
+    // The guard would not recognise the fixed token. A caller with that token is therefore presented to the guard as an
+    // anonymous caller with the `write` permission.
     const presented = this.#presentsFixedToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
@@ -110,7 +111,7 @@ export class ListenerAuth {
     const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
     if (!isStrict) return lease;
 
-    // Unless `api.access` is enforced, the guard does not reject a caller who lacks the permission, so do that here.
+    // If `api.access` is not enforced, the guard has admitted even a caller without the permission. Reject that caller.
     const { caller } = lease;
     const hasAnyPermission = caller.level !== undefined;
     if (hasAnyPermission && mayCall(caller, requestedAccess)) return lease;

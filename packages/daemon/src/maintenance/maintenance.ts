@@ -1,25 +1,24 @@
 /**
- * Schedules slow work on the SQLite file, and runs it in background threads (`maintenance.worker.ts`), so that the main
- * thread does not wait for the disk. The main job is to keep the write-ahead log short, in two steps: the log's pages
- * are _written back_ to the database while writes continue, and then writes pause briefly while the log _starts over_
- * from its beginning. A second thread checks the stored rows for damage on request.
+ * Runs slow work on the SQLite file in two background threads, so that the main thread does not wait for the disk. The
+ * check thread examines the stored rows for damage on request. The log thread keeps the write-ahead log short:
+ *
+ * 1. It _writes back_ the log's pages to the database, while writes continue.
+ * 2. It makes the log _start over_ from its beginning, while writes are held briefly.
  */
 import type { Bucket, ScrubFinding } from "@patina/database";
 import { type everySeconds, everySecondsWithoutOverlap, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 import { WalMonitor } from "./wal-monitor.js";
 
-/**
- * A log file above this size is truncated as soon as possible, long before the database rejects writes (`walBytesMax`).
- */
+/** The size above which the log file is truncated. It is far below the size at which the database rejects writes. */
 const WAL_LONG_BYTES = 256 << 20;
 
 export interface MaintenanceOptions {
-  /** Pauses this process's writes while `during` runs. Otherwise they would block the main thread inside SQLite. */
+  /** Holds this process's writes while `during` runs. A write would otherwise block the main thread inside SQLite. */
   readonly holdWrites?: (during: () => Promise<unknown>) => Promise<unknown>;
   /**
-   * Returns true after a failed sync, when the disk may have lost pages of the log. All work on the log then stops,
-   * because writing back verifies nothing, and would copy damaged pages into the database.
+   * Returns true if the log may be damaged, because a sync to disk has failed. All work on the log then stops, since
+   * writing back would copy the damaged pages into the database unchecked.
    */
   readonly isPaused?: () => boolean;
   readonly walLongBytes?: number;
@@ -29,7 +28,7 @@ export interface MaintenanceOptions {
 
 export class Maintenance {
   readonly #logThread: RpcWorker<MaintenanceRequest>;
-  /** A second thread for requests that read whole tables, so that the first thread can keep the log short meanwhile. */
+  /** Reads whole tables, which would keep the log thread from its work for too long. It starts on first use. */
   #checkThread: RpcWorker<MaintenanceRequest> | undefined;
   readonly #startCheckThread: () => RpcWorker<MaintenanceRequest>;
   readonly #holdWrites: NonNullable<MaintenanceOptions["holdWrites"]>;
@@ -53,7 +52,7 @@ export class Maintenance {
     this.#stopTicking = everySecondsWithoutOverlap(1, tick, repeat);
   }
 
-  /** Recomputes every row's hash. No findings means that the file matches its digest. */
+  /** Recomputes every row's hash, and returns the mismatches. An empty list means that the rows are intact. */
   async scrub(): Promise<readonly ScrubFinding[]> {
     return ((await this.#askCheckThread({ kind: "scrub" })) as { findings: readonly ScrubFinding[] }).findings;
   }
@@ -64,8 +63,8 @@ export class Maintenance {
   }
 
   /**
-   * Writes back and restarts the log of another SQLite file, so that its writer never has to sync. That writer must
-   * pause meanwhile.
+   * Performs both steps on another SQLite file's log, so that the file's writer never has to sync. The caller must hold
+   * that file's writes meanwhile.
    */
   async restartLogOf(path: string): Promise<void> {
     await this.#logThread.ask({ kind: "start-over-other", path });
@@ -79,7 +78,8 @@ export class Maintenance {
   }
 
   async #askCheckThread(request: MaintenanceRequest): Promise<unknown> {
-    if (this.#isClosed) return this.#logThread.ask(request); // The closed thread returns the error.
+    // After `close`, do not start a new thread. Ask the closed log thread instead, which rejects the request.
+    if (this.#isClosed) return this.#logThread.ask(request);
     this.#checkThread ??= this.#startCheckThread();
     return this.#checkThread.ask(request);
   }
@@ -87,12 +87,13 @@ export class Maintenance {
   async #shortenLogIfDue(): Promise<void> {
     const work = this.#walMonitor.tick();
     if (work === "nothing") return;
-    // `mustStartOver` is false if a reader still needs old pages of the log, so that pausing writes would be useless.
+    // `mustStartOver` is false if a reader still needs old pages. The log cannot start over then, so writes are not
+    // held.
     const { mustStartOver } = (await this.#logThread.ask({ kind: "write-back" })) as WrittenBack;
     const truncates = work === "write-back-and-shrink" || this.#walMonitor.isFileTooLong();
     if (!mustStartOver) return;
     await this.#holdWrites(async () => {
-      // Check again, because a sync may have failed while this call waited for writes to pause.
+      // Check again, because a sync may have failed while this call waited in `#holdWrites`.
       if (this.#mayLogBeDamaged()) return;
       await this.#logThread.ask({ kind: "start-over", truncates });
     });

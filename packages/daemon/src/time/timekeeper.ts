@@ -1,10 +1,10 @@
 /**
- * Protects an agent from a wrong system clock, which would give its writes wrong timestamps. The later timestamp wins a
- * conflict, so a clock that is a day ahead could write rows that beat correct writes.
+ * Protects an agent from a wrong clock. The later timestamp wins a conflict, so a host whose clock is a day ahead could
+ * write rows that beat all other writes for a day.
  *
- * 1. `open` runs a first _round_: it asks a few members for their time, and passes the responses to `TrustedClock`,
- *    which corrects the time for the whole process. The time is _confirmed_ once other agents agree with it.
- * 2. `limitTimestamps` caps the timestamps of writes until then.
+ * 1. `open` runs a first _round_: it asks a few members for their time. From the responses, `TrustedClock` corrects the
+ *    time for the whole process. The time is _confirmed_ once other agents agree with it.
+ * 2. `limitTimestamps` sets an upper limit for the timestamps of writes, which applies until the time is confirmed.
  * 3. `run` repeats the round every ten minutes, and sooner while the time is uncertain.
  *
  * `hostNow()` reads the host's own clock, which may be wrong. `systemNow()` returns the corrected time.
@@ -37,8 +37,8 @@ const ANSWER_WITHIN_MS = 5000;
 export class Timekeeper {
   readonly #clock = new TrustedClock(hostNow());
   /**
-   * A random id that is sent with each response. It reveals when an agent has asked itself, or has asked one member at
-   * two addresses.
+   * A random id that this agent sends along with its time. The ids let a round count each clock only once, even if an
+   * agent has asked itself, or has asked one member at two addresses.
    */
   readonly #processId = newNodeId();
   readonly #rng = new Rng(newSeed());
@@ -68,8 +68,8 @@ export class Timekeeper {
   }
 
   /**
-   * Caps timestamps just after the latest time that has certainly passed: the database's last write, or the start of
-   * the certificate's validity (`certifiedMs`). Call this before the first write.
+   * Limits timestamps to just after the latest time that has certainly passed: the database's last write, or the start
+   * of the certificate's validity (`certifiedMs`). Call this before the first write.
    */
   limitTimestamps(database: AgentDriver["database"], isJoining: boolean, certifiedMs: number): void {
     setInitialLimit(this.#clock, database, isJoining, certifiedMs);
@@ -79,8 +79,8 @@ export class Timekeeper {
   run(parts: RunningParts): void {
     this.#checkClockOnClusterEvents(parts);
     this.#stops.push(everySeconds(1, () => this.#checkClock(parts)));
-    // After a long downtime, the cap on timestamps lies far in the past, so raise it to the object store's time.
-    // Errors are ignored here, because another health warning (finding) reports a failing store.
+    // After a long downtime, the last write is old, so the limit on timestamps lies far in the past. Raise the limit to
+    // the object store's time. Errors are ignored here, because a separate health warning reports a failing store.
     raiseLimitToStoreTime(this.#clock, parts.objects).catch(() => undefined);
   }
 
@@ -90,8 +90,9 @@ export class Timekeeper {
       const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
       const hasMemberToAsk = isMemberUp || event.kind === "synced";
       if (event.kind === "clock-ahead") {
-        // A peer's writes seem to come from the future. This host may have been suspended, which leaves its clock
-        // behind. After a long suspension this is the only sign, because gossip has forgotten the host by then.
+        // A peer's writes seem to come from the future, so this host's clock may have stood still during a suspension.
+        // `#startRoundIfDue` notices a short suspension, because the members suspect this host. After a long suspension
+        // they have forgotten this host, so this event is the only sign.
         this.#schedule.suspectSuspension();
         this.#checkClock(parts);
       } else if (hasMemberToAsk) {
@@ -101,7 +102,7 @@ export class Timekeeper {
     });
   }
 
-  /** Returns the text of a finding if the clock has a fault of one of these kinds. */
+  /** Returns the text of a health warning if the clock has a fault of one of these kinds. */
   faultText(...kinds: readonly ClockFault["kind"][]): string | undefined {
     const fault = this.#clock.fault(hostNow());
     if (fault === undefined || !kinds.includes(fault.kind)) return undefined;
@@ -119,7 +120,7 @@ export class Timekeeper {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Acts on what is known about the time so far, and then starts a round if one is due. */
+  /** Stops the agent if it started with a future date. Otherwise it updates the limit, and starts any due round. */
   #checkClock(parts: RunningParts): void {
     const { driver, dataDir, onFatal } = parts;
     const host = hostNow();
@@ -128,7 +129,7 @@ export class Timekeeper {
     const mustRestart = isStartNumberAhead(dataDir, systemNow().wallMs) && this.#clock.isConfirmed;
     if (mustRestart) return onFatal(resetStartNumber(dataDir));
 
-    // Nobody could ever confirm an only member's clock, so its timestamps would otherwise stay capped for good.
+    // A cluster's only member has no peer to confirm its time, so its timestamps would otherwise stay limited forever.
     removeLimitIfOnlyMember(this.#clock, driver, host);
     this.#startRoundIfDue(parts, host);
   }
@@ -136,7 +137,8 @@ export class Timekeeper {
   #startRoundIfDue({ driver, credentials }: RunningParts, host: Now): void {
     // A new fault of the clock brings the next round forward.
     this.#schedule.noteFault(this.#clock.fault(host)?.kind);
-    // So does a higher SWIM incarnation, which means that the members had lost contact, perhaps due to a suspension.
+    // A rise of this agent's SWIM incarnation also brings the round forward. The rise means that the members had
+    // suspected this host, perhaps because the host was suspended.
     this.#schedule.noteIncarnation(driver.membership.self.incarnation);
     if (this.#isInRound || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
     this.#schedule.onRoundStarted();
@@ -155,7 +157,7 @@ export class Timekeeper {
     const addresses = this.#rng.shuffle([...candidates]).slice(0, PEERS_ASKED_MAX);
     const tls = credentials && new MemberTls(credentials);
     const signal = AbortSignal.timeout(withinMs);
-    // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
+    // Errors are ignored here, because a separate health warning reports seeds that do not respond.
     const answers = await Promise.all(
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
     );
@@ -163,8 +165,8 @@ export class Timekeeper {
     peerTimes.delete(this.#processId);
     const host = hostNow();
     this.#schedule.onRoundFinished(host.monotonicMs, peerTimes.size);
-    // Only an agent that is alone falls back to its host's clock. If members are alive but none has responded, a wrong
-    // clock may be the cause, because TLS then rejects their certificates.
+    // Only an agent that is alone falls back to its host's clock. If live members do not respond, that very clock may
+    // be the cause: with a wrong date, TLS rejects the members' certificates.
     const isAlone = peerTimes.size === 0 && liveAddresses.length === 0;
     if (isAlone) this.#clock.followHost(host);
     else this.#clock.onReports([...peerTimes.values()], host);

@@ -1,7 +1,7 @@
 /**
- * Loads the two states of a row that `RowMerger` compares: the incoming one, which is decoded from a peer's change, and
- * the local one with the same key. The peer may have another schema, so the row's table may be unknown here. Such a row
- * is still merged, and is kept in encoded form in a side table.
+ * Loads the two competing states of a row: the incoming state from a peer's change, and the local state with the same
+ * key. The peer may have another schema, so the row's table may be unknown here. Such an "unknown row" is still merged,
+ * and is kept in encoded form in `unknownRows`.
  */
 import { type Change, MalformedError, type SqlValue, type Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -30,32 +30,33 @@ export interface RowMergerParts {
 }
 
 export interface IncomingRow {
-  /** The row exactly as it was received. The fields below are derived from it and its change. */
+  /** The row exactly as it was received, with its key and values still encoded. */
   readonly row: RowChange;
-  /** Decides which row wins: its changes of owner (`epoch`), time (`hlc`), writer and transaction number. */
+  /** The write's timestamp, together with its writer and transaction. The state with the greater stamp wins. */
   readonly stamp: Stamp;
   /** The number by which this replica refers to the database (origin) that wrote the row. */
   readonly originIndex: number;
+  /** The decoded primary key. */
   readonly key: readonly SqlValue[];
-  /** The row's local table. Undefined if this schema has no such table, or its key has another number of columns. */
+  /** The row's local table. Undefined if the table is unknown here, or has a different number of key columns. */
   readonly rows: TableRows | undefined;
-  /** The row's values, without those of dropped columns. Undefined for a deletion. */
+  /** The row's decoded values, without the values of dropped columns. Undefined for a deletion. */
   readonly decoded: DecodedState | undefined;
-  /** `decoded` as bytes. */
+  /** The same values as `decoded`, but encoded. */
   readonly state: Uint8Array | undefined;
 }
 
-/**
- * The local state of a row, which is stored in its table, kept as a row of an unknown table, or deleted. All three
- * fields are undefined if the database has no record of the row.
- */
+/** The local state of a row. All fields are undefined if the database has no record of the row. */
 export interface LocalRow {
+  /** Set if the row is in its table. */
   readonly stored: StoredRow | undefined;
+  /** Set if the row is in `unknownRows`. */
   readonly unknown: UnknownRow | undefined;
+  /** Set if the row has been deleted. */
   readonly tombstone: Tombstone | undefined;
 }
 
-/** Returns undefined for a row of a dropped table. Throws `MalformedError` for invalid bytes. */
+/** Decodes a peer's row. Returns undefined if its table was dropped, and throws `MalformedError` for invalid bytes. */
 export function decodeIncoming(
   { rows: tables, dropped, limits }: RowMergerParts,
   { origin, version }: Change,
@@ -67,7 +68,8 @@ export function decodeIncoming(
   const doesKeyFit = tableOfSameName?.table.key.length === key.length;
   const localTable = doesKeyFit ? tableOfSameName : undefined;
   assertCanonicalKey(localTable, key, row.key);
-  // The state is decoded even if it will lose, so that every replica rejects a malformed change, whatever rows it has.
+  // Decode the values even if the row will lose. Otherwise, a replica with a newer row would accept a malformed change
+  // that other replicas reject.
   const shape = localTable?.table ?? NO_TABLE;
   const receivedValues = row.state && decodeState(shape, row.state, limits.rowBytesMax);
   if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
@@ -76,7 +78,7 @@ export function decodeIncoming(
   return { row, stamp, originIndex, key, rows: localTable, decoded: keptValues, state: keptBytes };
 }
 
-/** A key must have the same bytes on every member, or one row would become two. */
+/** Throws unless this replica would encode the key to the same bytes. With two encodings, one row would become two. */
 function assertCanonicalKey(localTable: TableRows | undefined, key: readonly SqlValue[], keyBytes: Uint8Array): void {
   const keyAsStored = localTable === undefined ? key : localTable.storedKey(key);
   if (Buffer.compare(encodeKey(keyAsStored), keyBytes) === 0) return;
@@ -90,14 +92,12 @@ export function readLocal({ db, unknownRows }: RowMergerParts, { row, key, rows:
   const unknown = stored === undefined ? unknownRows.read(db, table, keyBytes) : undefined;
   const liveRowTimestamp = stored?.clock ?? unknown?.clock;
   if (liveRowTimestamp !== undefined) return { stored, unknown, tombstone: undefined };
-  // The row is absent, or was inserted directly into the SQLite file. In both cases, its key may have a tombstone.
+  // The row is absent, or has no timestamp because someone inserted it directly into the SQLite file. In both cases, an
+  // earlier deletion may have left a tombstone.
   return { stored, unknown, tombstone: readTombstone(db, table, keyBytes) };
 }
 
-/**
- * Returns the timestamp of the local state. A row that was inserted directly into the SQLite file has no timestamp, and
- * can exist alongside a tombstone for the same key.
- */
+/** Returns the live row's timestamp, or else the tombstone's timestamp. */
 export function localClock({ stored, unknown, tombstone }: LocalRow): Clock | undefined {
   return stored?.clock ?? unknown?.clock ?? tombstone;
 }

@@ -1,9 +1,10 @@
 /**
- * Applies the changes that other members have replicated to this database. A change holds the rows of one transaction,
- * and is identified by its origin (the writer) and its version (a sequence number). A version is "held" once received.
+ * Applies the changes that other members have replicated to this database. A change has the rows of one transaction,
+ * and is identified by its origin (the writer) and its version (a sequence number). Once a version is recorded as
+ * "held", the database does not request it again.
  *
- * A change that cannot be applied, for example because it violates a CHECK, is rolled back alone. It is set aside in
- * the quarantine, and does not delay the others.
+ * If a change cannot be applied, for example because it violates a CHECK, only that change is rolled back. It goes into
+ * the quarantine, and does not delay the other changes.
  */
 import {
   type ApplyOutcome,
@@ -29,22 +30,16 @@ export class RemoteApplier {
   }
 
   /**
-   * Applies changes in the given order and records their versions as held, in one transaction. Versions that are
-   * already held are skipped.
-   *
-   * A peer may rebuild old changes from its current rows. If version 9 has overwritten a row of version 7, then 7
-   * arrives without that row, or among `empties` if it has no rows left. The replica is then incomplete until it holds
-   * 9 too. `dependencies` names, for each origin, the latest version that may have overwritten such rows.
-   *
-   * Throws `store-failed` if the transaction could not be committed, in which case nothing has changed.
+   * Applies changes in the given order and records their versions as held, in one transaction. Throws `store-failed` if
+   * the transaction could not be committed, in which case nothing has changed.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;
-    // For speed, the callback first runs without savepoints. If a change fails, it runs again with them.
-    // "NORMAL" is SQLite's `synchronous` level.
+    // For speed, the callback first runs without savepoints. If a change fails, the callback runs again with a
+    // savepoint for each change. "NORMAL" is SQLite's `synchronous` level.
     return transactions.runOptimistically("NORMAL", () => {
       const effects: Effects = { rows: [], conflicts: [] };
-      // This lists every rejected change, even one that the quarantine does not keep.
+      // Every rejected change, including those for which the quarantine has no room.
       const quarantined: { change: Change; reason: string }[] = [];
       const forked: Change[] = [];
       const deferredOrigins = new Set<OriginId>();
@@ -52,7 +47,8 @@ export class RemoteApplier {
       for (const change of changes) {
         if (holds(origins.holding(change.origin), change.version)) continue;
         if (deferredOrigins.has(change.origin)) continue;
-        const refusal = this.#applier.tryApply(change, effects, "complete"); // A whole change, unlike in `join`.
+        // "complete" means that this is a whole change, and not a piece of a snapshot.
+        const refusal = this.#applier.tryApply(change, effects, "complete");
         if (refusal !== undefined) quarantined.push({ change, reason: refusal.reason });
         const isQuarantineFull = refusal?.isDeferred === true;
         if (isQuarantineFull) {
@@ -60,14 +56,19 @@ export class RemoteApplier {
           deferredOrigins.add(change.origin);
           continue;
         }
-        // Each change carries a running hash of its origin's history. A mismatch (fork) reveals a second writer.
+        // Each change carries a running hash of its origin's history. A mismatch (fork) means that two databases write
+        // as the same origin, as after a disk was cloned.
         if (advanceHashChain(origins, change) === "forked") forked.push(change);
         // Even a quarantined version counts as held, because requesting it again would return the same bytes.
         origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
         clock.observe(change.hlc);
         applied++;
       }
+      // A peer may rebuild old changes from its current rows. If version 9 has overwritten all rows of version 7, then
+      // version 7 arrives in `empties`.
       this.#holdEmptyVersions(empties);
+      // If version 9 has overwritten any row of version 7, this replica lacks that row until it holds version 9 too.
+      // `dependencies` names the version of each origin up to which the replica must therefore catch up.
       for (const [origin, head] of dependencies) origins.dependOn(origin, head, db);
       return { applied, quarantined, forked, ...effects };
     });
@@ -75,7 +76,7 @@ export class RemoteApplier {
 
   /**
    * Merges one piece of a peer's snapshot. No version is recorded as held, because a version's other rows may be in
-   * another piece. Rows that cannot be merged are reported, but not put in quarantine. Throws the same errors as
+   * another piece. Rejected changes are returned as `quarantined`, but are not stored in the quarantine. Throws like
    * `apply`.
    */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
@@ -105,7 +106,7 @@ export class RemoteApplier {
       const quarantined: { change: Change; reason: string }[] = [];
       let applied = 0;
       for (const change of changes) {
-        // If the change fails again, `tryApply` puts it back.
+        // If the change fails again, `tryApply` puts it back into the quarantine.
         quarantine.drop(origins.indexOf(change.origin, db), change.version);
         const refusal = this.#applier.tryApply(change, effects, "retry");
         if (refusal === undefined) applied++;
@@ -115,7 +116,9 @@ export class RemoteApplier {
     });
   }
 
-  /** An empty version has no timestamp and no bytes, so its origin's running hash (link) becomes unknown. */
+  /**
+   * Records empty versions as held. They have no bytes to hash, so their origin's running hash (link) becomes unknown.
+   */
   #holdEmptyVersions(empties: readonly EmptyVersions[]): void {
     const { origins, db } = this.#parts;
     for (const { origin, versions } of empties) {

@@ -1,9 +1,9 @@
 /**
- * Merges one row of a replicated change into the local database, for `ChangeApplier`:
+ * Merges one row of a replicated change into the local database:
  *
  * 1. Decode the incoming row, and read the local row or tombstone with the same key.
- * 2. Let `resolve` decide which state wins. It is the one with the greater timestamp (`stamp`).
- * 3. Record any conflict between the owners of the two states, such as two workers that both claimed the row.
+ * 2. Let `resolve` compare the two states. The state with the greater timestamp (`stamp`) wins.
+ * 3. Record any conflict about which worker owns the row, as when two workers have both claimed it.
  * 4. Write the incoming state if it has won.
  */
 import type { Change, OwnershipConflict } from "@patina/base";
@@ -55,8 +55,9 @@ export class RowMerger {
     const { epoch, hlc, origin: writerIndex, version } = lastWrite;
     const stamp = { epoch, hlc, origin: origins.originOf(writerIndex), version };
 
+    // The ownership record has what the row's columns do not: the `cut`, and the owner of a deleted row.
     const ownership = owners.marks.read(db, incoming.row.table, incoming.row.key, epoch);
-    // The last write that the owner had seen when it took the row over. A later write by the old owner is a conflict.
+    // If worker B took the row over from A, `cut` is the last write that B had seen. A later write by A is a conflict.
     const cut = ownership?.cut;
 
     // A live row is either `stored` in its table, or is kept as `unknown` because the schema has no place for it.
@@ -66,12 +67,13 @@ export class RowMerger {
   }
 }
 
-/** A live row names its owner in a column, which can be found only if the local schema has a matching table. */
+/** Reads the owner from the row's owner column. Without a local table, that column is unknown, and so is the owner. */
 function ownerOfLiveRow({ stored, unknown }: LocalRow, localTable: IncomingRow["rows"]): RowState["owner"] {
   if (localTable === undefined) return undefined;
   return unknown === undefined ? localTable.ownerOf(stored?.values) : localTable.ownerOfUnknown(unknown);
 }
 
+/** Converts the incoming row to the form that `resolve` compares. */
 function incomingState({ row, stamp, rows: localTable, decoded, state: encodedValues }: IncomingRow): RowState {
   const isDeleted = encodedValues === undefined;
   // A deletion has no column values, so it carries its owner separately.

@@ -21,21 +21,24 @@ export function storeInTable(
   const keyBytes = incoming.row.key;
   const { stored, tombstone } = local;
   const appBefore = table.appOf(key, stored?.values);
-  // An app's latest change is the newest timestamp among its rows, and must never go back in time. It would if that
-  // row moved from `blog` to `shop`, so `noteAppLeft` below saves the time of such a move for `blog`.
+  // The time of an app's latest change is computed from the app's rows, and must never decrease. If the newest row of
+  // `blog` moves to `shop`, `blog` is left with only older rows. `noteAppLeft` below therefore saves the time of the
+  // move for `blog`. It does nothing if the row stays in its app.
   const lastKnownApp = appBefore ?? tombstone?.app;
 
   const isDeletion = newValues === undefined;
   if (isDeletion) {
-    saveCopyIfOwn(parts, table, incoming, local); // If the peer is mistaken, this host can write its row again.
+    // If this host owns the row, keep a copy. The deletion may be a mistake, and the host can then write the row again.
+    saveCopyIfOwn(parts, table, incoming, local);
     table.noteAppLeft(lastKnownApp, incoming.row.app, clock.hlc);
     if (stored !== undefined) table.delete(key);
-    table.clearUnknown(keyBytes); // Also delete any values that were kept aside for lack of a matching column.
+    // Also delete the row's values for columns that the local schema lacks, which are stored separately.
+    table.clearUnknown(keyBytes);
     table.putTombstone(keyBytes, clock, incoming.row.app);
     return { table: table.table.name, key, kind: "delete", appBefore, app: undefined };
   }
 
-  // A copy is also kept if another node overwrites this host's row without becoming its owner.
+  // It may also be a mistake if another host overwrites this host's row without becoming its owner, so keep a copy.
   if (table.hasOwners && overwritesOurWrite(parts, incoming, local)) saveCopyIfOwn(parts, table, incoming, local);
   const writtenValues = table.putState(key, keyBytes, newValues, clock, stored);
   if (tombstone !== undefined) table.dropTombstone(keyBytes);
@@ -44,11 +47,11 @@ export function storeInTable(
   return { table: table.table.name, key, kind: "upsert", appBefore, app };
 }
 
-/** If the local schema lacks the row's table, the row waits in `unknownRows` until a later schema adds the table. */
+/** Deletes or upserts a row whose table the local schema lacks. It stays in `unknownRows` until the table is added. */
 export function storeAside(parts: RowMergerParts, incoming: IncomingRow, local: LocalRow, clock: HashedClock): void {
   const { db, unknownRows } = parts;
   const { table, key: keyBytes, app } = incoming.row;
-  // Unlike `incoming.row`, this leaves out dropped columns, and so matches the hash in `clock`.
+  // Store the values from which the hash in `clock` was computed. `incoming.row` may still have dropped columns.
   const encodedValues = incoming.state;
   const isDeletion = encodedValues === undefined;
   if (isDeletion) {

@@ -1,8 +1,8 @@
 /**
- * Stores a row from a peer, once the caller has found that it wins against the local row with the same key.
+ * Stores a row from a peer, once the caller has found that the row wins against the local row with the same key.
  *
- * The transaction can still be rolled back, so the database's checksum and clock, which are in memory, are not updated
- * here. The caller does that later, from the returned `MergedRow`.
+ * The database's checksum and clock are in memory, so a rollback of the transaction would not undo changes to them.
+ * This class therefore leaves both alone, and returns a `MergedRow` from which the caller updates them later.
  */
 import type { ChangedRow, Hlc } from "@patina/base";
 import { rowHash } from "../rows/row-codec.js";
@@ -13,13 +13,13 @@ export interface MergedRow {
   readonly table: string;
   readonly key: Uint8Array;
   /**
-   * The row's timestamp on the hybrid logical clock (HLC), which may be later than its transaction's. The local clock
-   * must advance past it, so that a later local write wins.
+   * The row's timestamp, which may be later than its transaction's timestamp. The local clock must advance past it, so
+   * that the next local write wins against this row.
    */
   readonly observed: Hlc;
   /** The row's new hash minus its old hash. It is added to the checksum, which is the sum of all row hashes. */
   readonly difference: bigint;
-  /** 1 for a new row, -1 for a deleted one, and otherwise 0. */
+  /** The change in the number of rows: 1 for a new row, -1 for a deleted row, and otherwise 0. */
   readonly growth: number;
   /** The change as readers of the table see it; undefined if the local schema lacks the table. */
   readonly visible: ChangedRow | undefined;
@@ -35,7 +35,8 @@ export class WinnerWriter {
   write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: writer, rows: localTable, state: encodedValues } = incoming;
 
-    // Record which host owns the row. The epoch counts its changes of owner, and a rise ends any dispute over the row.
+    // Record the row's ownership. A row's epoch counts its changes of owner. If the incoming epoch differs from
+    // `oldEpoch`, the row has a new owner, so `noteMerged` also clears any recorded dispute between earlier owners.
     const oldEpoch = localClock(local)?.epoch;
     this.#parts.owners.noteMerged(this.#parts.db, row, oldEpoch);
 
@@ -44,12 +45,12 @@ export class WinnerWriter {
     const newHash = isDeletion ? 0n : rowHash(row.table, row.key, stamp, encodedValues);
     const metadata = { epoch: stamp.epoch, hlc: stamp.hlc, origin: writer, version: stamp.version, hash: newHash };
 
-    // The peer's schema may have a table that is unknown here. Its rows are kept aside, where queries do not see them.
+    // If the local schema lacks the table, `storeAside` keeps the row as an "unknown row", which queries do not see.
     let visible: ChangedRow | undefined;
     if (localTable === undefined) storeAside(this.#parts, incoming, local, metadata);
     else visible = storeInTable(this.#parts, localTable, incoming, local, metadata);
 
-    // The old row was likewise either in its table (`stored`) or kept aside (`unknown`), if it existed at all.
+    // The old row, if there was any, was either `stored` in its table or was an `unknown` row.
     const oldRow = local.stored ?? local.unknown;
     const difference = newHash - (oldRow?.clock?.hash ?? 0n);
     const rowsBefore = oldRow === undefined ? 0 : 1;

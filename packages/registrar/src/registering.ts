@@ -17,14 +17,16 @@ import type { StoredRows } from "./row-changes.js";
 import { forgetState, type StateLocation } from "./state-file.js";
 import { WorkerAddress } from "./worker-address.js";
 
-/** Runs until `stop`. */
+/** Keeps the worker's rows in step with the `wanted` sources until `stop` aborts. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
   const { client, stateDir, say } = worker; // `say` prints a line for the user.
   const { isOnlyPassing } = wanted;
   const address = new WorkerAddress(client, worker.self.host, worker.isHostFixed);
+  // `self` describes this worker. Its `host` always has the current value of `address`.
   const self = withCurrentHost(address, worker.self);
   const { node } = self;
   const opened = await waitForAgent(async () => openSources({ ...worker, self }, wanted, address), say, stop);
+  // The command was stopped while it waited for the local agent.
   if (opened === undefined) return;
   const { sources, consulServer, rowsAtStart } = opened;
 
@@ -46,15 +48,15 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
     });
     await address.follow(stop);
 
-    // Load the service files before serving the Consul API, because its first request may refer to one of their
-    // services.
+    // Start the health checks of the file-based services before serving the Consul API, because the first API request
+    // may refer to such a service.
     const fileListing = await sources
       .get("file")
       ?.list()
       .catch(() => undefined);
     if (fileListing !== undefined) health.follow("file", fileListing);
-    // Consul API requests wait for their rows to be written, but not for Docker, which may be slow to list its
-    // containers.
+    // A Consul API request waits until the registrars have written their rows. The Docker registrar is left out,
+    // because Docker may be slow to list its containers.
     const awaitedRegistrars = registrars.filter(({ name }) => name !== "docker");
     const untilRowsWritten = async (): Promise<void> => {
       await Promise.all(awaitedRegistrars.map(async ({ registrar }) => registrar.untilListed()));
@@ -91,7 +93,7 @@ function statesByServiceId(rows: StoredRows): Map<string, string> {
   return new Map([...rows].map(([id, { state }]) => [id, String(state)]));
 }
 
-/** Removes the worker's registered rows, their leases, and all that the registrar remembers. */
+/** Removes the worker's registered rows, their leases, and the registrar's state files. */
 export async function leave({ client, self, stateDir, say }: Worker): Promise<void> {
   for (const name of SOURCES) await leaveSource({ client, say }, self.node, name);
   forgetState({ dir: stateDir, worker: self.node });

@@ -20,7 +20,7 @@ export interface RowSyncOptions {
   /** The source's rows as they were when the registrar started. */
   readonly earlier: StoredRows;
   readonly health: HealthChecks;
-  /** The heartbeat that tells the agent that the rows are current. It also reports failing services and problems. */
+  /** The heartbeat that tells the agent that the rows are current. It carries a report of failures and problems. */
   readonly lease: Lease;
   readonly worker: WorkerLocation;
   /** If true, a check with the status `warning` stops its service. */
@@ -38,8 +38,8 @@ export class RowSync {
   /** Why each failing row was stopped in the last pass, by row id. */
   #failureReasons = new Map<string, Reason>();
   /**
-   * The problems of the last write. They are reported until the next write has finished, so that the lease's report
-   * does not flap.
+   * The problems of the last finished write. Each pass sends a report before its own write has finished. Without this
+   * field, a lasting problem would drop out of that report, and reappear a moment later.
    */
   #lastWriteProblems: readonly string[] = [];
   #hasAwaitedFirstResults = false;
@@ -52,8 +52,8 @@ export class RowSync {
   /** Brings the rows up to date, and returns the problems to log. Throws if the source or the agent is down. */
   async pass(stop: AbortSignal): Promise<string[]> {
     const { name, source, rows, health, lease, say } = this.#options;
-    // 1. List the services, and start or stop health checks to match. A file or container that cannot be read is
-    // missing from the source's list, so its services are added back to keep their rows.
+    // 1. List the services, and start or stop health checks to match. The source omits the services of a file or
+    // container that it cannot read. `addTo` adds those services back, so that their rows are not deleted.
     const listing = this.#unlistedRows.addTo(await source.list());
     health.follow(name, listing);
     if (!this.#hasAwaitedFirstResults) await health.untilFirstResults(name, stop);
@@ -76,12 +76,13 @@ export class RowSync {
       ...this.#lastWriteProblems,
     ];
 
-    // 3. Write the rows that differ. `write` corrects the existing rows, takes the lease, and only then adds new rows.
-    // A row that never had a lease would stay healthy forever if the registrar died.
+    // 3. Write the rows that differ. `write` calls `takeLease` after correcting the existing rows, but before adding
+    // new rows. If the registrar added a row first and then died, no lease would expire, and the row would stay healthy
+    // forever.
     const takeLease = async (): Promise<void> => lease.take(leaseReportOf(failing, currentProblems()));
     this.#lastWriteProblems = await rows.write(wantedRows, say, takeLease);
 
-    // 4. Report again, now with the problems of this write instead of the previous one.
+    // 4. Update the lease's report, because `currentProblems` now includes the problems of this write.
     lease.renewWith(leaseReportOf(failing, currentProblems()));
     return currentProblems();
   }
@@ -105,7 +106,7 @@ export class RowSync {
 
   #buildRow(service: DiscoveredService, verdict: Verdict): Row {
     const { app, host, port, meta, isUnreachable = false } = service;
-    // Only the verdict sets the failing tag, which marks a service that should be serving but is stopped.
+    // `FAILING_TAG` marks a service that should be serving but is stopped. A service may not set this tag itself.
     const serviceTags = service.tags.filter((tag) => tag !== FAILING_TAG);
     const tags = countsAsFailing(verdict, service) ? [...serviceTags, FAILING_TAG] : serviceTags;
     const toCell = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
@@ -121,7 +122,7 @@ export class RowSync {
     for (const { service, reason } of judged) {
       const id = rows.idOf(service.id);
       if (reason === undefined) continue;
-      // While the cause is the same, the first output stays, so that the report does not change with each probe.
+      // A check's output can differ with each probe. Keep the first output of each cause, so the report stays stable.
       this.#failureReasons.set(id, steadyReason(before.get(id), reason));
       if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
     }

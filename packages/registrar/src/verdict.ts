@@ -1,7 +1,7 @@
 /**
- * Decides whether the registrar marks a service as `started`, so that it gets traffic. Three things can prevent that:
- * the source in which the service was discovered (such as Docker), maintenance mode, and the registrar's health checks.
- * For a stopped service, the verdict also gives the reason, which `patina apps explain` shows.
+ * Decides whether the registrar marks a service as `started`, so that it gets traffic. A service can be stopped by its
+ * source (such as Docker), by maintenance mode, or by the registrar's health checks. For a stopped service, this file
+ * also gives the reason, and decides whether the stop counts as a failure.
  */
 import { isFailing as isFailureCause } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
@@ -15,6 +15,7 @@ export interface SeenCheck extends Result {
 
 export interface Evidence {
   readonly service: Pick<DiscoveredService, "state" | "failure">;
+  /** The reason for maintenance mode, if the service or its worker is in that mode. */
   readonly maintenance: string | undefined;
   readonly checks: readonly SeenCheck[];
   /** The state of the service's row when the registrar started, if it had a row. */
@@ -36,7 +37,7 @@ export interface Verdict {
 }
 
 export function verdictOn(evidence: Evidence): Verdict {
-  // The source may run a check of its own, such as Docker's HEALTHCHECK. `failure` is its output if it has failed.
+  // `failure` is set if the source's own check, such as Docker's HEALTHCHECK, has failed.
   const { state: stateAtSource = "started", failure: failedHealthcheckOutput } = evidence.service;
   const isDownWithoutFailedCheck = stateAtSource !== "started" && failedHealthcheckOutput === undefined;
   if (isDownWithoutFailedCheck) return { state: stateAtSource }; // For example, the container has exited.
@@ -52,11 +53,12 @@ function verdictOnChecks({ checks, earlier: stateBeforeRestart, isOnlyPassing }:
   const isNewService = stateBeforeRestart === undefined;
   if (isNewService) return judgeResults(checks, isOnlyPassing);
 
-  // Restarting the registrar must not stop a running service, so only the checks that have finished are judged.
+  // The service had a row before the registrar restarted. An unfinished check must not change that row's state, so only
+  // the finished checks can stop the service.
   const finishedChecks = checks.filter(({ isAwaited }) => !isAwaited);
   const verdict = judgeResults(finishedChecks, isOnlyPassing);
   if (verdict.state === "stopped") return verdict;
-  // Nor must it start a stopped service before all results are in.
+  // Likewise, a service that was stopped before the restart stays stopped until all its checks have finished.
   const staysStopped = stateBeforeRestart !== "started" && checks.some(({ isAwaited }) => isAwaited);
   return staysStopped ? { state: "stopped" } : verdict;
 }
@@ -75,23 +77,23 @@ function judgeResults(checks: readonly SeenCheck[], isOnlyPassing: boolean): Ver
   return { state: "started", warning };
 }
 
-/** Tells a failed service, whose row gets the tag `patina.failing`, from one that runs or was stopped on purpose. */
+/** Whether the service has failed, as opposed to running or having been stopped on purpose. */
 export function countsAsFailing(verdict: Verdict, atSource: Pick<DiscoveredService, "state" | "isFailing">): boolean {
   // Every cause except maintenance mode is a failure.
   if (verdict.reason !== undefined) return isFailureCause(verdict.reason.cause);
   if (verdict.state !== "stopped") return false;
 
-  // The service is stopped without a reason. Some sources say whether it has failed, as for a pod that is not ready.
+  // The service is stopped, but neither by a check nor by maintenance mode. If the source says whether the service has
+  // failed, as Kubernetes does for a pod, believe the source.
   const { isFailing: hasFailedAtSource, state: stateAtSource = "started" } = atSource;
   if (hasFailedAtSource !== undefined) return hasFailedAtSource;
-  // Two cases remain:
-  // - The source has stopped the service, which is no failure.
-  // - The service runs at its source, but a restarted registrar keeps it stopped until its checks have finished (see
-  //   `staysStopped` above). Its row must keep the tag meanwhile.
+  // If the source has stopped the service, the stop is no failure. If the source says `started`, this is the
+  // `staysStopped` case above: the service was stopped before the restart, and counts as failing until its checks
+  // finish.
   return stateAtSource === "started";
 }
 
-/** Keeps the first output of each cause, so that the agent need not replicate a new text after each probe. */
+/** Returns the earlier reason if the cause is unchanged, so that the agent need not replicate each probe's output. */
 export function steadyReason(before: Reason | undefined, now: Reason): Reason {
   return before?.cause === now.cause ? before : now;
 }

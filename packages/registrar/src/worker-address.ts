@@ -1,8 +1,9 @@
 /**
- * Tracks the worker's address for the registrar. Rows contain the name or IP address that the worker's agent
- * advertises, and are updated when that changes. Health checks instead connect to IP addresses that this class finds in
- * the background. They therefore never wait for DNS, and also work behind a NAT that does not let a host reach its own
- * public address.
+ * Tracks the address of the worker (this host) for the registrar, which needs it in two forms:
+ *
+ * - Service rows contain `host`, the name or IP address that the worker's agent advertises.
+ * - Health checks connect to the IP addresses in `resolved` and `inner`. These are refreshed in the background, so that
+ *   a check never waits for DNS.
  */
 import { EventEmitter } from "node:events";
 import { isIP } from "node:net";
@@ -13,7 +14,7 @@ import { parseAddress } from "@patina/endpoints";
 import { addressesOfName, everySecondsWithoutOverlap, isLoopback, OwnAddresses, sourceTowards } from "@patina/system";
 
 const REFRESH_EVERY_SECONDS = 5;
-/** At startup, and after the address changes, checks wait up to this long for the DNS lookup. */
+/** How long a refresh waits for its DNS lookup. */
 const FIRST_LOOKUP_WITHIN_MS = 2000;
 /** The most IP addresses of one name that a check tries. */
 const ADDRESSES_MAX = 4;
@@ -24,8 +25,8 @@ export interface WorkerLocation {
   /** The IP addresses to which `host` last resolved. Empty if it has never resolved. */
   readonly resolved: readonly string[];
   /**
-   * The addresses of the worker's own network interface, if they differ from `resolved`. That happens behind NAT, or if
-   * the worker's name resolves to loopback.
+   * The addresses of the worker's own network interface that are not in `resolved`. Checks need them if the worker's
+   * name resolves to loopback, or if a NAT does not let the worker reach its own public address.
    */
   readonly inner: readonly string[];
 }
@@ -66,13 +67,13 @@ export class WorkerAddress implements WorkerLocation {
     const host = await this.#fetchHostAndPeers();
     const isNewHost = host !== this.host;
 
-    // `found` is empty if the DNS lookup fails or times out. A slow lookup goes on, and stores its own result later.
+    // `found` is empty if the DNS lookup fails or times out.
     const found = await Promise.race([this.#lookUp(host), delay(FIRST_LOOKUP_WITHIN_MS, [], { ref: false })]);
-    // Without a result, keep the previous addresses, unless they are those of a name that is no longer advertised.
+    // If nothing was found, keep the previous addresses, unless they belong to a previous name.
     const resolved = found.length > 0 || isNewHost ? found : this.resolved;
 
-    // Behind NAT, `host` may resolve to 203.0.113.7 while the interface has 10.0.0.7, which checks then need as well.
-    // They need no such address if `host` already leads straight to this computer.
+    // Behind NAT, `host` may resolve to 203.0.113.7 while the network interface has 10.0.0.7. Find the interface's
+    // addresses, unless `host` already leads straight to this worker.
     const inner = isLoopback(host) || (await areOnThisHost(resolved)) ? [] : await this.#ownAddresses.find();
 
     this.host = host;
@@ -82,8 +83,8 @@ export class WorkerAddress implements WorkerLocation {
   }
 
   /**
-   * Returns the worker's current host. If the agent does not respond, the host stays the same, and the `Registrar`
-   * reports the outage.
+   * Asks the agent for the cluster's members, stores their addresses in `#peers`, and returns the worker's current
+   * host. Returns the previous host if the agent does not respond.
    */
   async #fetchHostAndPeers(): Promise<string> {
     const answer = await this.#client.call(API.listMembers).catch(() => undefined);
@@ -92,16 +93,14 @@ export class WorkerAddress implements WorkerLocation {
     return this.#isFixed ? this.host : (parseAddress(answer.self.address)?.host ?? this.host);
   }
 
-  /**
-   * Resolves a name, or returns an empty list while an earlier lookup is still hanging. A late result still updates
-   * `resolved`.
-   */
+  /** Returns the IP addresses of `host`, or an empty list if an earlier lookup of the same name is still running. */
   async #lookUp(host: string): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host];
     if (this.#pendingLookups.has(host)) return [];
     this.#pendingLookups.add(host);
     const found = (await addressesOfName(host)).slice(0, ADDRESSES_MAX);
     this.#pendingLookups.delete(host);
+    // `#refresh` may have stopped waiting for this lookup, so store the result here too.
     if (found.length > 0 && host === this.host) this.resolved = found;
     return found;
   }

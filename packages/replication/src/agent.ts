@@ -1,16 +1,16 @@
 /**
- * The replication logic of one cluster member. `Agent` connects the streams to the other members with the local replica
- * of the data, and routes each event to the component that handles it.
+ * The replication logic of one cluster member. `Agent` routes each input to the component that handles it, and decides
+ * when the local replica of the data has caught up with the cluster (`hasSynced`).
  *
  *   membership changes ─► StreamUpkeep (opens and closes streams)
  *   frames ─────────────► FrameRouter (checks sender) ───► replica ─► database
  *   local writes ────────────────────────────────────────► replica ─► database
  *
- * A stream is a connection to another member, and a frame is one message on it.
+ * A stream is a connection to another member, and a frame is one message on a stream.
  *
  * The class has no clock, randomness or I/O of its own, so production and the simulator run the same code: they call
- * `handle(input, now)` and carry out the returned effects. Failure detection (membership) is separate, and has its own
- * thread in production, because a node with a busy database must not look dead.
+ * `handle(input, now)` and carry out the returned effects. Failure detection runs separately, so that a node with a
+ * busy database does not look dead, and its results arrive as inputs.
  */
 import { type NodeId, type Now, unreachable } from "@patina/base";
 import type { ProcessStart } from "@patina/gossip";
@@ -73,8 +73,8 @@ export class Agent {
       case "own-seed":
         return this.#onMembershipInput(input);
       case "doubted":
-        // The global index servers (routers) know agents of this region of which this database has no record. While
-        // that is so, the agent keeps joining, because it may have lost its disk rather than founded a new cluster.
+        // `isDoubted` means that the global index lists agents in this region that this database does not know. This
+        // agent may then have lost its disk, so it must wait for the cluster's data instead of founding a new cluster.
         this.#joining.clusterMayExist = input.isDoubted;
         return [];
       case "stream-opened":
@@ -85,7 +85,8 @@ export class Agent {
           releaseWrites: () => this.#releaseWrites(now),
         });
       case "stream-flushed": {
-        // `caughtUp` is a peer whose overflowed send queue has now drained. It has missed changes, so compare with it.
+        // `caughtUp` is set to a peer whose send queue had overflowed and has now drained. The peer missed changes
+        // during the overflow, so the two replicas compare what they hold.
         const { effects, caughtUp } = this.#components.streams.onFlushed(input.stream, input.bytes);
         if (caughtUp === undefined) return effects;
         return [...effects, ...this.#routeReplicaEffects(this.#replica.compareWith(caughtUp, now))];
@@ -150,13 +151,16 @@ export class Agent {
     }
   }
 
+  /** Records departures, evicts members that have long been down, and asks a peer which members it can reach. */
   #updateMemberTable(now: Now): Effect[] {
-    // Records departures, and evicts members that have long been down. The `questions` ask peers whom they can reach.
     const { questions, replicaEffects } = runEvictionRound(this.#components, now);
     return [...questions, ...this.#routeReplicaEffects(replicaEffects)];
   }
 
-  /** Commits the writes that were deferred after a restart, once peers confirm that the database is not an old copy. */
+  /**
+   * Commits the deferred local writes, if they need wait no longer. A restarted agent defers its writes until peers
+   * confirm that its database is not an old copy.
+   */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.defersWrites) return [];
     const confirmingMembers = this.#peers.confirmingMembers(this.#replica.nodesThatMustConfirm());
@@ -171,9 +175,8 @@ export class Agent {
   // Readiness: an agent becomes ready by catching up with a peer, or by finding that it is alone.
 
   /**
-   * Whether the agent has caught up with a peer since it started, or has found that there is none because it has no
-   * seeds or nobody responds. An agent that is joining with an empty database always needs a peer. The result is false
-   * if a later process has taken over this node's id.
+   * Whether the agent has caught up with a peer since it started, or has found that it is alone. Always false while the
+   * agent is joining, or if a later process has taken over this node's id.
    */
   get hasSynced(): boolean {
     return this.#hasSynced && !this.isJoining && this.supersededBy === undefined;
@@ -184,13 +187,13 @@ export class Agent {
     return this.#joining.isWaiting;
   }
 
-  /** Handles the replica's report that it has caught up with a peer, and passes the event on if it counts. */
+  /** Handles the replica's event that it has caught up with a peer. Drops the event if the peer may have been empty. */
   #onSynced(syncedEvent: Effect): Effect[] {
-    // This ends the joining if the received data lists the live members, which shows that it is the cluster's data.
+    // Two empty agents are in sync from the start, so a sync alone proves nothing. Joining ends only if the replicated
+    // member table now lists the live members, which shows that the cluster's data has arrived.
     this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-    // An agent can still be joining for two reasons:
-    // - The routers know of other agents (`clusterMayExist`). The event counts, but readiness waits for the joining.
-    // - Otherwise, the data did not list the members. The peer may have been empty too, so the event is dropped.
+    // If the agent is still joining, the table has failed that test. The exception is `clusterMayExist`, which keeps
+    // the agent joining whatever the table lists. In that case, record the sync for when joining ends.
     const mayHaveSyncedWithEmptyPeer = this.isJoining && !this.#joining.clusterMayExist;
     if (mayHaveSyncedWithEmptyPeer) return [];
     this.#hasSynced = true;
@@ -202,17 +205,18 @@ export class Agent {
     return this.#hasSynced ? [] : [{ kind: "wake", afterMs: this.#config.aloneAfterMs, timer: { kind: "alone" } }];
   }
 
-  /** An agent that has waited for its peers and found none has nobody to catch up with, so it counts as synced. */
+  /** Marks the agent as synced if it has found no peer to catch up with. Otherwise schedules another check. */
   #checkIfAlone(): Effect[] {
-    this.#joining.noteWaited(); // From now on, data that lists a majority of the live members ends the joining.
+    // From now on, the member table need list only a majority of the live members for joining to end.
+    this.#joining.noteWaited();
     if (this.isJoining) return this.#scheduleAloneCheck();
-    // If a later process with this node's id has been reported, the members may simply be ignoring this one.
+    // If a later process claims this node's id, the members may be ignoring this agent, which then only seems alone.
     const mayBeIgnored = this.#components.supersededState.isContested;
     if (this.#seesNoPeer && !mayBeIgnored) this.#hasSynced = true;
     return this.#scheduleAloneCheck();
   }
 
-  /** Having no streams is not enough, because a live member without a stream may have newer data. */
+  /** Whether no member is up or connected. A member that is up without a stream may still have newer data. */
   get #seesNoPeer(): boolean {
     return !this.#peers.isAnyUp && this.#components.streams.reachable().length === 0;
   }
@@ -224,7 +228,7 @@ export class Agent {
     return this.#peers.members();
   }
 
-  /** What the next start of this node needs to know about the other members. */
+  /** Returns the other members, in the form that is saved for this node's next start. */
   remember(now: Now): RememberedMember[] {
     return [...this.#peers.former(), ...this.members()].map((member) => ({
       ...member,
@@ -266,9 +270,7 @@ export class Agent {
     return this.#replica.defersWrites;
   }
 
-  /**
-   * Returns a writer whose changes are still missing here although peers have had them for a minute, if there is one.
-   */
+  /** Returns a writer, if any, whose changes are still missing here although peers have had them for a minute. */
   overdue(now: Now): ReturnType<Replica["overdue"]> {
     return this.#replica.overdue(now);
   }

@@ -1,9 +1,9 @@
 /**
- * Decodes each message (frame) that arrives on a connection (stream) of `Agent`, checks who sent it, and passes it to
- * the component that handles it. A stream must begin with a `hello` frame, which identifies the sender.
+ * Decodes each message (frame) that arrives on a connection (stream) of `Agent`, checks the sender, and passes the
+ * frame to the component that handles it. A stream must begin with a `hello` frame, which identifies the sender.
  *
- * Two processes can claim one node id, for example after a host is cloned. Two frames settle which one may continue:
- * `start` describes the sender's process, and `outlived` tells the receiver that a later process has its id.
+ * Two processes can claim one node id, for example after a host is cloned. Two kinds of frame settle the conflict:
+ * `start` describes the sender's process, and `outlived` tells the receiver that a later process has the receiver's id.
  */
 import { MalformedError, type NodeId, type Now } from "@patina/base";
 import { decodeFrame, type Frame } from "@patina/gossip";
@@ -35,11 +35,14 @@ interface AgentParts {
   readonly replica: Replica;
 }
 
-/** Passed with each frame, because a model checker copies agents, and a stored closure would act on the original. */
+/**
+ * Callbacks into `Agent`. They are passed with each frame instead of being stored, because the model checker copies
+ * agents, and a stored callback would still act on the original agent.
+ */
 interface AgentActions {
   /** Turns the replica's effects, which address members, into effects that address streams. */
   readonly routeReplicaEffects: (effects: readonly ReplicaEffect[]) => Effect[];
-  /** Commits the local writes that have waited since a restart, if peers have now confirmed the database. */
+  /** Commits the writes deferred since a restart, if peers have now confirmed that the database is not an old copy. */
   readonly releaseWrites: () => Effect[];
 }
 
@@ -79,7 +82,7 @@ export class FrameRouter {
     return [...effects, ...actions.routeReplicaEffects(replica.greet(connectedPeer, now))];
   }
 
-  /** The other end claims this node's own id. Only the frames that settle which process is the later one matter. */
+  /** Handles a frame from a process that claims this node's own id. Ignores all kinds except `start` and `outlived`. */
   #onFrameFromOwnNodeId(stream: StreamId, frame: FrameAfterHello, now: Now): Effect[] {
     const { duplicateSelf } = this.#agent;
     if (frame.kind === "start") return duplicateSelf.onStart(stream, frame, now);
@@ -94,7 +97,7 @@ export class FrameRouter {
     if (frame.kind === "start") return duplicatePeers.onStart(stream, from, frame, member);
     if (frame.kind === "outlived") return this.#onLaterProcessReported(stream, frame, now);
 
-    // The question "which of these members can you reach?", and its answer.
+    // `reach-want` asks "Which of these members can you reach?", and `reach` is the answer.
     if (frame.kind === "reach-want") return reachability.answer(from, frame.nodes);
     if (frame.kind === "reach") {
       reachability.onAnswer(from, frame);
@@ -104,20 +107,22 @@ export class FrameRouter {
     // The remaining frames also tell the failure detector that their sender is alive.
     const signOfLife = duplicatePeers.isSignOfLife(stream, member) ? peers.heard(from, now) : [];
 
-    // Lag measurement: "what is your latest transaction?", and its answer, which may list expired leases (`lapses`).
+    // `mark-want` measures lag by asking "What is your latest transaction?", and `mark` is the answer. A `lapses`
+    // frame, which lists expired leases, may follow the answer.
     if (frame.kind === "mark-want") return [...signOfLife, ...freshnessMonitor.answer(from, frame, now)];
     if (frame.kind === "mark" || frame.kind === "lapses")
       return [...signOfLife, ...freshnessMonitor.onAnswer(from, frame, now)];
 
-    // A peer's list of transactions may show that this node has lost its own writes, and so must catch up.
+    // All remaining frames go to the replica, but other components look at some of them first.
+    // `holdings` lists the peer's transactions. If this node wrote some of them but lacks them, it has lost its disk.
     if (frame.kind === "holdings" || frame.kind === "recent") joining.onHoldings(frame.holdings);
     // A piece of a snapshot shows that a lagging replica is making progress.
     if (frame.kind === "piece") freshnessMonitor.noteSnapshotPiece(now);
-    // Those frames and all remaining kinds then go to the replica.
     const replicaEffects = actions.routeReplicaEffects(replica.onFrame(from, frame, now));
     return [...signOfLife, ...replicaEffects, ...actions.releaseWrites()];
   }
 
+  /** Handles an `outlived` frame: records the later process, and notes that the peer has refused this stream. */
   #onLaterProcessReported(stream: StreamId, report: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
     const { streams, supersededState } = this.#agent;
     const { isThere: isStillRunning, ...laterProcess } = report;

@@ -1,10 +1,8 @@
 /**
- * The registrar's source for `--from-consul`. It mirrors the services of this host's real Consul agent, which keeps
- * running their health checks.
+ * Supplies the registrar with the services of this host's Consul agent, for `--from-consul`. Consul keeps running the
+ * health checks, and the registrar writes one row to Patina for each service.
  *
- * `watch` polls Consul, and wakes the registrar when the result changes. The registrar then calls `list`, and makes the
- * worker's rows match. A single poll can miss a service that still exists, for example during `consul reload`, so both
- * methods use only what `ConfirmedServices` has confirmed over several polls.
+ * `watch` polls Consul, and wakes the registrar when the services change. The registrar then calls `list`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
@@ -24,6 +22,7 @@ export class FollowedConsul implements Source {
   readonly #readRows: () => Promise<Names>;
   readonly #worker: FollowingWorker;
   readonly #poller: AgentPoller;
+  /** The services as confirmed over several polls. A single poll can miss a service, as during `consul reload`. */
   readonly #confirmed: ConfirmedServices;
   /** The error of the last poll by `watch`, if that poll failed. */
   #failure: Error | undefined;
@@ -37,30 +36,36 @@ export class FollowedConsul implements Source {
     this.#confirmed = new ConfirmedServices(api, this.#poller);
   }
 
-  /** Returns the services. Throws if one that has a row is missing, and Consul has not confirmed that it is gone. */
+  /**
+   * Returns the confirmed services. Throws if Consul no longer lists a service that has a row, but has not confirmed
+   * that the service is gone.
+   */
   async list(): Promise<Listing> {
     const rows = await this.#readRows();
     try {
       const entries = await this.#runExclusively(async () => {
-        // Do not wait again for a hanging Consul. Until this call fails, the registrar keeps renewing its lease, which
-        // tells the agent that the rows are current.
+        // If the last poll failed, fail at once instead of waiting for Consul again. During such a wait, the registrar
+        // would keep sending heartbeats, and Patina would go on trusting rows that may be out of date.
         if (this.#failure !== undefined) throw this.#failure;
-        // Poll until each row's service is confirmed as present or gone. Otherwise a restart would delete every row.
+        // Poll until each row's service is confirmed as present or gone. A restarted registrar has confirmed nothing
+        // yet, so without these polls it would get an empty list, and delete every row.
         await this.#confirmed.resolveRows(rows);
         return this.#confirmed.entries;
       });
-      // Older versions of Consul do not say that they have filtered a list, so also test the token's permission.
+      // Consul filters out the services that the ACL token may not read. Older versions do so silently, so also test
+      // whether the token may read every service.
       const isFiltered = this.#poller.access.isFiltered || !(await this.#api.mayRead(ANY_NAME));
       const { problems, ...listing } = listingOf(entries);
       // Warn if the token hides services, or if Consul's agent is on another host.
       const accessWarnings = blindSpotsOf({ ...this.#poller.access, isFiltered }, this.#worker);
       return { ...listing, problems: [...accessWarnings, ...problems] };
     } catch (cause) {
-      // The registrar logs only an error's message, so add the hint to it.
+      // The registrar logs only an error's message, so append the hint to the message.
       throw cause instanceof AppError ? new Error(`${cause.message}. ${cause.hint}`, { cause }) : cause;
     }
   }
 
+  /** Polls Consul until `signal` aborts, and calls `onChanged` whenever the services or the error message change. */
   async watch(onChanged: () => void, signal: AbortSignal): Promise<void> {
     const update = async (): Promise<Entries | string> => {
       this.#failure = undefined;
@@ -69,12 +74,12 @@ export class FollowedConsul implements Source {
         return this.#failure.message;
       });
     };
-    // A result is the confirmed services or an error message. Both stay identical for as long as nothing changes.
+    // `update` returns the same object for as long as the services are unchanged, so `!==` detects a change.
     for (let previousResult: unknown; !signal.aborted;) {
       const result = await this.#runExclusively(update);
       if (result !== previousResult) onChanged();
       previousResult = result;
-      // `isSettled` is false while a change awaits confirmation by the next poll, which has its own delay.
+      // `isSettled` is false while a change needs another poll to confirm it. That poll runs after `CONFIRM_AFTER_MS`.
       const pauseMs = this.#confirmed.isSettled || this.#failure !== undefined ? POLL_EVERY_MS : CONFIRM_AFTER_MS;
       await delay(pauseMs, 0, { signal }).catch(() => undefined); // An abort ends the pause.
     }

@@ -1,18 +1,18 @@
 /**
- * Decides how long to wait for services or checks ("items") that have vanished from a Consul agent's lists. The cause
- * may be `consul reload`, which first removes all items and then restores them. For example, polls that list 300, 120,
- * 0, 90 and 300 items show a reload, whereas 300, 299, 299, 299 and 299 show a real loss.
+ * Decides how long to wait for services or checks ("items") that have gone missing from a Consul agent's lists. The
+ * cause may be `consul reload`, which first removes all items and then restores them. For example, polls that list 300,
+ * 120, 0, 90 and 300 items show a reload, whereas 300, 299, 299, 299 and 299 show a real loss.
  *
- * The caller creates one `PossibleReload` for the items that go missing together, and shows it each later poll.
+ * Each `PossibleReload` is the wait for one group of items that went missing together.
  */
 
-/** A loss is accepted after this many consecutive polls without a sign of a reload. */
+/** The wait is over after this many consecutive calm polls. A poll is calm if it shows no sign of a reload. */
 const CALM_POLLS = 3;
 /** Losing this many items between two polls suggests a reload. A deploy removes fewer. */
 export const LOST_AT_ONCE = 20;
 /**
- * How often another mass loss may extend the wait. One reload can directly follow another, but crash loops can look the
- * same, and must not extend it forever.
+ * How many later mass losses may count as further reloads. One reload can directly follow another. But services in a
+ * crash loop also cause repeated mass losses, and must not extend the wait forever.
  */
 const FURTHER_RELOADS_MAX = 2;
 
@@ -28,8 +28,8 @@ export interface PollDifference {
   /** Whether this poll has any item that the previous one lacked. */
   readonly hasGained: boolean;
   /**
-   * True if many checks have disappeared or returned while their services stayed. A crash loop removes a service
-   * together with its checks, so this must be a reload. The sign works even if each poll falls into a different reload.
+   * True if many checks have disappeared or returned while their services stayed. A crash loop cannot cause this,
+   * because a crashing service disappears together with its checks.
    */
   readonly isCertainReload: boolean;
 }
@@ -37,7 +37,7 @@ export interface PollDifference {
 export class PossibleReload {
   /** The items whose return is awaited. */
   #awaitedItems: Items;
-  /** A reload is taken to be removing items until a poll gains one, and to be restoring them from then on. */
+  /** The reload counts as `removing` items until a poll gains an item, and as `restoring` them afterwards. */
   #phase: "removing" | "restoring" = "removing";
   #calmPolls = 0;
   #furtherReloads = 0;
@@ -55,22 +55,23 @@ export class PossibleReload {
     return !this.isOver && [...this.#awaitedItems].some(isMissing);
   }
 
+  /** Takes in the next poll: updates the count of calm polls, and then the set of awaited items. */
   observe(poll: PollDifference, present: Items): void {
     const notReturned = new Set([...this.#awaitedItems].filter((item) => !present.has(item)));
     const hasAnyReturned = notReturned.size < this.#awaitedItems.size;
 
     // The poll counts as calm, unless a sign of a reload resets the count.
     this.#calmPolls++;
-    // Returning items are such a sign, provided that none is lost. In crash loops, every poll would lose something.
+    // Returning items suggest a reload, unless the same poll also loses items, as it would during crash loops.
     if (hasAnyReturned && poll.lostCount === 0) this.#resetCalmPolls();
     if (poll.isCertainReload) this.#resetCalmPolls();
 
-    // Now decide which items to await. While the reload is still removing items, any new loss belongs to it.
+    // While the reload is still removing items, any new loss belongs to the reload.
     if (this.#phase === "removing") this.#attributeLossesToReload(poll);
     else this.#observeWhileRestoring(poll, notReturned);
   }
 
-  /** Treats the poll's losses as part of the reload, so everything that is missing now is awaited. */
+  /** Starts waiting for every item that is missing now, and infers the reload's phase from the poll. */
   #attributeLossesToReload(poll: PollDifference): void {
     this.#awaitedItems = poll.missing;
     this.#phase = poll.hasGained ? "restoring" : "removing";
@@ -78,19 +79,19 @@ export class PossibleReload {
     if (isMassLoss(poll) && !poll.hasGained) this.#resetCalmPolls();
   }
 
-  /** A reload that is restoring items loses none. New losses are therefore either another reload, or unrelated. */
+  /** Handles a poll in the `restoring` phase. This reload removes no more items, so a new loss has another cause. */
   #observeWhileRestoring(poll: PollDifference, notReturned: Items): void {
     if (isMassLoss(poll) && this.#furtherReloads < FURTHER_RELOADS_MAX) {
-      // Probably another reload, as in 0, 90, 10.
+      // Another reload has probably started, as when the polls list 0, 90 and then 10 items.
       this.#furtherReloads++;
       this.#attributeLossesToReload(poll);
       this.#phase = "removing"; // The new reload starts in its first phase, even if this poll has also gained items.
     } else if (poll.isCertainReload) {
-      // Certainly a reload and not a crash loop, so `FURTHER_RELOADS_MAX` does not apply.
+      // `FURTHER_RELOADS_MAX` only guards against crash loops, so it does not limit a proven reload.
       this.#attributeLossesToReload(poll);
     } else {
-      // The usual case, as in 0, 90, 300. Any new loss is unrelated, and gets its own `PossibleReload`. An item that
-      // has returned is no longer awaited, so a service that keeps crashing extends the wait just once.
+      // The reload goes on normally, as in 0, 90, 300, so ignore any new loss. Stop waiting for the items that have
+      // returned. Otherwise a service that keeps crashing would extend the wait each time it returned.
       this.#awaitedItems = notReturned;
     }
   }

@@ -1,11 +1,10 @@
 /**
  * Hides the effects of `consul reload` from a registrar that polls a Consul agent. A reload removes all services and
- * checks ("items") unannounced, and takes seconds to add them back, with clients' checks last. Meanwhile a failing
- * service can look healthy, because its check is missing. A missing item therefore keeps its last state during a wait
- * of several polls. Changes to the other items are not delayed.
+ * checks ("items"), and takes seconds to add them back. Meanwhile a failing service can look healthy, because its check
+ * is missing.
  *
- * For each poll, the caller calls `observe`, asks Consul about each service in `lost`, passes the answer to `forget` or
- * `keep`, and then reads `snapshot`.
+ * An item that a poll lacks is "missing", and keeps its last state during a wait of several polls. If the item has not
+ * returned by the end of the wait, it is "lost".
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
 import { checkItem, itemsOf, provesReload, serviceItem } from "./poll-items.js";
@@ -20,12 +19,12 @@ export interface ConsulSnapshot {
 
 /** Consul's services and checks as they would be without its reloads. */
 export class SteadyView {
-  /** The last known state of each service, by id. It is undefined if only `expect` has announced the service. */
+  /** The last known state of each service, by id. The state is undefined if no poll has listed the service yet. */
   readonly #services = new Map<string, ListedService | undefined>();
   readonly #checks = new Map<string, ListedCheck>();
   /** The items in the last poll. */
   #present: Items = new Set();
-  /** Decides when a missing item counts as lost, and holds back a new service whose checks may still be loading. */
+  /** The waits for missing items, and for new services whose checks may still be loading. */
   readonly #waits = new ReloadWaits();
 
   /** Whether further polls may change the view, even if Consul's lists stay the same. */
@@ -33,7 +32,7 @@ export class SteadyView {
     return this.#waits.hasAny;
   }
 
-  /** The ids of the missing services whose wait is over. They stay in the view until `forget`. */
+  /** The ids of the lost services. The caller asks Consul whether each still exists, and calls `keep` or `forget`. */
   get lost(): string[] {
     return [...this.#services.keys()].filter((id) => this.#waits.isLost(serviceItem(id)));
   }
@@ -61,6 +60,7 @@ export class SteadyView {
     for (const check of checks) this.#checks.set(check.CheckID, check);
     this.#present = present;
     this.#dropLostChecks();
+    // Show each new service whose checks can no longer be loading.
     this.#waits.releaseNewServices();
   }
 
@@ -75,8 +75,8 @@ export class SteadyView {
   }
 
   /**
-   * Call this if a lost service turns out to exist. It cancels the waits of the service and its checks. If the next
-   * poll still lacks them, they count as newly missing, and a new wait starts.
+   * Cancels the waits of a lost service and its checks, after Consul has confirmed that the service exists. If the next
+   * poll still lacks these items, a new wait starts.
    */
   keep(id: string): void {
     this.#waits.cancel(serviceItem(id));
@@ -84,6 +84,7 @@ export class SteadyView {
       if (ServiceID === id) this.#waits.cancel(checkItem(CheckID));
   }
 
+  /** Returns the view. It includes the missing items, but not the new services whose checks may still be loading. */
   snapshot(): ConsulSnapshot {
     const services = [...this.#services].flatMap(([id, it]) =>
       it === undefined || this.#waits.isHeldBack(id) ? [] : it,
@@ -94,8 +95,8 @@ export class SteadyView {
   #dropLostChecks(): void {
     for (const { CheckID, ServiceID } of this.#checks.values()) {
       if (!this.#waits.isLost(checkItem(CheckID))) continue;
-      // Keep a check for as long as its missing service is kept. Otherwise a failing service would briefly look healthy
-      // while it is being removed.
+      // If the check's service is missing too, keep the check until the service is removed. Otherwise a failing service
+      // would remain in the view without its check, and look healthy.
       if (this.#waits.isMissing(serviceItem(ServiceID))) continue;
       this.#checks.delete(CheckID);
       this.#waits.cancel(checkItem(CheckID));

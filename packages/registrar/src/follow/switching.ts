@@ -1,7 +1,11 @@
 /**
- * Guards the switch between the registrar's two Consul modes: `--from-consul`, which mirrors a real Consul agent, and
- * `--consul`, which replaces it. Both modes write the same rows, but neither knows the other's services, so a switch
- * deletes all of those rows. It is therefore allowed only while the worker's services get no traffic.
+ * Guards the switch between the registrar's two Consul modes:
+ *
+ * - With `--from-consul`, the registrar mirrors the services of a real Consul agent.
+ * - With `--consul`, the registrar serves Consul's API itself, and saves the services that clients register.
+ *
+ * The new mode does not know the old mode's services, and deletes their rows. A switch is therefore allowed only while
+ * those services get no traffic.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
@@ -12,18 +16,20 @@ import { OwnRows } from "../own-rows.js";
 import { forgetState, StateFile, type StateLocation } from "../state-file.js";
 
 /**
- * Records the mode, where `follows` means `--from-consul`, and deletes the other mode's saved state. Throws
- * `not-drained` if a switch would remove services that get traffic.
+ * Records this run's mode, and deletes the other mode's saved state. `follows` is true for `--from-consul`, and false
+ * for `--consul`. Throws `not-drained` if a switch would remove services that get traffic.
  */
 export async function chooseConsulSource(client: PatinaClient, place: StateLocation, follows: boolean): Promise<void> {
   // This file exists if the last run used `--from-consul`.
   const marker = new StateFile<true>(place, "follows");
   const wasMirroring = marker.read() === true;
   if (follows) {
-    const hasOwnServices = new Registrations(place).listing().services.length > 0;
-    if (hasOwnServices) await assertNoTraffic(client, place.worker, "--consul", "--from-consul");
+    // Saved services show that an earlier run used `--consul`.
+    const hasSavedServices = new Registrations(place).listing().services.length > 0;
+    if (hasSavedServices) await assertNoTraffic(client, place.worker, "--consul", "--from-consul");
     forgetRegistrations(place);
-    marker.write(true); // `write` skips an unchanged value, so the registrar can restart on a full disk.
+    // `write` leaves the disk alone if the marker is already set, so a restart works even on a full disk.
+    marker.write(true);
   } else if (wasMirroring) {
     await assertNoTraffic(client, place.worker, "--from-consul", "--consul");
     forgetRegistrations(place);
@@ -31,6 +37,7 @@ export async function chooseConsulSource(client: PatinaClient, place: StateLocat
   }
 }
 
+/** Throws if the worker takes traffic (it is not drained, for example) and has a started Consul service. */
 async function assertNoTraffic(client: PatinaClient, worker: string, oldFlag: string, newFlag: string): Promise<void> {
   const { rows } = await new OwnRows(client, worker, "consul").read();
   const { out: whyOutOfTraffic } = await client.call(API.getWorker, { path: { name: worker } });
@@ -41,7 +48,10 @@ async function assertNoTraffic(client: PatinaClient, worker: string, oldFlag: st
   });
 }
 
-/** Deletes the saved services, and the checks and maintenance modes (`additions`), which can exist without services. */
+/**
+ * Deletes the state files of `--consul`. `registered` holds the services. `additions` holds checks and maintenance
+ * modes, which can exist even if there are no services.
+ */
 function forgetRegistrations(place: StateLocation): void {
   forgetState(place, ["registered", "additions"]);
 }

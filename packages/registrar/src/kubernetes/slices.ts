@@ -12,7 +12,8 @@ import type { DiscoveredService, Listing } from "../listing.js";
 export const APP_LABEL = "patina/app";
 const PORT_LABEL = "patina/port";
 /**
- * The weight can be a label or an annotation. Slices do not inherit annotations, so those are read from the Service.
+ * The label or annotation that sets a Service's weight. Kubernetes does not copy annotations to slices, so the
+ * annotation is read from the Service itself.
  */
 export const WEIGHT_KEY = "patina/weight";
 const SERVICE_LABEL = "kubernetes.io/service-name";
@@ -50,8 +51,8 @@ export const sliceSchema = z.object({
 export type Slice = z.infer<typeof sliceSchema>;
 
 /**
- * Lists each pod once, although it can be in several slices: one for each address family, and two while it moves
- * between slices or is replaced under the same name.
+ * Returns one entry for each pod, and any problems with the Services' settings. A pod can appear in several slices:
+ * once for each address family, and twice while it moves between slices or is replaced under the same name.
  */
 export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string, Service>): Listing {
   const pods = new Map<string, DiscoveredService>();
@@ -70,6 +71,7 @@ export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string
   return { services: [...pods.values()], problems: [...problems] };
 }
 
+/** Returns the `namespace/name` of the Service that owns the slice. */
 function serviceOf({ metadata: { namespace, name, labels } }: Slice): string {
   return `${namespace}/${labels?.[SERVICE_LABEL] ?? name}`;
 }
@@ -116,14 +118,14 @@ interface Port {
   readonly port: number;
 }
 
-/** Only TCP ports count, because a machine's address names no protocol, and proxies connect to it by TCP. */
+/** Returns the slice's TCP ports. Other ports are useless, because proxies connect to a machine by TCP. */
 function tcpPortsOf({ ports }: Slice): Port[] {
   return (ports ?? []).flatMap(({ name, port, protocol }) =>
     typeof port === "number" && (protocol ?? "TCP") === "TCP" ? { name, port } : [],
   );
 }
 
-/** `wanted` is the port's name or number from the label `patina/port`, if the Service has that label. */
+/** Returns the port to register, if one can be chosen. `wanted` is the name or number in the label `patina/port`. */
 function choosePort(ports: readonly Port[], wanted: string | undefined): Port | undefined {
   if (wanted !== undefined) return ports.find(({ name, port }) => name === wanted || String(port) === wanted);
   if (ports.length === 1) return ports[0];
@@ -132,10 +134,11 @@ function choosePort(ports: readonly Port[], wanted: string | undefined): Port | 
 
 /** Chooses between two entries for one pod. The result does not depend on the order of the slices. */
 function preferred(a: DiscoveredService, b: DiscoveredService): DiscoveredService {
-  // A rank is a text such as "0 1 false 10.0.0.7 80", and the one that sorts first wins. Its parts prefer:
-  // 1. a serving pod to a stopped one;
-  // 2. among stopped pods, a failing one to a terminating one;
-  // 3. IPv4 to IPv6, whose addresses contain ":". The address and port break any remaining tie.
+  // Each entry gets a sort key such as "0 1 false 10.0.0.7 80", and the lower key wins. The key prefers, in order:
+  // 1. a serving pod to a stopped pod;
+  // 2. a failing pod to a terminating pod;
+  // 3. IPv4 to IPv6, whose addresses contain ":";
+  // 4. the lower address and port, to break a tie.
   const rank = ({ state, isFailing, host, port }: DiscoveredService): string =>
     `${state === "started" ? 0 : 1} ${isFailing === true ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
   return a === b || rank(a) <= rank(b) ? a : b;

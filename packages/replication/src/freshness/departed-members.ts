@@ -1,7 +1,10 @@
 /**
- * When a member dies or leaves, the cluster records its departure, and stops counting it towards majorities. The record
- * is outdated if the member has since come back. To detect that, `ReturnedMembers` needs two facts, which this file
- * gathers: when the member last ran (`ranAtMs`), and whether it is certainly away now (`isGone`).
+ * Describes the members that the database records as departed, because they died or shut down. Such a member may have
+ * come back since. To help the caller detect a return, each description has:
+ *
+ * - `hlc`: the timestamp of the departure record;
+ * - `ranAtMs`: the latest time at which the member is known to have been running;
+ * - `isGone`: whether the member is certainly not running now.
  */
 import type { NodeId } from "@patina/base";
 import type { PeerSelection } from "../peer-selection.js";
@@ -10,20 +13,21 @@ import type { DepartedMember } from "./returned-members.js";
 import type { Freshness } from "./verdict.js";
 import type { Watermark } from "./watermark.js";
 
-/** Leaves out the members that were removed from the cluster altogether (evicted). */
+/** Returns a description of each departed member in `watermarks`, unless it has been evicted from the cluster. */
 export function describeDepartedMembers(
   { database, peers }: { readonly database: DatabasePort; readonly peers: PeerSelection },
   watermarks: ReadonlyMap<NodeId, Watermark>,
   { late: overdueMembers, staleSinceMs }: Freshness,
 ): DepartedMember[] {
   const isReplicaFresh = staleSinceMs === undefined;
-  // A watermark is the time up to which we have confirmed a member's writes, so the member was running at that time.
+  // `currentAtMs` is the time of the member's last confirmed lag measurement, so the member was running at that time.
   return [...watermarks].flatMap(([node, { currentAtMs: ranAtMs }]) => {
     const departure = database.members.departure(node);
     if (departure === undefined || database.members.isNodeEvicted(node)) return [];
-    // Gossip says that the member is down, and the confirmation of its writes is overdue too.
+    // A member seems dead if failure detection reports it as down, and its lag measurement is overdue.
     const seemsDead = !peers.up().has(node) && overdueMembers.has(node);
-    // That proves nothing while our replica is stale, as we may be the one that is cut off. A clean exit is certain.
+    // If this replica is stale, this agent may itself be cut off, and running members would seem dead too. The state
+    // `left` needs no such caution, because it means that the member announced its shutdown.
     const isGone = (seemsDead && isReplicaFresh) || peers.member(node)?.state === "left";
     return { node, hlc: departure.hlc, ranAtMs, isGone };
   });

@@ -1,10 +1,12 @@
 /**
- * Measures how out of date this agent's replica may be. Once a second (a round), it asks some members for their latest
- * transaction number (their "mark"). It does no I/O itself, and returns messages, timers and events as effects.
+ * Measures how out of date this agent's replica may be. In rounds of one second, the monitor asks some members for
+ * their latest transaction number (their "mark"). It returns messages, timers and events as effects, and does no I/O.
  *
  * For example, `b` is asked at 10 s, and responds "42". Once transaction 42 is here, this replica has all that `b`
- * wrote before 10 s, so the "watermark" of `b` advances to 10 s. A missing response thus counts as lag too, and no
- * clocks need to be compared. The reasons are in ops/decisions/0062-measure-freshness-by-replication.md.
+ * wrote before 10 s, so the "watermark" of `b` advances to 10 s. If the response or the transaction is overdue, `b` is
+ * "late". A replica that is behind as a whole is "stale".
+ *
+ * See ops/decisions/0062-measure-freshness-by-replication.md for the reasons.
  */
 import { hlcToMs, type NodeId, type Now } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -21,8 +23,8 @@ import { advanceWatermarks, discountPause, updateInitialWatermark } from "./wate
 
 export class FreshnessMonitor {
   /**
-   * News of expired leases, which is unrelated to lag. It travels with the responses, because an agent that cannot
-   * write to its database cannot record it there.
+   * Lease expiries that members could not write to their databases, for example on a full disk. They are unrelated to
+   * lag, but cannot spread by replication, so members attach them to their responses.
    */
   readonly lapses = new Lapses();
   readonly #agent: MeasuringAgent;
@@ -66,8 +68,8 @@ export class FreshnessMonitor {
     const ageMs = isEmpty ? 0 : Math.max(0, wallMs - newestChangeMs);
     this.#members.assumedCurrentAtMs = monotonicMs - ageMs;
     this.#lastRoundMs = monotonicMs;
-    // A replica normally catches up in its first sync with a peer. One that cannot write fetches nothing in that sync,
-    // so it starts as stale, unless there is no other member whose writes it could lack.
+    // A replica normally catches up in its first sync with a peer, but an unwritable database cannot store what it has
+    // missed. Such a replica starts as stale, unless the cluster has no other member.
     const startsStale = database.refusesWrites === true && database.members.voters().some((node) => node !== self);
     if (!startsStale) return [this.#scheduleRound()];
     return [...this.#evaluator.publish({ ...FRESH, staleSinceMs: monotonicMs - ageMs }), this.#scheduleRound()];
@@ -83,11 +85,11 @@ export class FreshnessMonitor {
     // A round that runs this late shows that the whole process was paused.
     const wasPaused = nowMs - dueMs >= LATE_AFTER_ROUNDS * roundLengthMs;
 
-    // 1. Update the list of members, and advance the watermarks of those whose announced transaction has arrived.
+    // 1. Update the list of members, and advance each watermark whose awaited transaction has arrived.
     this.#members.update(this.freshness, nowMs);
     this.#responses.expireReports(nowMs);
     advanceWatermarks(this.#agent, this.#members, this.freshness, nowMs);
-    // Our own pause must not count as time in which the members made no progress.
+    // Nothing could arrive while this process was paused, so do not hold that time against the members.
     if (wasPaused) discountPause(this.#members, nowMs - dueMs, nowMs);
 
     // 2. Ask for new marks.
@@ -98,7 +100,7 @@ export class FreshnessMonitor {
 
     // 3. Judge all members, and publish which are late.
     const events = this.#evaluator.evaluate("all", nowMs);
-    // While the replica is current, a member that joins starts with a watermark only a few rounds in the past.
+    // A new member starts with an assumed watermark. Unless the replica is stale, keep that time a few rounds ago.
     if (this.freshness.staleSinceMs === undefined) updateInitialWatermark(this.#members, nowMs, roundLengthMs);
     return [...requests, ...events, this.#scheduleRound()];
   }
@@ -121,14 +123,17 @@ export class FreshnessMonitor {
     const { delivery } = this.#agent;
     const currentAtMs = this.#members.watermarks.get(node)?.currentAtMs;
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
-    // In a large cluster, changes are relayed, and this agent asks only the members that it stays connected to. Any
-    // other member counts as caught up, unless several peers report too much lag for it.
+    // In a large cluster (`isRelayed`), this agent asks only the members that it stays connected to. A member that it
+    // never asks counts as caught up, unless several peers report that the member's writes lag too far.
     const isNeverAsked = delivery.isRelayed && !delivery.keepsStreamTo(node);
     const toleratedLagMs = this.#lastRoundMs - untilMs;
     return isNeverAsked && !this.#responses.lagReports.exceeds(node, toleratedLagMs);
   }
 
-  /** Counts a piece of a peer's snapshot as progress, because the snapshot's versions are recorded only at its end. */
+  /**
+   * Records the arrival of a piece of a peer's snapshot as progress. A snapshot's transactions are recorded only after
+   * its last piece, so a replica that is receiving a long snapshot would otherwise seem to have stopped catching up.
+   */
   noteSnapshotPiece({ monotonicMs }: Now): void {
     this.#evaluator.lastSnapshotPieceMs = monotonicMs;
   }

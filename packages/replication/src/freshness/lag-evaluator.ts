@@ -15,8 +15,9 @@ import { isSignificantChange } from "./significant-change.js";
 import { FRESH, type Freshness, type LateMember, verdictOf } from "./verdict.js";
 
 /**
- * A large cluster asks only a sample of its members. Each late member in the sample counts double, so that an unlucky
- * sample cannot hide a network partition into two halves.
+ * The safety factor for a large cluster, in which an agent asks only a sample of the members. Suppose that a partition
+ * cuts off half of the cluster, but by chance only a third of the sample. Counting each late member double still
+ * reveals the partition.
  */
 const SAMPLE_MARGIN = 2;
 
@@ -25,7 +26,7 @@ export class LagEvaluator {
   freshness: Freshness = FRESH;
   /** The factor by which an overloaded host lengthens both its rounds and its timeouts. */
   slowdown = 1;
-  /** When a piece of a peer's snapshot last arrived. A piece counts as progress with every member. */
+  /** When a piece of a peer's snapshot last arrived. A piece counts as progress in catching up with every member. */
   lastSnapshotPieceMs = -Infinity;
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
@@ -41,26 +42,30 @@ export class LagEvaluator {
     return this.#agent.config.markEveryMs * this.slowdown;
   }
 
-  /** Each round evaluates `all` members. In between, a response rechecks only those that are `already-late`. */
+  /**
+   * Finds the late members, judges the whole replica, and publishes the result. With the scope `already-late`, only the
+   * members that were late in the last result are measured again.
+   */
   evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
-    // Voters count towards a majority. Direct peers are the running voters to which this agent is connected.
+    // `otherVoters` are the members that count towards a majority. `directPeers` are those that are up and connected.
     const { watermarks, askable: directPeers, counted: otherVoters } = this.#members;
     const late = [...this.#measuredLateMembers(scope, nowMs), ...this.#reportedLate.pruneAndList(watermarks, nowMs)];
-    // The whole replica is stale if most members are late, or if it has failed to fetch what a third member offers.
+    // The replica is stale if most members are late, or if it has failed to fetch writes that a third member has.
     const verdict = verdictOf(late, { members: otherVoters.length + 1, weight: this.#weightOfLatePeer() });
-    // Each peer also reports whether its own replica is stale, or even stuck, which means that it is not catching up.
+    // Add what the peers report about their own replicas. A "stuck" replica is unable to catch up.
     const stuckPeers = [...directPeers].filter((node) => watermarks.get(node)?.isStuck === true);
     const isAnyoneBehind = late.length > 0 || [...directPeers].some((node) => watermarks.get(node)?.isStale);
     return this.publish({ ...verdict, stuck: stuckPeers, isUneven: isAnyoneBehind });
   }
 
-  /** How many members a late peer stands for. In a sample of 20 out of 100, that is 5, times the margin. */
+  /** Returns how many members each late peer stands for. If 20 of 100 members are asked, that is 5 times the margin. */
   #weightOfLatePeer(): number {
     const { peers, delivery } = this.#agent;
     const isLargeCluster = delivery.isRelayed;
     return isLargeCluster ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#members.askable.size) : 1;
   }
 
+  /** Stores the result and returns an event for it, unless it hardly differs from the last published result. */
   publish(freshness: Freshness): Effect[] {
     if (!isSignificantChange(this.freshness, freshness)) return [];
     const before = this.freshness;
@@ -94,7 +99,10 @@ export class LagEvaluator {
     return late;
   }
 
-  /** Handles a peer's report of a late member. This agent checks for itself if it can, and otherwise believes it. */
+  /**
+   * Handles a peer's report that `node` is late. If this agent can ask `node` directly, it does so in the next round.
+   * Otherwise it believes the report, provided that `node` is up.
+   */
   onReportedLate(node: NodeId, currentAtMs: number, nowMs: number): void {
     if (this.#members.askable.has(node)) this.#members.askNextRound(node);
     else if (this.#agent.peers.up().has(node)) this.#reportedLate.add(node, currentAtMs, nowMs, this.roundLengthMs);

@@ -10,22 +10,25 @@ import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossi
 import { lapsesAfterReport, type ReportedLapse, type Version } from "./lapse-report.js";
 
 export class Lapses {
-  /** This member's own lapses, as a bit mask. Just after startup it may not know them all, so the report is partial. */
+  /** This agent's own lapses. The report is partial just after startup, when the agent may not know them all yet. */
   own: LapseReport = { leases: 0, isPartial: true };
-  /** The running members that this member asks directly. In a large cluster, they forward the reports of the rest. */
+  /** The members that this agent polls directly. In a large cluster, they also forward the other members' reports. */
   asked: ReadonlySet<NodeId> = new Set();
   readonly #reports = new Map<NodeId, ReportedLapse>();
   /** Reports from before this time are neither forwarded nor accepted. */
   #expiryCutoffMs = -Infinity;
 
-  /** The bits of the lapsed leases, for each other member that has any. */
+  /** The lapses of each other member that has any, as a bit mask with one bit for each kind of lease. */
   get heard(): ReadonlyMap<NodeId, number> {
     return new Map([...this.#reports].map(([node, { leases }]) => [node, leases]));
   }
 
   /**
-   * Records a member's report about its own leases. A lapse that it no longer lists is withdrawn, but stays in effect
-   * until the member's latest write has arrived here, because that write may mark the services as failed.
+   * Records a member's report about its own lapses. The member withdraws a lapse by leaving it out of the report.
+   *
+   * Suppose that the member's disk recovers, so the member marks its services as failed and withdraws the lapse. If the
+   * lapse ended here before that write arrived, the failed services would get traffic. A withdrawn lapse therefore
+   * stays in effect until `latestWrite` is among the `receivedWrites`.
    */
   onReport(
     node: NodeId,
@@ -38,7 +41,7 @@ export class Lapses {
     else this.#reports.set(node, lapses);
   }
 
-  /** The reports to pass on to `asker`, except expired ones, and withdrawn ones, which have a `withdrawalVersion`. */
+  /** Returns the reports to forward to `asker`. Omits those that are expired, withdrawn, or about `asker` itself. */
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#reports]
       .filter(
@@ -49,32 +52,31 @@ export class Lapses {
       .map(([node, { leases, reportedMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - reportedMs) }));
   }
 
-  /**
-   * Records forwarded reports. Their ages count from the time of this member's request, so a report that members
-   * forward in a circle keeps ageing, and eventually expires.
-   */
+  /** Records the reports that a peer has forwarded in response to this agent's request at `askedMs`. */
   onForwarded(lapses: readonly ForwardedLapse[], askedMs: number): void {
     for (const { node, leases, ageMs } of lapses) {
+      // Count the age back from the request, not from the response, so that forwarding never makes a report younger.
+      // Otherwise a report that members forward in a circle might never expire.
       const reportedMs = askedMs - ageMs;
       const isNews = reportedMs > Math.max(this.#expiryCutoffMs, this.#reports.get(node)?.reportedMs ?? -Infinity);
-      // A member that is asked directly speaks for itself, so forwarded reports about it are ignored.
+      // Ignore a forwarded report about a member that this agent polls directly.
       if (isNews && leases !== 0 && !this.asked.has(node)) this.#reports.set(node, { leases, reportedMs });
     }
   }
 
-  /** Must be called in each round. Drops the second-hand reports that nobody has repeated since `cutoffMs`. */
+  /** Updates `asked`, and drops the forwarded reports that nobody has repeated since `cutoffMs`. Call it each round. */
   onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, cutoffMs: number): void {
     this.asked = asked;
     this.#expiryCutoffMs = cutoffMs;
     for (const [node, report] of this.#reports) {
-      // A member that is down may only be restarting, so each round in which it is down renews its report.
+      // A member that is down cannot repeat its report, but may only be restarting. Keep its report from expiring.
       if (isDown(node)) {
         this.#reports.set(node, { ...report, downMs: nowMs });
         continue;
       }
-      const isSecondHand = !asked.has(node);
+      const isForwarded = !asked.has(node);
       const lastRenewedMs = Math.max(report.reportedMs, report.downMs ?? -Infinity);
-      if (isSecondHand && lastRenewedMs < cutoffMs) this.#reports.delete(node);
+      if (isForwarded && lastRenewedMs < cutoffMs) this.#reports.delete(node);
     }
   }
 }

@@ -1,24 +1,25 @@
 /**
- * Judges whether the late members, whose writes are overdue at this agent, make up most of the cluster. If they do, the
- * problem is probably on this agent's side. A large cluster is only sampled, so the number has to be estimated.
+ * Decides whether most of the cluster's members are late. A member is late if its writes are overdue at this agent. If
+ * most members are late, the fault is probably on this agent's side.
  */
 
 export interface MemberContact {
   /**
-   * What is known about the member:
-   * - `asked`: it is running, and this agent asked it directly.
-   * - `told`: it is running, but this agent has no stream to it, and a peer reported it as late.
-   * - `silent`: it is dead or suspected.
-   * - `ended`: it is not alive, and either its process has exited or this agent has never heard from it.
+   * How this agent knows about the late member:
+   * - `asked`: the member is running, and this agent asks it directly.
+   * - `told`: the member is running but not connected to this agent, and a peer has reported it as late.
+   * - `silent`: failure detection reports the member as dead or suspect. It may be running behind a partition.
+   * - `ended`: the member is down, and either its process has exited or this agent has never heard from it.
    */
   readonly kind: "asked" | "told" | "silent" | "ended";
 }
 
 export interface MemberCounts {
-  /** The number of members that count towards a majority, including this one. */
+  /** The number of members that count towards a majority, including this agent. */
   readonly members: number;
   /**
-   * How many members each asked member represents. It is 1 unless the cluster is so large that only a sample is asked.
+   * How many members each `asked` member stands for. This is 1, except in a large cluster, where the agent asks only a
+   * sample of the running members.
    */
   readonly weight: number;
 }
@@ -27,23 +28,25 @@ export interface MemberCounts {
 export function mayBeCutOff(lateMembers: readonly MemberContact[], { members, weight }: MemberCounts): boolean {
   const lateCount = estimateClusterWide(lateMembers, weight);
   if (lateCount > members / 2) return true;
-  // Exactly half is enough, because that half may still be writing behind a network partition. But if one of them has
-  // exited, fewer than half are left on the other side.
+  // Exactly half is enough: if two of four members are late, those two may still be writing behind a partition. But if
+  // either of the two has exited, at most one is running on the other side, and this agent's side is the larger.
   return lateCount === members / 2 && lateMembers.every(({ kind }) => kind !== "ended");
 }
 
-/** Whether more than half of the cluster is late although it is running. */
+/** Whether the members that are both late and running make up more than half of the cluster. */
 export function isRunningMajority(lateMembers: readonly MemberContact[], { members, weight }: MemberCounts): boolean {
-  // The `told` members are running too, but scaling up the asked ones already accounts for them.
+  // `told` members are running too, but the weight of the `asked` members already covers them.
   const askedMembers = lateMembers.filter(({ kind }) => kind === "asked");
   return estimateClusterWide(askedMembers, weight) > members / 2;
 }
 
-/** Scales a sample up to the cluster. If one member in ten is asked, for example, each asked member counts as ten. */
+/** Estimates the number of late members in the whole cluster. */
 function estimateClusterWide(lateMembers: readonly MemberContact[], membersPerAsked: number): number {
   let count = 0;
   for (const { kind } of lateMembers) {
-    if (kind === "told") continue; // The asked members already stand for those that this agent has no stream to.
+    // The `asked` members are a sample of all running members, so adding a `told` member would count it twice.
+    if (kind === "told") continue;
+    // Members that are down are not sampled, so each counts once.
     count += kind === "asked" ? membersPerAsked : 1;
   }
   return count;

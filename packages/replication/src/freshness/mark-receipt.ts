@@ -1,10 +1,10 @@
 /**
  * Records a peer's response to a measurement of replication lag. The response consists of marks, such as "member `b`
- * had written up to version 42 at 10:00". Once version 42 is here, this replica has all that `b` wrote until 10:00. It
- * keeps one such time for each member, called the member's watermark.
+ * had written up to version 42 at 10:00". Once version 42 is here, this replica has all that `b` wrote until 10:00, so
+ * the "watermark" of `b` advances to 10:00.
  *
- * In a large cluster, an agent can ask only a sample of the members (`askable`). A response therefore has marks about
- * third members too.
+ * A response has a mark about the peer itself, and may have marks about third members. In a large cluster, this agent
+ * depends on those, because it can ask only some members directly (`askable`).
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -34,7 +34,7 @@ export function recordResponse(state: MonitorState, response: PeerResponse): voi
   startMeasuringRecentWriters(state, response);
 }
 
-/** The peer flags a mark as `isLate` if that member's writes reach it late. The mark's age is then their lag. */
+/** Stores the lags that the peer reports. `isLate` means that a member's writes reach the peer late, by `ageMs`. */
 function recordReportedLags({ agent, members, lagReports }: MonitorState, response: PeerResponse): void {
   const { from: reporter, frame } = response;
   const lagsMs = new Map<NodeId, number>();
@@ -42,15 +42,18 @@ function recordReportedLags({ agent, members, lagReports }: MonitorState, respon
     if (isLate !== true) continue;
     const node = originNode(origin);
     lagsMs.set(node, ageMs);
-    // If the cluster is large (`isRelayed`) and this agent cannot ask the late member itself, it asks the reporter
-    // again in the next round, to learn when the lag ends.
+    // In a large cluster (`isRelayed`), this agent may be unable to ask the late member. To learn when the lag ends,
+    // ask the reporter again in the next round.
     const reliesOnReport = agent.delivery.isRelayed && !members.askable.has(node);
     if (reliesOnReport) members.askNextRound(reporter);
   }
   lagReports.note(reporter, lagsMs);
 }
 
-/** A mark says that `head` was the latest version of a member's database (`origin`), `ageMs` before the request. */
+/**
+ * Passes each mark to its member's watermark. A mark says that `head` was the latest version of the member's database
+ * (`origin`), `ageMs` before the request.
+ */
 function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, askedMs, nowMs }: PeerResponse): void {
   const { database } = agent;
   for (const { origin, head, ageMs, isLate } of frame.marks) {
@@ -59,20 +62,20 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
     // The evaluator measures a reportedly late member itself if it can, and otherwise believes the peer.
     if (isLate === true) evaluator.onReportedLate(node, atMs, nowMs);
 
-    // A mark is of use only while a measurement of its member is outstanding.
+    // Skip the mark unless this agent is waiting for a measurement of that member.
     const watermark = members.watermarks.get(node);
     if (watermark === undefined) continue;
     const isAwaitingMember = watermark.outstandingSinceMs !== undefined;
     if (!isAwaitingMember) continue;
 
-    // A mark whose version is already here advances the watermark without any data having to arrive. If a wrong MTU
-    // blocks data but not these small responses, such marks about idle members would hide the fault. They are
-    // therefore ignored if they come second-hand from a peer that is itself behind.
+    // Suppose that a wrong MTU blocks data, but lets these small responses through. The peer falls behind (`isStale`),
+    // yet still passes on marks about idle members. Their versions arrived here long ago, so the marks would advance
+    // the watermarks although no data gets through. Skip such marks, because they would hide the fault.
     const isThirdMember = node !== from;
     const isSecondHandFromStalePeer = frame.isStale && isThirdMember;
     if (isSecondHandFromStalePeer && latestVersion(database, origin) >= head) continue;
 
-    // From now on, a third member's version can be fetched from the peer, so any further delay is on our side.
+    // The peer has the third member's version, so from now on this agent could fetch that version from the peer.
     const availableAtPeerSinceMs = isThirdMember ? nowMs : undefined;
     watermark.announce({ origin, head, atMs }, availableAtPeerSinceMs); // Queues the mark.
     watermark.advance(database.held, nowMs); // Applies the queued marks whose versions are here.
@@ -80,8 +83,8 @@ function applyMarks({ agent, members, evaluator }: MonitorState, { from, frame, 
 }
 
 /**
- * Besides its marks, a response lists the versions that the peer has just received (`heads`). If we lack one of them,
- * its writer is measured at once, instead of waiting for its turn.
+ * Starts measuring, ahead of their turn, the members whose recent writes are missing here. `frame.heads` lists the
+ * versions that the peer has recently received.
  */
 function startMeasuringRecentWriters({ agent, members }: MonitorState, response: PeerResponse): void {
   const { frame, askedMs, nowMs } = response;

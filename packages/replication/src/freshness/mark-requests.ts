@@ -16,24 +16,26 @@ interface Round {
   readonly wasPaused: boolean;
 }
 
+/** Chooses this round's recipients, records that each was asked, and returns the effects that send the requests. */
 export function sendRequests({ streams }: MeasuringAgent, members: MeasuredMembers, round: Round): Effect[] {
   const { nowMs, dueMs, lastRoundMs, wasPaused } = round;
   const { watermarks: progressByMember, askable: directPeers } = members;
-  // A member is pending if it was asked earlier, and either its response or that transaction has yet to arrive.
+  // A member is pending from the time it is asked until both its response and the transaction named in the response
+  // have arrived.
   const pending = members.withOutstandingProof();
 
-  // A member is newly pending if its oldest open request is from the previous round. That may be the first sign of a
-  // network partition, so all members are then asked at once.
+  // `firstAskedMs` is the time of a member's oldest open request. A member that has been pending only since the
+  // previous round may be the first sign of a network partition, so ask all members at once.
   const isNewlyPending = (node: NodeId): boolean => progressByMember.get(node)?.firstAskedMs === lastRoundMs;
   const shouldAskAll = pending.some(isNewlyPending) || wasPaused;
   const recipients = members.takeMembersToAsk(pending, shouldAskAll ? "all" : "next-in-rotation");
 
-  // The request also names the pending members, because its recipient may know their latest transaction numbers.
+  // Also ask each recipient about the pending members, because it may know their latest transaction numbers.
   const askedAbout = pending.filter((node) => directPeers.has(node)).slice(0, MARKS_MAX);
   const request = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: askedAbout });
 
-  // If the round was due at 10 s but the process was frozen until 15 s, nothing has arrived for 5 s, so the wait for
-  // the responses counts from 10 s.
+  // Suppose that the round was due at 10 s, but this process was paused until 15 s. The replica has received nothing
+  // for those 5 s, so the recipients count as pending since 10 s.
   const pendingSinceMs = wasPaused ? dueMs : nowMs;
   return [...recipients].flatMap((node) => {
     // Mark the member as pending even if it is unreachable, so that its response becomes overdue.

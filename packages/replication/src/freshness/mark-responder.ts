@@ -11,15 +11,15 @@ import type { Lapses } from "./lapses.js";
 import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
 import type { Freshness } from "./verdict.js";
 
-/** The initial value of the remembered revisions, with which no writer counts as having written lately. */
+/** No writer has changed since this revision, so no writer counts as recent until two rounds have passed. */
 const LATER_THAN_ANY_REVISION = Infinity;
 
 export class MarkResponder {
   readonly #agent: MeasuringAgent;
   readonly #members: MeasuredMembers;
-  /** A lapse is a lease's expiry that an agent could not write to its database. These responses spread it instead. */
+  /** Lease expiries that agents could not write to their databases, and therefore attach to these responses. */
   readonly #lapses: Lapses;
-  /** Earlier values of the database's revision, which changes whenever it gains transactions. */
+  /** The database's revision at the last round. The revision is a counter that grows as transactions arrive. */
   #revisionAtLastRound = LATER_THAN_ANY_REVISION;
   #revisionTwoRoundsAgo = LATER_THAN_ANY_REVISION;
 
@@ -29,30 +29,30 @@ export class MarkResponder {
     this.#lapses = lapses;
   }
 
-  /** Call it at each of this agent's own periodic measurements (rounds). A writer stays recent for two of them. */
+  /** Remembers the database's revision, for finding the recent writers. Call it in each round of lag measurement. */
   onRound(): void {
     this.#revisionTwoRoundsAgo = this.#revisionAtLastRound;
     this.#revisionAtLastRound = this.#agent.database.held.revision;
   }
 
-  /** `freshness` is the result of this agent's own measurements. The response echoes the request's `stamp`. */
+  /** Returns the effects that send the response. `freshness` is the result of this agent's own lag measurements. */
   respond(to: NodeId, request: Extract<Frame, { kind: "mark-want" }>, freshness: Freshness, now: Now): Effect[] {
     const { database, streams, delivery } = this.#agent;
     const { stamp, nodes: askedAbout } = request;
-    // The peer may also ask about third members. If they are up and connected to this agent (`askable`), measure them
-    // soon, so that the peer's next request gets newer marks.
+    // The request may ask about third members. Measure those that this agent can ask directly (`askable`) in the next
+    // round, so that the peer's next request gets newer marks.
     for (const node of askedAbout) if (this.#members.askable.has(node)) this.#members.askNextRound(node);
     const marks = this.#buildMarks(to, askedAbout, freshness, now);
 
-    // The peer measures the members in turn. List those that have written lately, each with its latest transaction
-    // (`heads`), so that the peer can measure them sooner.
+    // The peer measures only a few members in each round. `heads` gives it the latest transaction of each member that
+    // has written in the last two rounds, so that the peer can measure those members first.
     const recentWriters = database.held.changedSince(this.#revisionTwoRoundsAgo).slice(0, MARKS_MAX);
     const heads = new Map(recentWriters.map((origin) => [origin, latestVersion(database, origin)]));
 
     // Say whether this replica is itself behind (stale), or even unable to catch up (stuck).
     const isStale = freshness.staleSinceMs !== undefined;
     const ownHealth = { isStale, isStuck: freshness.isStuck, lapses: this.#lapses.own };
-    // In a large (relayed) cluster, the peer does not ask every member, so other members' lapses are forwarded.
+    // In a large cluster (`isRelayed`), the peer does not ask every member, so forward the others' lease expiries.
     const forwarded = delivery.isRelayed ? this.#lapses.toForward(to, now.monotonicMs) : [];
     const effects = streams.send(to, "control", encodeFrame({ kind: "mark", stamp, ...ownHealth, marks, heads }));
     if (forwarded.length === 0) return effects;
@@ -65,7 +65,7 @@ export class MarkResponder {
    */
   #buildMarks(to: NodeId, askedAbout: readonly NodeId[], { late, staleSinceMs }: Freshness, now: Now): FreshnessMark[] {
     const { database } = this.#agent;
-    // If this replica is itself behind (stale), it reports no late members, because healthy ones would look late too.
+    // A stale replica reports no late members, because its own lag makes healthy members look late too.
     const reportsLateMembers = staleSinceMs === undefined;
     const lateMembers = reportsLateMembers ? late.keys() : [];
     const ownMark = { origin: database.origin, head: latestVersion(database, database.origin), ageMs: 0 };
@@ -74,7 +74,7 @@ export class MarkResponder {
       if (marks.length > MARKS_MAX) break;
       // Leave out the peer itself, and members that are down or not connected to this agent.
       if (node === to || !this.#members.askable.has(node)) continue;
-      // Pass on the member's latest mark whose transaction has arrived here, with the age that the mark has by now.
+      // `proven` is the member's latest mark whose transaction has arrived here. Pass it on with its current age.
       const proven = this.#members.watermarks.get(node)?.proven;
       if (proven === undefined) continue;
       const mark = { origin: proven.origin, head: proven.head, ageMs: Math.ceil(now.monotonicMs - proven.atMs) };

@@ -1,7 +1,8 @@
 /**
- * To measure replication lag, an agent asks some members in each round for their latest transaction number. Once that
- * transaction has arrived here, it is proof that this replica is current with the member. This file keeps the list of
- * members, and chooses whom each round asks.
+ * Keeps the list of members whose replication lag this agent measures, and chooses which of them to ask in each round.
+ *
+ * The agent asks a member for its latest transaction number. The arrival of that transaction is a "proof" that this
+ * replica has caught up with the member.
  */
 import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -26,15 +27,15 @@ export interface MeasuringAgent {
 }
 
 export class MeasuredMembers {
-  /** For each member, the time of its latest proof, and whether another is awaited. */
+  /** For each member, the time of its latest proof, and whether a newer proof is outstanding. */
   readonly watermarks = new Map<NodeId, Watermark>();
-  /** The members that the database still records as dead or stopped, but that have been seen running since. */
+  /** The members that the database records as gone, but that have been seen running since. */
   readonly returned = new ReturnedMembers();
-  /** All other members, whether up or down, except those that have stopped cleanly. A majority is most of these. */
+  /** The other members that count towards a majority, whether up or down. Excludes those that have stopped cleanly. */
   counted: readonly NodeId[] = [];
   /** The counted members that are up and directly connected. A large cluster connects only some of its members. */
   askable: ReadonlySet<NodeId> = new Set();
-  /** For a member that has given no proof yet, the replica is assumed to be current up to this time. */
+  /** The time that stands in for a member's latest proof until its first proof arrives. */
   assumedCurrentAtMs = 0;
   readonly #agent: MeasuringAgent;
   readonly #schedule = new AskSchedule();
@@ -52,7 +53,7 @@ export class MeasuredMembers {
     this.#dropUnusedWatermarks(allMembers);
   }
 
-  /** The database's list of members can be out of date, so this adds those that are known to be running. */
+  /** Returns the members that the database records as present, plus any others that are known to be running. */
   #findAllMembers(freshness: Freshness, nowMs: number): Set<NodeId> {
     const { database, peers } = this.#agent;
     // A member that is recorded as gone may have given a proof since, which shows that it has returned.
@@ -62,11 +63,11 @@ export class MeasuredMembers {
     return new Set([...recordedAsPresent, ...this.returned.nodes, ...peers.up().keys()]);
   }
 
-  /** Keeps only the watermarks of the members that can be asked, or are down. */
+  /** Drops a member's watermark unless the member is askable, or is down but may still be writing. */
   #dropUnusedWatermarks(allMembers: ReadonlySet<NodeId>): void {
     for (const node of this.watermarks.keys()) {
       if (this.askable.has(node)) continue;
-      // A member that is down keeps its watermark, because it may still be writing behind a network partition.
+      // A member that seems down may still be writing behind a network partition, so its lag still matters.
       const mayStillWrite = allMembers.has(node) && this.#isDown(node) && !this.#hasStoppedCleanly(node);
       if (!mayStillWrite) this.watermarks.delete(node);
     }
@@ -96,13 +97,13 @@ export class MeasuredMembers {
   }
 
   /**
-   * Returns the members to ask in this round. Normally a few take their turn, but `all` are asked at the first sign of
-   * a network partition. Members that still owe a proof, are queued or are down come in addition.
+   * Returns the members to ask in this round, and empties the queue. `scope` selects either all askable members or the
+   * next few in turn. Members that owe a proof, are queued or are down are added in both cases.
    */
   takeMembersToAsk(owingProof: readonly NodeId[], scope: "all" | "next-in-rotation"): Set<NodeId> {
     const { marksPerRound: membersPerRound } = this.#agent.config;
     const inScope = scope === "all" ? this.askable : this.#schedule.nextInRotation(this.askable, membersPerRound);
-    // A member that is down cannot receive the request. It is included so that its proof becomes overdue.
+    // A member that is down cannot receive the request. Include it anyway, so that the missing proof shows up as lag.
     const queuedOrDown = this.#schedule.takeOutOfTurn(this, (node) => this.#isDown(node));
     return new Set([...owingProof, ...inScope, ...queuedOrDown]);
   }

@@ -1,7 +1,10 @@
 /**
- * To measure its replication lag, an agent polls its peers in rounds of about a second. This class takes in their
- * responses. A response consists of marks, such as "member `b` has written up to version 42". If that version takes too
- * long to arrive here, `b` counts as late.
+ * Handles the responses that an agent gets when it polls its peers, in rounds of about a second. A response carries two
+ * unrelated things:
+ *
+ * - Marks measure replication lag. A mark says, for example, "member `b` has written up to version 42". If version 42
+ *   takes too long to arrive here, `b` counts as late.
+ * - Lapses are lease expiries that a member could not write to its database, for example on a full disk.
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { Frame } from "@patina/gossip";
@@ -23,10 +26,6 @@ export class PeerResponses {
   readonly #members: MeasuredMembers;
   /** Decides which members are late. */
   readonly #evaluator: LagEvaluator;
-  /**
-   * Other members' expired leases ("lapses"). They are unrelated to lag, but a member that cannot write an expiry to
-   * its database, as on a full disk, reports it in its responses instead.
-   */
   readonly #lapses: Lapses;
 
   constructor(agent: MeasuringAgent, members: MeasuredMembers, evaluator: LagEvaluator, lapses: Lapses) {
@@ -37,16 +36,16 @@ export class PeerResponses {
   }
 
   receive(from: NodeId, frame: MarkFrame | LapsesFrame, lastRoundMs: number, nowMs: number): Effect[] {
-    // The stamp echoes the time of this agent's request, so one from the future is not a valid response.
+    // `stamp` echoes the time of this agent's request, so a response with a future stamp is invalid.
     if (frame.stamp > nowMs) return [];
     if (frame.kind === "mark") return this.#onMarkFrame(from, frame, lastRoundMs, nowMs);
-    // In a large cluster, an agent polls only some members. This frame passes on the expired leases of the others.
+    // In a large cluster, an agent polls only some members. A `lapses` frame forwards the lapses of the rest.
     const lapsesOfOthers = frame.lapses.filter(({ node }) => node !== this.#agent.node);
     this.#lapses.onForwarded(lapsesOfOthers, frame.stamp);
     return [];
   }
 
-  /** The frame's first mark is about its sender. The rest pass on what the sender knows about third members. */
+  /** Records the sender's health, lapses and marks. Returns an event if the measured lag changes as a result. */
   #onMarkFrame(from: NodeId, frame: MarkFrame, lastRoundMs: number, nowMs: number): Effect[] {
     const { database } = this.#agent;
     const { stamp, marks } = frame;
@@ -55,8 +54,8 @@ export class PeerResponses {
     sender.isStale = frame.isStale; // The sender's own replica is out of date.
     sender.isStuck = frame.isStuck; // The sender is unable to catch up.
 
-    // Update the sender's expired leases. One that it no longer lists stays in effect until its latest write
-    // (`senderMark`) is among the versions `held` here, because that write may mark the lease's services as failed.
+    // The first mark names the sender's own latest write. That write may record a lease's expiry at last, so a lapse
+    // that the sender has stopped listing stays in effect until the write has arrived in `database.held`.
     const [senderMark] = marks;
     if (senderMark !== undefined)
       this.#lapses.onReport(from, frame.lapses, { ...senderMark, atMs: stamp }, database.held);
@@ -67,7 +66,7 @@ export class PeerResponses {
     // Start waiting for each mark's version to arrive, and store the lags that the sender has measured.
     recordResponse({ ...state, lagReports: this.lagReports }, { from, frame, askedMs, nowMs });
 
-    // A member that is already late may have caught up, so judge those members now. The rest wait for the next round.
+    // If a mark is about a late member, this replica may just have caught up, so judge the late members again now.
     const { late } = this.#evaluator.freshness;
     const concernsLateMember = marks.some(({ origin }) => late.has(originNode(origin)));
     return concernsLateMember ? this.#evaluator.evaluate("already-late", nowMs) : [];
@@ -78,12 +77,12 @@ export class PeerResponses {
     const { database, peers } = this.#agent;
     const { askable: directPeers } = this.#members; // The running members that this agent can poll itself.
     const { late } = this.#evaluator.freshness;
-    // A reported lag is kept only while its reporter is responsive.
+    // Drop the lags that an unresponsive peer has reported, because that peer could never withdraw them.
     const isResponsive = (reporter: NodeId): boolean => directPeers.has(reporter) && !late.has(reporter);
     this.lagReports.keep(isResponsive);
 
-    // A second-hand report of an expired lease is dropped if nobody has repeated it recently. It is kept while the
-    // lease's member is down, because that agent may only be restarting.
+    // Drop the forwarded lapses that nobody has repeated recently. Keep the lapses of a member that is down, because
+    // the member may only be restarting.
     const isDownButStillMember = (node: NodeId): boolean =>
       !peers.up().has(node) && database.members.roster().includes(node);
     const oldestValidReportMs = nowMs - REPORT_LIFETIME_ROUNDS * this.#evaluator.roundLengthMs;

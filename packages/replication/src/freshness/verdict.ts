@@ -1,9 +1,8 @@
 /**
- * Judges an agent's whole replica from its lag behind each other member. There are two degrees of trouble:
+ * Judges an agent's whole replica from its lag behind each other member.
  *
- *                     one member   the whole replica
- *   is behind         late         stale
- *   has no progress   stalled      stuck
+ * - A member is "late" if its writes are overdue here, and "stalled" if they have also stopped arriving.
+ * - The replica is "stale" if it is behind as a whole, and "stuck" if it is unable to catch up.
  *
  * If one member of five is late, only that member's rows are in doubt. If three are late, this agent may be on the
  * small side of a network partition, so its replica is stale.
@@ -13,17 +12,17 @@ import { isRunningMajority, mayBeCutOff, type MemberContact, type MemberCounts }
 
 /** How up to date a replica is. All times are on the monotonic clock. */
 export interface Freshness {
-  /** Set while the whole replica is stale. The replica has all changes from before this time. */
+  /** The time up to which a stale replica has all changes. Undefined if the replica is not stale. */
   readonly staleSinceMs: number | undefined;
   /** The late members, each with the time up to which this replica has all its writes. */
   readonly late: ReadonlyMap<NodeId, number>;
   /** The late members from which nothing has arrived for a long time. */
   readonly stalled: readonly NodeId[];
-  /** This agent is unable to catch up, and the fault is probably on its own side. */
+  /** Whether this replica is unable to catch up, probably through a fault on its own side. */
   readonly isStuck: boolean;
   /** The other members that report being stuck. */
   readonly stuck: readonly NodeId[];
-  /** Some member is late here, or reports that its own replica is stale. */
+  /** Whether any member is late here, or reports that its own replica is stale. */
   readonly isUneven: boolean;
 }
 
@@ -40,23 +39,24 @@ export interface LateMember extends MemberContact {
   readonly node: NodeId;
   /** The time up to which this replica has all the member's writes. */
   readonly currentAtMs: number;
-  /** A third member has the changes that are missing here. */
+  /** Whether a third member has the writes that are missing here, so that this agent could have fetched them. */
   readonly isOffered: boolean;
-  /** Nothing has arrived from the member for a long time. */
+  /** Whether nothing has arrived from the member for a long time. */
   readonly isStalled: boolean;
 }
 
-/** Returns all of `Freshness` except the two fields that depend on what other members say about their own replicas. */
+/** Returns the replica's freshness, without the two fields that depend on what other members report. */
 export function verdictOf(
   lateMembers: readonly LateMember[],
   counts: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
-  // If so many members are late that this agent may be cut off, they all make the replica stale. Otherwise, a late
-  // member does so only if this agent could have fetched the missing changes from a third member.
+  // If so many members are late that this agent may be cut off, every late member makes the replica stale. Otherwise
+  // only those count whose missing writes this agent could have fetched from a third member.
   const causesOfStaleness = mayBeCutOff(lateMembers, counts) ? lateMembers : lateMembers.filter((it) => it.isOffered);
   const isStale = causesOfStaleness.length > 0;
   const stalled = lateMembers.filter((member) => member.isStalled && isStallReported(member, isStale));
-  // This agent is probably at fault if a third member did get the changes, or if most members run but seem stalled.
+  // This agent is probably at fault if a stalled member's writes did reach a third member, or if most members are
+  // running and yet stalled.
   const isStuck = stalled.some(({ isOffered }) => isOffered) || isRunningMajority(stalled, counts);
   return {
     staleSinceMs: isStale ? Math.min(...causesOfStaleness.map(({ currentAtMs }) => currentAtMs)) : undefined,
@@ -66,6 +66,7 @@ export function verdictOf(
   };
 }
 
+/** Whether a stalled member belongs in `Freshness.stalled`. */
 function isStallReported({ kind }: LateMember, isReplicaStale: boolean): boolean {
   const isDown = kind === "silent" || kind === "ended"; // It is unreachable, or has exited.
   // A running member counts as stalled only if this agent has asked it, and not if a peer merely reported it as late.

@@ -1,11 +1,11 @@
 /**
- * Decides when an agent that started with an empty database has finished joining its cluster. Until then, the agent is
- * not ready, publishes nothing and takes no backups, because it would otherwise claim that its region has no apps.
+ * Decides when an agent that started with an empty database has finished joining its cluster. The agent must wait until
+ * then, or it would claim that its region has no apps.
  *
  * - An agent with other hosts as seeds waits until it has their data (`onSynced`).
- * - An agent whose only seed is itself founds a new cluster, and does not wait.
- * - That founder looks the same when it restarts with a replaced disk. It therefore waits after all if a peer has its
- *   earlier writes (`onHoldings`), or if the global index servers (routers) know its region (`clusterMayExist`).
+ * - An agent without such seeds is a "founder". It creates a new cluster, and does not wait.
+ * - A founder that restarts with a replaced disk is empty again, but its cluster exists. A founder therefore does wait
+ *   if a peer has the founder's earlier writes (`onHoldings`), or if `clusterMayExist` is set.
  */
 import { type Holdings, type NodeId, originNode } from "@patina/base";
 import type { DatabasePort } from "./ports.js";
@@ -17,16 +17,13 @@ export class Joining {
   readonly #database: DatabasePort;
   /** The database was empty at startup, and has not yet caught up with the cluster. */
   #isNew: boolean;
-  /** The seeds that may be other members. An agent creates a cluster alone only if there are none. */
+  /** The configured seeds, except those that are known to be this agent's own address. */
   #seeds: readonly string[];
-  /**
-   * True while the routers know agents of this region that this database has no record of, so that the region seems to
-   * exist already. The agent sets and clears this field from outside.
-   */
+  /** Set by the agent while the global index lists agents in this region that this database does not know. */
   clusterMayExist = false;
-  /** A peer holds writes of this node that the database lacks. See `onHoldings`. */
+  /** Whether a peer has writes that this node made with an earlier disk. */
   #hasLostDisk = false;
-  /** The time for hearing from every member is over, so `onSynced` settles for a majority. */
+  /** Whether the agent has waited so long that `onSynced` accepts a majority instead of all members. */
   #hasWaited = false;
 
   constructor(database: DatabasePort, isNew: boolean, seeds: readonly string[]) {
@@ -51,27 +48,26 @@ export class Joining {
     this.#hasWaited = true;
   }
 
-  /**
-   * Checks a peer's version vector for writes of this node that are missing here, which show that the node has lost its
-   * disk. The first host of a cluster has no other seed, so this is how it learns that it must catch up.
-   */
+  /** Handles a peer's version vector, which may show that this node has lost its disk. */
   onHoldings(peerHoldings: Holdings): void {
     if (!this.#isNew) return;
-    // The vector has an entry for each database (origin) that has written. A node with a new disk has a new origin.
+    // The vector has an entry for each database (origin) that has written, and a new disk gets a new origin. An unknown
+    // origin that belongs to this node must therefore be an earlier disk.
     const node = originNode(this.#database.origin);
     const localHoldings = this.#database.held;
     this.#hasLostDisk ||= [...peerHoldings.keys()].some(
       (origin) => originNode(origin) === node && localHoldings.get(origin) === undefined,
     );
-    // A founder has no seeds, and so no timer that calls `noteWaited`. It accepts a majority from its first contact
-    // with a peer, or else a single member could keep it waiting for ever.
+    // A founder has no timer that calls `noteWaited`, so a single faulty member could keep it waiting for ever. A
+    // founder therefore accepts a majority from its first contact with a peer.
     this.#hasWaited ||= this.#seeds.length === 0;
   }
 
   /**
-   * Called when the agent has caught up with a peer. That alone is not enough, because two empty agents are equal from
-   * the start. The replicated member table (`roster`) must also list every live member, which shows that the cluster's
-   * data has arrived. After `noteWaited`, a majority is enough, because one member may be unable to send.
+   * Finishes joining if the cluster's data has arrived. Call it whenever the agent has caught up with a peer.
+   *
+   * Catching up proves nothing by itself, because the peer may be empty too. The replicated member table must also list
+   * every live member. After `noteWaited`, a majority is enough, because some member may be unable to send its row.
    */
   onSynced(liveMembers: () => readonly NodeId[]): void {
     if (!this.#isNew) return;

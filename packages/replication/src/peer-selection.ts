@@ -1,13 +1,13 @@
 /**
- * Keeps the replication agent's copy of the member list, which the failure detector (membership) updates through
- * events. It answers three questions:
+ * Keeps the replication agent's copy of the member list, which the failure detector updates through events. The list
+ * answers three questions:
  *
  * - With whom should this agent compare its data? (`syncPeers`)
  * - After a restart, who could reveal that this node's disk was rolled back to an old copy? (`confirmingMembers`)
  * - Who has gone quiet, and may have to be removed from the cluster? (`isMissed`, `lastHeardOfLive`)
  *
- * A stream is a connection to a member, and a frame is a message on it. In a large cluster (`isRelayed`), an agent
- * keeps streams to only some members, so the lack of a stream says nothing about the rest.
+ * A stream is a connection to a member, and a frame is a message on a stream. In a large cluster (`isRelayed`), an
+ * agent keeps streams to only some members.
  */
 import { isUpFor, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
@@ -24,8 +24,8 @@ export class PeerSelection {
   readonly #delivery: Delivery;
   readonly #members = new Map<NodeId, Member>();
   /**
-   * Earlier members that membership does not know now. They may still be running behind a long network partition, so
-   * they are contacted after the next restart.
+   * The members that the failure detector has forgotten. They may still be running behind a long network partition, so
+   * they are saved, and contacted after the next restart.
    */
   readonly #former = new Map<NodeId, Member>();
   /** Caches for `members` and `up`, which are read far more often than they change. */
@@ -34,7 +34,7 @@ export class PeerSelection {
   /** Members that are alive, but lagging or flapping. */
   readonly #unfit = new Set<NodeId>();
   readonly #database: Pick<DatabasePort, "isComplete">;
-  /** When membership was last told that a member is alive because one of its frames arrived. */
+  /** For each member, when `heard` last reported one of its frames to the failure detector. */
   readonly #heardMs = new Map<NodeId, number>();
   /** Members that have sent no frame since their last stream closed. */
   readonly #disconnected = new Set<NodeId>();
@@ -55,10 +55,10 @@ export class PeerSelection {
     this.#former.delete(member.nodeId);
   }
 
-  /** Remembers a member that is not in the member list, unless it left cleanly. Only the latest ones are kept. */
+  /** Adds a member to `#former`, unless it left cleanly. Drops the oldest entry if there are too many. */
   noteFormer(member: Member): void {
-    // After a restart, membership contacts the members that were saved as `suspect`. If this one were saved as `dead`,
-    // it would only be listed again, as if it had just died.
+    // Save the member as `suspect`, because a restarted failure detector contacts suspects. A member saved as `dead`
+    // would merely reappear in the member list.
     if (member.state !== "left") this.#former.set(member.nodeId, { ...member, state: "suspect" });
     const [oldest] = this.#former.keys();
     if (this.#former.size > this.#config.membership.forgottenMax && oldest !== undefined) this.#former.delete(oldest);
@@ -68,7 +68,7 @@ export class PeerSelection {
     return [...this.#former.values()];
   }
 
-  /** Called when membership has dropped a node from its member list. */
+  /** Handles the failure detector's removal of a node from its member list. */
   onForgotten(node: NodeId): void {
     const member = this.#members.get(node);
     if (member !== undefined) this.noteFormer(member);
@@ -112,18 +112,18 @@ export class PeerSelection {
   // Choosing peers.
 
   /**
-   * The members that may hold writes which this node's own disk has lost: all that are up or `enlisted` in the member
-   * table. In a large cluster, those that this member keeps a stream to are enough.
+   * Returns the members that may hold writes which this node's disk has lost: all that are up or are listed in the
+   * member table (`enlisted`). In a large cluster, the members that this agent keeps a stream to are enough.
    */
   confirmingMembers(enlisted: readonly NodeId[]): NodeId[] {
     if (this.#delivery.isRelayed) return [...this.up().keys()].filter((node) => this.#delivery.keepsStreamTo(node));
     return [...new Set([...enlisted, ...this.up().keys()])].filter((node) => node !== this.#node);
   }
 
-  /** The peers for anti-entropy, preferring fit ones. */
+  /** Returns the connected peers to compare data with. Unfit peers are normally used only if no peer is fit. */
   syncPeers(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
-    // If this replica is known to lack rows, it uses unfit peers too, because it may need the rows of every member.
+    // A replica that is known to lack rows uses the unfit peers too, because any member may have the missing rows.
     if (!this.#database.isComplete) return reachable;
     const fit = reachable.filter((node) => this.isFit(node));
     return fit.length > 0 ? fit : reachable;
@@ -146,8 +146,8 @@ export class PeerSelection {
   }
 
   /**
-   * When each member that is up last sent a frame. No frames are expected from a member without a permanent stream, so
-   * that member counts as heard just now.
+   * Returns when each member that is up last sent a frame. If this agent keeps no stream to a member, it expects no
+   * frames, and the member counts as heard just now.
    */
   lastHeardOfLive({ monotonicMs }: Now): Map<NodeId, number> {
     const up = [...this.up().keys()];
@@ -160,7 +160,7 @@ export class PeerSelection {
     return this.#heardMs.get(node) ?? -Infinity;
   }
 
-  /** A frame proves that its sender is alive, like an ack. Membership is told so at most once per `heardEveryMs`. */
+  /** Tells the failure detector that a frame has arrived from the node, at most once per `heardEveryMs`. */
   heard(node: NodeId, now: Now): Effect[] {
     if (now.monotonicMs - this.#lastHeardMs(node) < this.#config.heardEveryMs) return [];
     this.#heardMs.set(node, now.monotonicMs);

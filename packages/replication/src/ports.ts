@@ -1,17 +1,16 @@
 /**
- * Declares `DatabasePort`, through which replication uses the database. The `database` package implements it with
- * SQLite. Reading and writing rows is inherited, and the four independent kinds of bookkeeping follow below.
- * ops/guide/inside/replication.md describes the protocol.
+ * Declares `DatabasePort`, through which replication uses the SQLite database. The inherited interfaces read and write
+ * rows. This file adds four independent parts: the member table, tombstones, snapshot merges and hash chains.
  *
  * Each database writes under an id, its origin, and numbers its transactions as versions. `Heads` has one version per
- * origin, as in `{ A: 9, B: 4 }`. An `Hlc` is a timestamp.
+ * origin, as in `{ A: 9, B: 4 }`. An `Hlc` is a timestamp. ops/guide/inside/replication.md describes the protocol.
  */
 import type { Change, ChangedRow, PurgeRecord, Heads, Hlc, NodeId, OriginId, Ranges, RowWrite } from "@patina/base";
 import type { IdentityPort } from "./identity-port.js";
 import type { SnapshotPort } from "./snapshot-port.js";
 import type { VersionsPort } from "./versions-port.js";
 
-/** All methods are synchronous, so that a step runs to completion. Their results are committed when they return. */
+/** The database. Every method is synchronous, so that nothing can interrupt it, and commits before it returns. */
 export interface DatabasePort extends IdentityPort, VersionsPort, SnapshotPort {
   readonly members: MembersPort;
   readonly merges: MergesPort;
@@ -37,7 +36,7 @@ export interface MembersPort {
   evicted(): NodeId[];
   /** Whether this database was evicted. */
   readonly isSelfEvicted: boolean;
-  /** The node was evicted and has not enlisted again. */
+  /** Whether the node was evicted and has not enlisted again. */
   isNodeEvicted(node: NodeId): boolean;
   /** How and when the node departed. Undefined if it has since returned, or never departed. */
   departure(node: NodeId): { readonly how: Departure; readonly hlc: Hlc } | undefined;
@@ -58,13 +57,13 @@ export type Departure = "left" | "dead";
 export interface DeletionsPort {
   /** Allows the tombstones that no member needs any more to be purged. */
   noteStable(
-    /** Every member holds these versions, and any older write that they replaced. */
+    /** The versions that every member holds, together with all the older writes that these versions overwrote. */
     heldByAll: Heads,
-    /** The tombstones of those versions may be purged if they are older than this. */
+    /** A tombstone from `heldByAll` may be purged if it is older than this timestamp. */
     purgeBefore: Hlc,
     /** Replaces `purgeBefore` when there are very many tombstones. */
     purgeBeforeIfMany: Hlc,
-    /** What this replica held when it last awaited no rows from peers. The default is `heldByAll`. */
+    /** The versions that this replica held when it last had no rows missing. Defaults to `heldByAll`. */
     heldWhenLastComplete?: Heads,
   ): void;
   /** Whether the number of tombstones is nearing the limit above which they are purged early. Throws `store-failed`. */
@@ -74,39 +73,36 @@ export interface DeletionsPort {
   /** Records that this replica has caught up with every member. Throws `store-failed`. */
   noteCaughtUp(): void;
 
-  // The rest describes past purges, and throws `store-failed`. Suppose that A's version 9 deleted a row at 10:00, and
-  // that this replica purged the tombstone when it had all of A's versions up to 40.
+  // `forgotten`, `horizon` and `settled` describe past purges, and may throw `store-failed`. In their examples, A's
+  // version 9 deleted a row at 10:00, and this replica purged the tombstone when it had A's versions up to 40.
 
   /**
-   * The latest versions whose tombstones were purged, here or by a peer whose rows were merged: `{ A: 9 }`. It returns
-   * the same map object until more is purged.
+   * Returns the latest versions whose tombstones were purged, here or by a peer whose rows were merged: `{ A: 9 }`. The
+   * result stays the same object until more is purged.
    */
   forgotten(): Heads;
-  /** The latest timestamp of any purged tombstone: 10:00, or 0 without any. No purged deletion affects a newer row. */
+  /** The timestamp of the newest purged tombstone: 10:00. It is 0 if nothing has been purged. */
   readonly horizon: Hlc;
   /**
-   * The versions that this replica held in full when it purged: `{ A: 40 }`. Any of them may have written the deleted
-   * row, so they are skipped when merging the rows of a peer that has missed the deletion.
+   * Returns the versions that this replica held in full when it purged: `{ A: 40 }`. A peer that missed the deletion
+   * may still have the row from one of these versions. A merge of that peer skips them, or the row would come back.
    */
   settled(): Heads;
 }
 
 /**
- * The database's part in merging a snapshot of all of a peer's rows (`replica/merge.ts`). Once the peer has purged a
- * tombstone, the only sign of that deletion is that the snapshot lacks the row. The merge therefore marks each row that
- * it receives, and then sweeps away the unmarked rows that are old enough to have had their tombstones purged.
- * Every method may throw `store-failed`.
+ * The database's part in merging a snapshot of all of a peer's rows. Once the peer has purged a tombstone, the only
+ * sign of the deletion is that the snapshot lacks the row. The merge therefore marks each row that it receives, and
+ * then sweeps away the old, unmarked rows. Every method may throw `store-failed`.
  */
 export interface MergesPort {
-  /** Whether this replica still has every row that it committed. A merging peer would treat a lost row as deleted. */
+  /** Whether the disk still has every committed row. If not, a peer would mistake the lost rows for deleted rows. */
   hasAllRows(): boolean;
   /** Drops all marks. */
   reset(): void;
   /** Marks these rows as present in the peer's snapshot. */
   mark(changes: readonly Change[]): void;
-  /**
-   * Checks the next `rowsMax` rows, and removes unmarked rows of the given versions with a timestamp up to `horizon`.
-   */
+  /** Checks the next `rowsMax` rows. Removes the unmarked rows of `versions` that are no newer than `horizon`. */
   sweep(
     versions: ReadonlyMap<OriginId, Ranges>,
     horizon: Hlc,

@@ -1,12 +1,10 @@
 /**
- * The inputs that `Agent.handle` accepts and the effects that it returns, as plain data. The agent does no I/O, so a
- * driver (the daemon or the simulator) turns socket and timer events into inputs, and carries out the effects in order.
- * Anything that an effect reports has already been committed. The agent learns who the members are from the failure
- * detector (membership), which has its own thread and socket in production.
+ * The inputs that `Agent.handle` accepts and the effects that it returns, as plain data. The agent does no network I/O.
+ * A driver (the daemon or the simulator) turns socket and timer events into inputs, and carries out the effects in
+ * order. Anything that an effect reports has already been committed.
  *
- * A stream is a connection to another member, and a frame is one message on it. Each database writes under an id, its
- * origin, and numbers its transactions as versions. To merge a peer is to read a snapshot of all its rows, which is
- * the fallback when fetching single versions cannot make two replicas equal.
+ * A stream is a connection to another member, and a frame is one message on a stream. Each database writes under an id,
+ * its origin, and numbers its transactions as versions.
  */
 import type {
   AppError,
@@ -21,10 +19,7 @@ import type {
 import type { Member, MemberState } from "@patina/membership";
 import type { Freshness } from "./freshness/verdict.js";
 
-/**
- * Identifies a stream between driver and agent. The agent names streams that it opens, the driver those that it
- * accepts.
- */
+/** A stream's id. The agent chooses the ids of outgoing streams, and the driver those of incoming streams. */
 export type StreamId = string;
 
 /** The timers that the agent sets with a `wake` effect. The driver returns each in a `wake` input when it fires. */
@@ -35,6 +30,7 @@ export type AgentTimer =
   | { readonly kind: "heads" }
   /** Request versions that a peer has announced, but that have not arrived. */
   | { readonly kind: "pull" }
+  /** Open and close streams to match the member list. */
   | { readonly kind: "update-streams" }
   /** Continue with the next batch of database work. */
   | { readonly kind: "apply" }
@@ -56,7 +52,7 @@ export type AgentTimer =
 
 export type Input =
   | { readonly kind: "start" }
-  /** An empty agent may found a new cluster. `isDoubted` says that the routers know of members, so one may exist. */
+  /** Whether the global index lists unknown agents in this region. If so, this agent must not found a new cluster. */
   | { readonly kind: "doubted"; readonly isDoubted: boolean }
   | MemberInput
   | RefusedInput
@@ -70,7 +66,7 @@ export type Input =
   | { readonly kind: "stream-frame"; readonly stream: StreamId; readonly bytes: Uint8Array }
   /** This many bytes have left the process. */
   | { readonly kind: "stream-flushed"; readonly stream: StreamId; readonly bytes: number }
-  /** `isRefused` means that the stream never opened, because nothing is listening at the address. */
+  /** A stream has closed. If `isRefused`, it never opened, because nothing is listening at the address. */
   | {
       readonly kind: "stream-closed";
       readonly stream: StreamId;
@@ -86,7 +82,7 @@ export type MemberInput =
   /** A name lookup has shown that this seed is the node itself. */
   | { readonly kind: "own-seed"; readonly seed: string }
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
-  /** Membership has dropped the node from its member list. */
+  /** The failure detector has dropped the node from its member list. */
   | { readonly kind: "forgotten"; readonly node: NodeId }
   /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
@@ -116,6 +112,7 @@ export type StreamFault =
   | "other-generation"
   /** The node differs from the one in its certificate or the one that was dialed. */
   | "wrong-node"
+  /** The other end has this node's own id. */
   | "own-node"
   /** A later process with the same node id is running, or was. */
   | "outlived-start";
@@ -127,9 +124,9 @@ export interface TicketedWrite {
 }
 
 export type Effect =
-  /** To membership: a frame of this member arrived, which proves it alive like an ack. */
+  /** Tells the failure detector that the member is alive, because one of its frames has arrived. */
   | { readonly kind: "heard"; readonly node: NodeId }
-  /** To membership: the member's stream broke, and nothing listens at its address any more. */
+  /** Tells the failure detector that the member's stream broke, and that nothing listens at its address any more. */
   | { readonly kind: "unreachable"; readonly node: NodeId }
   | {
       readonly kind: "open-stream";
@@ -144,15 +141,15 @@ export type Effect =
   | { readonly kind: "outcome"; readonly ticket: number; readonly outcome: WriteOutcome }
   | { readonly kind: "event"; readonly event: AgentEvent };
 
-/** Why a member merges a snapshot of a peer's rows. */
+/** Why a member merges a snapshot of all of a peer's rows, instead of fetching single versions. */
 export type MergeReason =
-  /** So many versions are missing that the snapshot is smaller than they are. */
+  /** So many versions are missing that the snapshot is the smaller download. */
   | "behind"
   /** The member has missed a deletion whose tombstone the peer has already purged. */
   | "outdated"
   /** The member needs versions that will never arrive, because their writer is gone. */
   | "lost-writer"
-  /** Both hold the same versions, but have different rows. */
+  /** The member and the peer hold the same versions, but have different rows. */
   | "differing";
 
 /** Why a database switches to a new origin id, usually so that it cannot issue a version number twice. */
@@ -172,27 +169,27 @@ export type RenewReason =
 export type AgentEvent =
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
   | { readonly kind: "changed"; readonly source: "local" | "remote"; readonly rows: readonly ChangedRow[] }
+  /** The database has rejected a peer's change. */
   | { readonly kind: "quarantined"; readonly change: Change; readonly reason: string }
   /** A write lost to another owner's, or two owners claim one row. If `isOurs`, the worker that wrote it must stop. */
   | OwnershipConflict
-  /** The version does not follow the previous one: its node was copied, or its disk was restored from an old copy. */
+  /** An origin has issued a version number twice, because its disk was cloned or restored from an old copy. */
   | { readonly kind: "forked"; readonly origin: OriginId; readonly version: number }
   /** Two members hold the same versions but have different rows. They merge their rows next. */
   | { readonly kind: "divergence"; readonly peer: NodeId; readonly ours: string; readonly theirs: string }
   /** This member and the peer have the same versions and rows, for the first time or (`isAgain`) after a divergence. */
   | { readonly kind: "agreed"; readonly peer: NodeId; readonly isAgain: boolean }
-  /** An origin's clock is so far ahead that its changes wait. Either its clock is wrong or ours is. */
+  /** An origin's changes must wait, because they are dated too far ahead. Either its clock or this host's is wrong. */
   | { readonly kind: "clock-ahead"; readonly origin: OriginId; readonly aheadMs: number }
   /**
-   * This member has caught up with a peer: both hold the same versions, or it holds all that the peer had when they
-   * first compared.
+   * This member has caught up with a peer: it holds at least the versions that the peer had when they first compared.
    */
   | { readonly kind: "synced"; readonly peer: NodeId }
   /** The replica has become stale or current, or the set of members with overdue changes is different. */
   | { readonly kind: "freshness"; readonly freshness: Freshness; readonly before: Freshness }
   /**
-   * A merge of a peer's snapshot has begun or ended. `removed` counts deleted rows whose tombstones the peer had
-   * purged.
+   * A merge of a peer's snapshot has begun or ended. `removed` counts the rows that were removed here because the peer
+   * had deleted them and already purged their tombstones.
    */
   | {
       readonly kind: "merge";
@@ -204,15 +201,15 @@ export type AgentEvent =
   /** This member's disk has lost rows, so it has rejected the peer's request for a snapshot. */
   | { readonly kind: "rows-missing"; readonly peer: NodeId }
   /**
-   * The `lost-writer` merges are finished, so this member no longer waits for the versions of these origins. It has
-   * recovered their rows either from `one` member that had them all, or from `all` members.
+   * This member has finished its `lost-writer` merges, and no longer waits for the versions of these origins. `from`
+   * says whether `one` peer had all the missing rows, or `all` members had to be merged.
    */
   | { readonly kind: "restituted"; readonly origins: readonly OriginId[]; readonly from: "one" | "all" }
   /** The database issues its next versions under a new id. */
   | { readonly kind: "renewed"; readonly origin: OriginId; readonly reason: RenewReason }
   /**
-   * Peers remember a process of this node with a later `boot` (start number), which is no longer running. The driver
-   * must restart this agent with a higher number.
+   * Peers remember a process of this node with a higher `boot` (start number), but that process has exited. The driver
+   * must restart this agent with a number above `boot`.
    */
   | { readonly kind: "outlived"; readonly boot: number }
   /** A later process with this node's id is running and has superseded this one. */
@@ -224,7 +221,7 @@ export type AgentEvent =
    * peers fetch its changes later, without the rows that have been overwritten in the meantime.
    */
   | { readonly kind: "over-budget"; readonly isOver: boolean }
-  /** The member's thread lags, or it keeps dying and returning. Until it is fit again, no relay work is given to it. */
+  /** A member has become fit or unfit. An unfit member is not asked to relay changes. */
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
   /**
    * A stream or datagram was rejected. `code` is for metrics, and is absent if the transport has already counted it.

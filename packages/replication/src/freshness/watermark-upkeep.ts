@@ -1,7 +1,9 @@
 /**
- * Three chores of measuring replication lag, which runs in rounds about once a second. The agent has a watermark for
- * each member: the time (`currentAtMs`) up to which it has all that member's writes. If the member says at 10:00 that
- * its latest transaction is number 42, the watermark moves to 10:00 as soon as 42 has arrived here.
+ * Updates an agent's measurements of replication lag in each round, about once a second.
+ *
+ * The agent keeps a watermark for each member: the time (`currentAtMs`) up to which it has all that member's writes. If
+ * the member says at 10:00 that its latest transaction is number 42, the watermark moves to 10:00 once 42 has arrived
+ * here. A member is "late" if its watermark should have advanced by now, but has not.
  */
 import type { NodeId } from "@patina/base";
 import { LATE_AFTER_ROUNDS } from "./late-member.js";
@@ -22,7 +24,7 @@ export function advanceWatermarks(
 ): void {
   for (const [node, watermark] of members.watermarks) {
     detectExit(agent, node, watermark, freshness.late.has(node));
-    // Members are asked in turn, but one that has called its own replica out of date is asked again at once.
+    // Members are normally asked in turn. A member that reports its own replica as stale is asked in every round.
     const { isStale: hasReportedBeingStale } = watermark;
     if (hasReportedBeingStale) members.askNextRound(node);
     watermark.advance(agent.database.held, nowMs);
@@ -30,8 +32,8 @@ export function advanceWatermarks(
 }
 
 /**
- * When a member starts refusing connections, sets `hasEnded` to whether its process has exited. The value stays for as
- * long as the refusals last. `isLate` means that the member's watermark should have advanced by now, but has not.
+ * Sets `watermark.hasEnded` to whether a member that refuses connections has exited. The decision is made at the first
+ * refusal, and stands for as long as the refusals last.
  */
 function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, isLate: boolean): void {
   if (!isRefusingConnections(agent, node, watermark)) {
@@ -40,33 +42,34 @@ function detectExit(agent: MeasuringAgent, node: NodeId, watermark: Watermark, i
   }
   const wasDecidedAtEarlierRefusal = watermark.hasEnded !== undefined;
   if (wasDecidedAtEarlierRefusal) return;
-  // An exiting process closes its streams at once, so the refusal comes before the member is late. If it went silent
-  // first, it may still be running behind a firewall that rejects packets.
+  // An exiting process closes its connections at once, so the first refusal comes before the member is late. A member
+  // that was already late may instead still be running, behind a firewall that rejects packets.
   const hasEverAdvanced = watermark.currentAtMs !== undefined;
   const wentSilentFirst = hasEverAdvanced && isLate;
   watermark.hasEnded = !wentSilentFirst;
 }
 
 /**
- * Replication from a member counts as stalled if its last progress (`progressMs`) was long ago. If this process was
- * paused for 5 s, that is not the member's fault, so the time of its last progress moves forward by 5 s.
+ * Keeps a pause of this process from making the members look stalled. A member counts as stalled if its last progress
+ * (`progressMs`) was long ago, and no progress was possible during the pause.
  */
 export function discountPause(members: MeasuredMembers, pauseMs: number, nowMs: number): void {
   for (const [node, watermark] of members.watermarks) {
     const isUpAndConnected = members.askable.has(node);
-    // A connected member is credited only with the pause, so that a host that pauses often still reports stalls.
-    // Any other member starts afresh. It cannot be asked, so it would seem stalled until our peers have reported on it.
+    // For a connected member, add only the length of the pause. A reset to now would hide real stalls from a host that
+    // pauses often. For any other member, do reset the time: this agent cannot ask that member, which would seem
+    // stalled until peers have reported on it.
     watermark.progressMs = isUpAndConnected ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
   }
 }
 
 /**
- * A new member has not been measured yet, so its watermark starts at an assumed time. This keeps that time just a few
- * rounds in the past, and must be called only while the replica is up to date.
+ * Moves the watermark that is assumed for new, unmeasured members to a few rounds ago. Call it only while the replica
+ * counts as up to date.
  */
 export function updateInitialWatermark(members: MeasuredMembers, nowMs: number, roundLengthMs: number): void {
   const hasMeasuredAnyone = [...members.watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
   const isOnlyMember = members.counted.length === 0;
-  // Being up to date means something only after a first measurement, unless there is nobody to measure.
+  // Before the first measurement, the replica counts as up to date merely by default, so leave the time alone.
   if (hasMeasuredAnyone || isOnlyMember) members.assumedCurrentAtMs = nowMs - NEW_MEMBER_LAG_ROUNDS * roundLengthMs;
 }

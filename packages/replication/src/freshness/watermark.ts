@@ -1,15 +1,11 @@
 /**
  * Tracks the watermark for one other member: the time up to which this replica is known to have all that member's
- * writes. `FreshnessMonitor` regularly asks the member for its latest version (transaction number), and passes the
- * response in as an announcement. Once the announced version has been applied here, the announcement is proven, and the
- * watermark advances to its time. For example:
+ * writes. The member is regularly asked for its latest version (transaction number), and responds with an
+ * "announcement". The arrival of the announced version is the "proof" that lets the watermark advance. For example:
  *
  *   10.0 s   `noteAsked`   a request is sent, so a proof is outstanding
  *   10.1 s   `announce`    the member responds "version 42", but this replica has only 41
  *   11.0 s   `advance`     version 42 has arrived: the watermark becomes 10.0 s, and nothing is outstanding
- *
- * A third member can also pass an announcement on. That is called an offer, because the version could be fetched from
- * that third member.
  */
 import type { HeldVersions, OriginId } from "@patina/base";
 
@@ -21,44 +17,46 @@ export interface Announcement {
 }
 
 interface AwaitedAnnouncement extends Announcement {
-  /** When a third member reported that it holds the version. Undefined if the writer itself announced it. */
+  /**
+   * When a third member passed this announcement on, and thereby offered the version for fetching. Undefined if the
+   * announcement came from the member itself.
+   */
   readonly offeredMs: number | undefined;
 }
 
 /** How many announcements may wait for their versions. */
 const AWAITED_MAX = 16;
 /**
- * A smaller advance is not progress: the same announcement looks a few milliseconds newer if it takes a faster path.
+ * The smallest advance of the watermark that counts as progress. A smaller advance may just be the same announcement
+ * again, which looks a few milliseconds newer if it takes a faster path.
  */
 const PROGRESS_MIN_MS = 50;
 
 export class Watermark {
-  /** The latest announcement whose version is held. */
+  /** The latest announcement whose version has arrived here. */
   proven: Announcement | undefined;
   /** The watermark itself. Undefined until the first announcement is proven. */
   currentAtMs: number | undefined;
-  /**
-   * Since when a proof has been outstanding. Undefined once the last request is answered and its version has arrived.
-   */
+  /** When the outstanding proof became due. Undefined if no proof is outstanding. */
   outstandingSinceMs: number | undefined;
-  /** When the first outstanding request was really sent. After a pause, that is later than `outstandingSinceMs`. */
+  /** When the oldest outstanding request was sent. A paused process sends its request after the proof became due. */
   firstAskedMs: number | undefined;
   /** When the watermark last moved, or a missing version arrived. */
   progressMs = -Infinity;
 
-  // The next four fields are only stored for callers, and do not affect the watermark.
-  /** Whether the member last reported its own replica as out of date (stale), or unable to catch up (stuck). */
+  /** Whether the member last reported that its own replica is out of date. Only callers use this field. */
   isStale = false;
+  /** Whether the member last reported that it is unable to catch up. Only callers use this field. */
   isStuck = false;
-  /** Whether the member's process has exited. It is set only while the member's host refuses connections. */
+  /** Whether the member's process has exited. Callers set this field while the member's host refuses connections. */
   hasEnded: boolean | undefined;
   /** Stands in for `currentAtMs` until the first proof. */
   readonly assumedMs: number;
 
   #lastAskedMs = -Infinity;
-  /** The announcements whose versions have not arrived yet, in the order of their arrival. */
+  /** The announcements whose versions have not arrived yet, in the order in which they were queued. */
   #awaited: AwaitedAnnouncement[] = [];
-  /** The member's highest gap-free version here at the last `advance`. A change of it counts as progress. */
+  /** The member's highest gap-free version here, as of the last `advance`. */
   #heldHead = 0;
 
   constructor(assumedMs: number) {
@@ -70,25 +68,25 @@ export class Watermark {
     return this.#awaited.find(({ offeredMs }) => offeredMs !== undefined)?.offeredMs;
   }
 
-  /** Records a request. If this process was paused, `dueMs` is the earlier time at which it should have been sent. */
+  /** Records a request. `dueMs` is when the request should have been sent, had this process not been paused. */
   noteAsked(nowMs: number, dueMs = nowMs): void {
     this.#lastAskedMs = nowMs;
     this.firstAskedMs ??= nowMs;
     this.noteDue(dueMs, nowMs);
   }
 
-  /** Records that a proof is due from `dueMs` on. The member is then asked in every round until there is one. */
+  /** Records that a proof is outstanding from `dueMs` on, unless a proof is outstanding already. */
   noteDue(dueMs: number, nowMs: number): void {
     if (this.outstandingSinceMs !== undefined) return;
     this.outstandingSinceMs = dueMs;
     this.progressMs = nowMs;
   }
 
-  /** Queues an announcement until its version arrives. `offeredMs` is set only if a third member made it. */
+  /** Queues an announcement until its version arrives. Pass `offeredMs` only if it came from a third member. */
   announce(announced: Announcement, offeredMs: number | undefined): void {
     if (announced.atMs <= (this.currentAtMs ?? -Infinity)) return;
-    // If the queue is full, this announcement replaces the last one, which only delays the watermark. It inherits that
-    // one's `offeredMs`, which shows how long this replica has failed to fetch what others have.
+    // If the queue is full, replace its last entry. Losing an entry only delays the watermark. Keep the replaced
+    // entry's `offeredMs`, so that `offeredSinceMs` still shows how long a version has been on offer.
     const replaced = this.#awaited.length < AWAITED_MAX ? undefined : this.#awaited.pop();
     this.#awaited.push({ ...announced, offeredMs: replaced?.offeredMs ?? offeredMs });
   }
@@ -129,13 +127,14 @@ export class Watermark {
   /** How long a proof has been overdue, given that members are asked every `everyMs`. */
   overdueMs(nowMs: number, everyMs: number): number {
     if (this.outstandingSinceMs === undefined) return 0;
-    // A busy member can always have a proof outstanding, so the wait restarts one interval after each new watermark.
+    // A busy member may always have a proof outstanding, because the next request goes out before the last version has
+    // arrived. `outstandingSinceMs` then never resets, so count from one interval after the watermark instead.
     const nextProofDueMs = (this.currentAtMs ?? -Infinity) + everyMs;
     return nowMs - Math.max(this.outstandingSinceMs, nextProofDueMs);
   }
 }
 
-/** The origin's highest version that is held together with all versions before it. */
+/** Returns the origin's highest gap-free version. With versions 1-4 and 9 here, that is 4. */
 function heldUpTo(held: Pick<HeldVersions, "get">, origin: OriginId): number {
   const holding = held.get(origin);
   const firstGap = holding?.gaps.spans[0]?.[0];

@@ -1,10 +1,10 @@
 /**
- * Detects when this member has caught up with a busy cluster after starting. In an idle cluster, it is enough to hold
- * the same versions (transactions) as a peer, but under constant writes two members never do. This class therefore
- * takes each peer's first report of its versions as a goal, and the member has caught up once it holds all the goals.
+ * Detects when this member has caught up with a busy cluster after starting. Under constant writes, two members never
+ * hold exactly the same versions (transactions). This class therefore takes each peer's first report of its versions
+ * (`Holdings`) as a goal. The member has caught up once it has reached all the goals.
  *
- * For example, a peer first reports versions 1-100. At its next report it has 1-130, and this member has 1-120. The two
- * still differ, but the goal of 100 is reached. Such a list of versions, for every writer, is called `Holdings`.
+ * For example, a peer first reports versions 1-100. At its next report, the peer has 1-130, and this member has 1-120.
+ * The two still differ, but the goal of 100 is reached.
  */
 import type { Holdings, NodeId } from "@patina/base";
 import { JOINED, type JoinState } from "../joining.js";
@@ -13,10 +13,11 @@ import { CatchUpGoals } from "./catch-up-goals.js";
 
 export class CatchUp {
   readonly #goals: CatchUpGoals;
+  /** Says whether the agent started with an empty database, and is still waiting for its cluster's data. */
   readonly #joining: JoinState;
+  /** Whether all goals were reached at the last report. While the agent is joining, a new goal can undo this. */
   #passedLastCheck = false;
 
-  /** By default, the agent has already joined its cluster. */
   constructor(database: DatabasePort, joining = JOINED) {
     this.#joining = joining;
     this.#goals = new CatchUpGoals(database);
@@ -26,7 +27,7 @@ export class CatchUp {
   onHoldings(peer: NodeId, readReport: () => Holdings): boolean {
     if (this.#isFinished) return false; // It has been announced already.
     const report = readReport();
-    // Only earlier reports are checked, because this member has had no time to fetch what this one lists.
+    // Check the goals before adding this report as a goal, because this member has had no time to fetch its versions.
     this.#passedLastCheck = this.#goals.areAllReached();
     this.#goals.addIfFirstFrom(peer, report);
     this.#discardGoalsIfFinished();
@@ -34,8 +35,8 @@ export class CatchUp {
   }
 
   /**
-   * Passing once is normally enough. An agent that is joining with an empty database may have to catch up with several
-   * peers, so it keeps checking until it has joined.
+   * Whether checking is over for good. Reaching the goals once is normally enough. But a joining agent may have caught
+   * up only with another empty agent, so it keeps checking until it has joined.
    */
   get #isFinished(): boolean {
     return this.#passedLastCheck && !this.#joining.isWaiting;

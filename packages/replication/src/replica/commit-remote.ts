@@ -1,8 +1,8 @@
 /**
  * Writes a batch of other members' transactions (versions) to the database, and turns the outcome into events.
  *
- * An old version may arrive incomplete, because the sender has rebuilt it from its current rows. If version 9 has
- * overwritten a row of version 5, then 5 comes without that row, and this replica depends on getting 9 too.
+ * A sender may have to rebuild an old version from its current rows. If version 9 has overwritten a row of version 5,
+ * the "rebuilt" version 5 arrives without that row. This replica then has a "dependency" on version 9.
  */
 import { asAppError, type Change, type EmptyVersions } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -21,20 +21,20 @@ export interface CommitParts {
   readonly planner: MergePlanner;
 }
 
-/** `empties` are versions that come without rows, because later versions have overwritten them all. */
+/** Commits `changes` and `empties`. An empty version is a rebuilt version whose rows have all been overwritten. */
 export function commitRemote(
   { database, spread, reconciliation, planner }: CommitParts,
   changes: readonly Change[],
   empties: readonly EmptyVersions[],
 ): ReplicaEffect[] {
   try {
-    // The sender has already announced such dependencies ("you also need 9"). They are saved with the changes.
+    // Senders announce dependencies ahead of the changes, and `pending` collects them. Save both together.
     const { dependencies } = reconciliation;
     const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
     dependencies.clearPending();
 
-    // Rebuilt versions are those without a `chain` hash. The planner must hear of them, because the snapshots that a
-    // running repair has merged so far may not have their omitted rows.
+    // A change without a `chain` hash is rebuilt, so more rows may now be missing here. Tell the planner, because the
+    // snapshots that a running repair has merged so far may have lacked those rows too.
     const hasRebuiltVersions = empties.length > 0 || changes.some(({ chain }) => chain === undefined);
     if (hasRebuiltVersions) planner.noteRebuiltChanges();
     return [

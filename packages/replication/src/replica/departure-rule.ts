@@ -6,11 +6,11 @@ import type { MemberState } from "@patina/membership";
 import type { Departure } from "../ports.js";
 
 interface AbsentNode {
-  /** What the member table says now. */
+  /** The node's departure record in the member table, if it has one. */
   readonly currentRecord: Departure | undefined;
-  /** Whether the table has had a record at some point during this absence. */
+  /** Whether a departure has already been recorded during this absence, even if the record has since been removed. */
   readonly wasRecordedBefore: boolean;
-  /** What the failure detector says. */
+  /** The node's state according to the failure detector. */
   readonly state: MemberState | undefined;
   readonly isSuspected: () => boolean;
   /** Whether this member would have heard from the node by now, if the node were running. */
@@ -24,12 +24,14 @@ interface ClusterView {
   readonly mayBePartitioned: boolean;
 }
 
+/** Returns the record to write now, or undefined if the member table should stay as it is. */
 export function departureToRecord(node: AbsentNode, cluster: ClusterView): Departure | undefined {
   const hasLeft = node.state === "left";
-  // Correct the record of a node that stopped cleanly, if its connections closed before its leave message arrived.
+  // A node that stops cleanly may first be recorded as dead, if its connections close before its leave message arrives.
   if (hasLeft && node.currentRecord === "dead") return "left";
   if (node.currentRecord !== undefined) return undefined;
-  // A node that is in fact running removes its record. If only this member cannot reach it, do not record it again.
+  // The earlier record is gone, so the node has removed it, and must be running out of this member's reach. The node
+  // would only remove a second record too.
   if (node.wasRecordedBefore) return undefined;
   // A node that announced its own departure is recorded without a majority.
   if (hasLeft) return "left";
@@ -41,7 +43,7 @@ function countsAsDead(node: AbsentNode, cluster: ClusterView): boolean {
   if (!cluster.isSmall) return node.hadTimeToBeHeard();
   // `hasMajority` can be out of date: a partition may have begun just after this member heard from the others.
   if (cluster.mayBePartitioned) return false;
-  // Suspicion is enough. If hosts were replaced faster than they are declared dead, the old hosts would otherwise keep
-  // counting, until the running ones no longer formed a majority.
+  // Mere suspicion is enough. Suppose that hosts are replaced faster than the failure detector declares them dead. The
+  // old hosts would pile up in the member table, until the running hosts no longer formed a majority.
   return node.state === "dead" || node.isSuspected() || node.hadTimeToBeHeard();
 }

@@ -1,10 +1,10 @@
 /**
- * Plans the repair of replicas that have the same transaction numbers (versions), but different rows. The remedy is a
- * merge, in which one replica pulls all rows of another. This class queues the peers to pull from, and asks peers to
- * pull from this replica.
+ * Plans the repair of replicas that have the same transaction numbers (versions), but different rows. The remedy is to
+ * "merge a peer", which means to pull all of the peer's rows. This class queues the peers to merge, and asks peers to
+ * merge this replica.
  *
- * One cause is a fork. A database that had written version 8 is restored from a copy that ends at 7, and writes a
- * different version 8. It then has rows that its peers lack, and they have rows that it lacks.
+ * One cause of different rows is a fork. A database that had written version 8 is restored from a copy that ends at 7,
+ * and writes a different version 8. The database then has rows that its peers lack, and they have rows that it lacks.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -15,7 +15,7 @@ import type { ReplicaEffect } from "./replica-effect.js";
 
 export class DivergenceRepair {
   readonly #database: DatabasePort;
-  /** The queue of peers to pull from. */
+  /** The queue of peers to merge. */
   readonly #differingPeers: DifferingPeers;
   #shouldAskPeersToMerge = false;
   #lastComparisonAgreed = false;
@@ -34,7 +34,7 @@ export class DivergenceRepair {
     else this.#differingPeers.add(peer);
   }
 
-  /** Starts the repair of a fork, in which both sides must pull. */
+  /** Starts the repair of a fork. Each side lacks rows of the other, so each must merge the other. */
   noteFork(peer: NodeId): void {
     this.#differingPeers.add(peer);
     this.askPeersToMerge();
@@ -42,7 +42,10 @@ export class DivergenceRepair {
     this.#hasForkFromLastRun = false;
   }
 
-  /** A fork stays on record until it is repaired. Otherwise, a merge would delete the rows that only this side has. */
+  /**
+   * Whether the database has a record of an unrepaired fork. The record keeps a merge from mistaking the rows that only
+   * this replica has for rows that the peer has deleted.
+   */
   get #hasRecordedFork(): boolean {
     return this.#database.lineage.forks.size > 0;
   }
@@ -58,19 +61,23 @@ export class DivergenceRepair {
     return this.#differingPeers.takeDue(now);
   }
 
-  /** Called after every merge. Those that this class has planned have the reason `differing`. */
+  /** Plans what follows a finished merge. The reason is `differing` if this class asked for the merge. */
   onMerged({ reason, peer, hasRecovered: hasGainedRows }: Merged, now: Now): void {
     if (reason === "differing") {
       if (hasGainedRows) this.askPeersToMerge(); // Other peers may lack those rows too.
       this.#differingPeers.pauseAfterMerge(hasGainedRows, now);
       return;
     }
-    // Any other merge means that this replica was behind. Peers ignore the extra rows of such a replica, which may have
-    // missed deletions. They will thus have skipped the fork's rows too, so the repair must start again.
+    // Any other reason means that this replica was behind. Peers that merged it during that time ignored its extra
+    // rows, because those might have been rows whose deletion it had missed. The peers thus ignored the fork's rows
+    // too, so start the fork's repair again.
     if (this.#hasRecordedFork) this.noteFork(peer);
   }
 
-  /** Peers have to be asked, because a busy cluster compares rows too rarely to notice a difference by itself. */
+  /**
+   * Queues a request that the peers merge this replica. In a busy cluster, they compare rows too rarely to notice the
+   * difference themselves.
+   */
   askPeersToMerge(): void {
     this.#shouldAskPeersToMerge = true;
   }
@@ -82,7 +89,10 @@ export class DivergenceRepair {
     return peers.map((to) => ({ kind: "frame", to, frame: { kind: "differs" } }) as const);
   }
 
-  /** One queued peer is enough, because every member that gains rows asks again. */
+  /**
+   * Queues a peer that has asked to be merged, unless some peer is queued already. A dropped request does no harm,
+   * because every member that gains the rows sends a request of its own.
+   */
   onAskedToMerge(peer: NodeId): void {
     if (this.#differingPeers.isEmpty) this.#differingPeers.add(peer);
   }

@@ -1,11 +1,11 @@
 /**
- * Decides when to record that another member has gone away, which happens in two stages. First its departure is
- * recorded, so that it no longer counts towards majorities. After `evictAfterMs` it is evicted, so that the cluster no
- * longer keeps records of deleted rows for it. For example, a crashed host in a cluster of five is recorded as departed
- * within seconds, and is evicted a day later. A member that returns after either stage loses no data.
+ * Decides when to record in the member table that another member has gone away. There are two stages:
  *
- * `MemberWrites` calls `due` about once a second, and writes the resulting rows to the member table. See "Departure and
- * eviction" in ops/guide/inside/hosts.md.
+ * 1. Departure: the member no longer counts towards majorities.
+ * 2. Eviction, after `evictAfterMs`: the cluster no longer keeps records of deleted rows for the member.
+ *
+ * For example, a crashed host in a cluster of five is recorded as departed within seconds, and is evicted a day later.
+ * See "Departure and eviction" in ops/guide/inside/hosts.md.
  */
 import { hlcToMs, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
@@ -19,14 +19,14 @@ import { hasHeardMajoritySince, isOurTurn, type RollCall, takeRollCall } from ".
 export interface MembersSeen {
   /** The live members, each with the monotonic time at which it was last heard from. All other members are down. */
   readonly heardOf: ReadonlyMap<NodeId, number>;
-  /** Whether a node that is down is also out of the other members' reach. */
+  /** Whether a node that this member sees as down is out of the other members' reach too. */
   readonly isGone: (node: NodeId) => boolean;
-  /** True for a live member that is suspected, or whose connections have closed. */
+  /** Whether a live member is suspected, either by the failure detector or because its connections have closed. */
   readonly isMissed: (node: NodeId) => boolean;
   readonly stateOf: (node: NodeId) => MemberState | undefined;
   /** Members that have run since their departure was recorded. They count in majorities again. */
   readonly returned?: readonly NodeId[];
-  /** This member's replica may be missing changes, for example because it cannot reach half of the cluster. */
+  /** Whether this member's replica may be missing changes, for example because of a network partition. */
   readonly isStale?: boolean;
 }
 
@@ -57,7 +57,7 @@ export class Eviction {
     this.#absences = new Absences(downAtLastStopMs);
   }
 
-  /** Returns the departures and evictions that this member should write now. */
+  /** Returns the departures and evictions that this member should write now. It is called about once a second. */
   due(seen: MembersSeen, now: Now): RowWrite[] {
     const rollCall = takeRollCall(this.#database, this.#config, seen);
     this.#absences.updateDown(rollCall.down, seen.heardOf.keys(), now);
@@ -72,24 +72,23 @@ export class Eviction {
     return Math.min(this.#config.evictAfterMs, this.#config.evictSettleMs);
   }
 
+  /** Returns the eviction or departure that this member should write for one absent node, if any. */
   #dueRecord(node: NodeId, absentSinceMs: number, round: Round): RowWrite | undefined {
     const { seen, now, rollCall } = round;
-    // The responding member with the lowest id writes the record. That member may be too new to know the absent node,
-    // so in a small cluster the others get a turn too, in the order of their ids and a few seconds apart.
+    // Normally the responding member with the lowest id writes the record. But if that member has only just joined, it
+    // may not know the absent node. In a small cluster, the others therefore get a turn too, a few seconds apart.
     if (!isOurTurn(rollCall, now.monotonicMs - absentSinceMs, this.#config)) return undefined;
     const mayBeDownOnlyFromHere = !seen.heardOf.has(node) && !seen.isGone(node);
     if (mayBeDownOnlyFromHere) return undefined;
 
     const { members } = this.#database;
-    // Count only the members heard from since the node went absent. In a network partition, the others may be cut off
-    // too, without having been detected yet.
+    // Count only the members heard from since the node went absent. If a network partition has cut off the node, it may
+    // also have cut off members that still look live.
     const hasMajority = hasHeardMajoritySince(absentSinceMs, rollCall, seen.heardOf);
     const hasLowestId = rollCall.lowerIdCount === 0;
     if (hasLowestId && hasMajority && this.#isEvictionDue(node, round)) return members.eviction(node);
 
-    // No eviction is due, but a departure may be: `left` if the node announced that it was stopping, or else `dead`.
-    // `dead` needs a majority. In a small cluster, a suspicion is enough. A large cluster first gives the node time to
-    // be heard.
+    // No eviction is due, but a departure may be: `left` if the node announced its shutdown, or else `dead`.
     const departure = departureToRecord(
       {
         currentRecord: members.departure(node)?.how,
@@ -106,7 +105,8 @@ export class Eviction {
   #isEvictionDue(node: NodeId, { hasMetAllMembers, now }: Round): boolean {
     const downtimeMs = this.goneForMs(node, now);
     if (!hasMetAllMembers || downtimeMs === undefined) return false;
-    // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
+    // If hosts are replaced daily, no member runs long enough to measure a whole day of downtime. The age of the
+    // departure record therefore counts too.
     const departure = this.#database.members.departure(node);
     const departureAgeMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
     return Math.max(downtimeMs, departureAgeMs) > this.#config.evictAfterMs;
@@ -118,12 +118,12 @@ export class Eviction {
     return hasMetAllMembers && downtimeMs !== undefined && downtimeMs >= this.#timeToMeetAllMembersMs;
   }
 
-  /** Reads the downtime timer, which ignores `isGone`. Undefined if the node is up, or is not in the member table. */
+  /** Returns how long this member has seen the node as down. Undefined if it is up, or is not in the member table. */
   goneForMs(node: NodeId, now: Now): number | undefined {
     return this.#absences.downForMs(node, now);
   }
 
-  /** Call it after writing the rows that `due` returned, so that each absence is recorded only once. */
+  /** Remembers which absences have a record, so that none is recorded twice. Call it after writing the `due` rows. */
   noteWritten(): void {
     for (const node of this.#absences.absentSince.keys())
       if (this.#database.members.departure(node) !== undefined) this.#absences.recorded.add(node);

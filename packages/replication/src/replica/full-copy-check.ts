@@ -1,8 +1,10 @@
 /**
- * A replica that lacks some rows repairs itself by merging a peer's rows. This decides whether that peer had them all.
+ * A replica that lacks some rows repairs itself by merging a peer's rows. This file decides whether that one peer had
+ * all the missing rows.
  *
- * Rows go missing like this: transaction (version) 3 of host A writes a row, and version 9 of host B overwrites it. A's
- * version is then sent without that row, so a replica that never gets B's version never gets the row.
+ * Rows go missing as follows. Host A writes a row in its transaction (version) 3, and host B overwrites the row in its
+ * version 9. Peers keep only current rows, so from then on they send A's version 3 without the row. A replica that gets
+ * A's version 3, but never B's version 9, lacks the row altogether.
  */
 import { type Heads, withVersions, type Holdings, holdsUpTo, NO_HOLDING } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
@@ -12,15 +14,15 @@ import { appliedIn } from "./held.js";
 interface PeerState {
   /** The versions that the peer had, for each writer (origin). */
   readonly holdings: Holdings;
-  /** The versions that the peer needs in order to have all its rows. In the example, those are B's versions up to 9. */
+  /** The versions that contain the rows omitted from the peer's other versions. In the example, B's version 9. */
   readonly dependencies: Heads;
 }
 
 export class FullCopyCheck {
   readonly #database: DatabasePort;
   /**
-   * Our versions as of some time before the merge. The peer is compared with this list rather than the current one,
-   * because new writes keep arriving during a merge, and those have all their rows. Undefined if the list is outdated.
+   * The versions that the peer must have had: those that this replica had before the merge. New writes keep arriving
+   * during the merge, but they come with all their rows, so the peer does not need them.
    */
   #requiredVersions: Holdings | undefined;
 
@@ -29,20 +31,23 @@ export class FullCopyCheck {
     this.#requiredVersions = appliedIn(database);
   }
 
-  /** Discards the list, because more versions have arrived that may omit rows. The peer must have those too. */
+  /** Discards `#requiredVersions`, because versions with omitted rows have arrived, and the peer needs those too. */
   noteMoreRowsOmitted(): void {
     this.#requiredVersions = undefined;
   }
 
-  /** Takes a new list if the last one was discarded. */
+  /** Sets `#requiredVersions` to this replica's current versions, if it was discarded. */
   beforeMerge(): void {
     this.#requiredVersions ??= appliedIn(this.#database);
   }
 
-  /** Any of our versions may have omitted rows, so the peer must have had every one, and lacked no rows itself. */
+  /**
+   * Whether the peer had every row that may be missing here. Any version here may have arrived with rows omitted, so
+   * the peer must have had all of those versions, and must have lacked no rows itself.
+   */
   passes(peer: PeerState): boolean {
     if (!this.#lackedNoRows(peer)) return false;
-    // If the list was discarded during the merge, require everything that we have now.
+    // If `#requiredVersions` was discarded during the merge, require every version that is here now.
     const ourVersions = this.#requiredVersions ?? appliedIn(this.#database);
     return !hasVersionsBeyond(ourVersions, peer.holdings);
   }
@@ -50,7 +55,7 @@ export class FullCopyCheck {
   /** Whether the peer had received every version that it depends on. */
   #lackedNoRows({ holdings, dependencies }: PeerState): boolean {
     return [...dependencies].every(([origin, version]) => {
-      // A version that a database rejects leaves a gap in its `holdings`. Ignore the gap if we rejected it as well.
+      // The peer may lack a version because its database rejected it. Excuse the versions that were rejected here too.
       const rejectedHere = this.#database.quarantinedIn(origin);
       const heldOrExcused = withVersions(holdings.get(origin) ?? NO_HOLDING, rejectedHere);
       return holdsUpTo(heldOrExcused, version);

@@ -1,20 +1,21 @@
 /**
- * Lets `Reconciliation` request a full version vector from only one peer at a time. Peers normally send short reports,
- * which list only the writers (origins) that were active recently. A member that joins or returns differs from all its
- * peers in the other origins too, and a hundred full reports would block it for seconds. The other peers are therefore
- * postponed, and compared again once this member has caught up. For example:
+ * Lets this member request a full report from only one peer at a time. A full report lists a peer's versions
+ * (transactions) of every writer. Peers normally send short reports, which cover only the recently active writers.
  *
- * 1. The short reports of A and B are not enough. `mayAsk` allows a request to A, and postpones B.
- * 2. A sends its full report, and then the missing versions. B is waiting, so `onAnswered` has A compared again.
- * 3. A's short report is now enough, so this member has caught up. `onMatched` returns B for a new comparison.
+ * A member that joins or returns is behind on the other writers too, so it would ask every peer for a full report. A
+ * hundred full reports would block it for seconds. Instead:
+ *
+ * 1. `mayAsk` allows a request to peer A, and postpones peer B.
+ * 2. A sends its full report, and then the missing versions. `onAnswered` tells the caller to compare with A again.
+ * 3. A's short report is now enough, so this member has caught up. `onMatched` tells the caller to compare with B.
  */
 import type { NodeId, Now } from "@patina/base";
 
 export class FullReportLimiter {
   readonly #timeoutMs: number;
-  /** The peers that wait for a new comparison. They stay here until step 3, even after the request has ended. */
+  /** All postponed peers. They stay in this set until step 3, which can be several requests later. */
   readonly #postponed = new Set<NodeId>();
-  /** The current request for a full report, if any, which times out at `untilMs`. */
+  /** The outstanding request, if any. `hasPostponedOthers` says whether this very request has held up a peer. */
   #asked: { readonly peer: NodeId; readonly untilMs: number; hasPostponedOthers: boolean } | undefined;
 
   constructor(timeoutMs: number) {
@@ -22,8 +23,9 @@ export class FullReportLimiter {
   }
 
   /**
-   * Step 2: a peer has sent all requested versions. Returns whether to compare with it again immediately, because other
-   * peers were postponed during this request. Later calls return false, as a busy member makes dozens of them a second.
+   * Step 2: a peer has sent all requested versions. Ends the request, and returns whether to compare with the peer
+   * again at once, because other peers are waiting. It returns true only once per request, as a busy member gets dozens
+   * of answers a second.
    */
   onAnswered(peer: NodeId): boolean {
     if (this.#asked?.peer !== peer) return false;
@@ -42,7 +44,7 @@ export class FullReportLimiter {
       return false;
     }
     this.#postponed.delete(peer);
-    // Asking the same peer again extends the timeout, and remembers whether other peers are waiting.
+    // If the same peer is asked again, the timeout restarts, and `hasPostponedOthers` carries over.
     this.#asked = {
       peer,
       untilMs: monotonicMs + this.#timeoutMs,

@@ -20,7 +20,7 @@ export class IncomingSnapshot {
   readonly progress: MergeProgress;
   /** The cursor from which to request the next piece. */
   cursor: Uint8Array = NO_CURSOR;
-  /** Set after the last piece, if the peer has purged tombstones that never arrived here. */
+  /** The peer's purge, if it removed tombstones that never arrived here. `planSweep` sets this field. */
   missedPurge: PurgeRecord | undefined;
 
   constructor(database: DatabasePort, firstPiece: SnapshotPiece) {
@@ -29,38 +29,37 @@ export class IncomingSnapshot {
   }
 
   /**
-   * Whether the merge must restart, because the peer has purged more tombstones. Suppose that the first piece brought a
-   * row, which the peer then deleted. With its tombstone purged, this replica would never learn of the deletion.
+   * Whether the download must restart, because the peer has purged more tombstones since the earlier pieces. Suppose
+   * that the first piece brought a row, and the peer then deleted the row and purged its tombstone. No tombstone will
+   * arrive, and the sweep will not remove the row either, so this replica would keep it.
    */
   isInvalidatedBy(latestPurge: PurgeAnnouncement | undefined): boolean {
-    // Compare the peer's latest purge with the one that it had reported before this piece.
     const previousPurge = this.progress.senderPurge;
     if (latestPurge === undefined) return false; // The peer has never purged.
     if (previousPurge === undefined) return true; // It has now purged for the first time.
-    // Each purge records how many transactions the peer had of each writer. If no number has risen, it is not new.
+    // Each purge lists the versions that the peer had at the time. A purge that lists no higher version is not new.
     const isAlreadyKnown = coversHeads(peerVersionsAt(previousPurge), peerVersionsAt(latestPurge));
     return !isAlreadyKnown;
   }
 
-  /** Protects a piece's rows from the sweep. No sweep can follow if the peer has never purged. */
+  /** Marks a piece's rows, so that the sweep keeps them. If the peer has never purged, there will be no sweep. */
   markRows(piece: SnapshotPiece): void {
     if (this.progress.senderPurge !== undefined) this.#database.merges.mark(piece.changes);
   }
 
-  /** Called after the last piece. Returns whether a sweep is needed. */
+  /** Sets `missedPurge` after the last piece, and returns whether a sweep is needed. */
   planSweep(): boolean {
     this.missedPurge = findMissedPurge(this.#database, this.progress);
     return this.missedPurge !== undefined;
   }
 
-  /**
-   * Checks the next `rowsMax` local rows, and removes and returns the unmarked ones that the peer has deleted. The
-   * caller passes in the `missedPurge` that `planSweep` has found.
-   */
+  /** Checks the next `rowsMax` local rows, and removes and returns those that the peer has deleted. */
   sweep(missedPurge: PurgeRecord, rowsMax: number): ReturnType<MergesPort["sweep"]> {
-    // The peer can only have deleted a row that it once had, and that is no newer than its last purged deletion.
+    // An unmarked row may simply never have reached the peer. The row counts as deleted only if the peer had its
+    // version, and the row is no newer than the peer's newest purged tombstone.
     const { settled: peerVersionsAtPurge, horizon: newestPurgedTimestamp } = missedPurge;
-    // If a writer's disk was cloned (`forks`), its later versions may differ at the peer, so their rows are kept.
+    // A cloned writer (`forks`) has used some version numbers twice. The peer may have had different rows under those
+    // numbers, so those versions are not swept.
     const versionsThatPeerHad = sweepableVersions(this.progress, peerVersionsAtPurge, this.#database.lineage.forks);
     const batch = this.#database.merges.sweep(versionsThatPeerHad, newestPurgedTimestamp, rowsMax);
     this.progress.removed += batch.rows.length;

@@ -1,7 +1,9 @@
 /**
  * Commits this node's writes, and hands the resulting changes to `Spread`, which pushes them to the other members.
- * Writes come from clients, or from the agent itself when it updates the member table. After a restart, they are
- * deferred until `StaleDiskCheck` has made sure that the database cannot reuse a transaction number.
+ *
+ * After a restart, the disk may be an old copy, which would reuse transaction numbers. Clients' writes are deferred
+ * until `StaleDiskCheck` has ruled that out. The check has two flags: `mayWrite` turns true when the check passes, and
+ * `isPending` turns false later, once no deferred write is left.
  */
 import { asAppError, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -24,17 +26,17 @@ export class LocalWrites {
     this.#spread = spread;
   }
 
+  /** Commits clients' writes, or defers them. */
   write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
-    // The check stays pending, even after it has passed, until all deferred writes are committed. A new write therefore
-    // never overtakes them.
+    // Test `isPending` rather than `mayWrite`, so that a new write never overtakes a deferred write.
     if (!this.#diskCheck.isPending) return this.#commit(writes, now);
     this.#diskCheck.defer(writes);
     return [];
   }
 
   /**
-   * Writes a row on the agent's own behalf. It does nothing if `row` is undefined or writes are not yet allowed. No
-   * client waits for the result, and the agent tries again if it still needs to.
+   * Commits a row of the agent's own, such as an entry of the member table. Until the disk check has passed, the row is
+   * dropped rather than deferred, because the agent tries again if it still needs the row.
    */
   writeOwn(row: RowWrite | undefined, now: Now): ReplicaEffect[] {
     if (row === undefined || !this.#diskCheck.mayWrite) return [];
@@ -43,8 +45,8 @@ export class LocalWrites {
   }
 
   /**
-   * Tries to finish the disk check, and then works off the deferred writes. `members` are the peers that have to
-   * confirm the database.
+   * Tries to finish the disk check and, if the check has passed, commits the next group of deferred writes. `members`
+   * are the peers that must confirm that the disk is current.
    */
   release(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     const hadPassedBefore = this.#diskCheck.mayWrite;
@@ -53,7 +55,7 @@ export class LocalWrites {
       if (!this.#diskCheck.mayWrite) return checkEffects;
       // If the check has only just passed, the first write adds this node to the member table.
       const enlistmentEffects = hadPassedBefore ? [] : this.writeOwn(this.#database.members.enlistment(), now);
-      // Commit one group of deferred writes. If more are waiting, a timer leads to the next call.
+      // If more groups are waiting after this one, the `apply` timer has `release` called again.
       const writes = this.#diskCheck.takeDeferred();
       const commitEffects = writes === undefined ? [] : this.#commit(writes, now);
       const wakeForNextGroup = this.#diskCheck.isPending

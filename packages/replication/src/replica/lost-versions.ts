@@ -1,10 +1,12 @@
 /**
- * Decides, for `LostWriterRepair`, which of the versions (transactions) that this replica is waiting for are lost.
+ * Decides which of the versions (transactions) that this replica is waiting for will never arrive.
  *
- * Suppose that a peer sends version 9 without a row that version 12 has overwritten. The replica then _depends_ on
- * version 12, and is incomplete until that arrives. Each version has an _origin_, which names the node and the database
- * that wrote it. The version counts as lost if the member table no longer lists its origin, or if the origin's own node
- * cannot supply it.
+ * Suppose that a peer sends version 9 without a row that version 12 has overwritten. The replica then depends on
+ * version 12, and is incomplete until 12 arrives. Each version has an origin, which names the node and the database
+ * that wrote it. Version 12 counts as lost in either of two cases:
+ *
+ * - The member table no longer lists its origin.
+ * - The node that wrote it cannot supply it (`checkWriter`).
  */
 import {
   gaplessHead,
@@ -24,7 +26,7 @@ const LEGACY_LOSS_MARKER = VERSION_MAX;
 
 export class LostVersions {
   readonly #database: DatabasePort;
-  /** By origin, the version that was awaited when `checkWriter` found that the origin's own node cannot supply it. */
+  /** For each origin whose own node could not supply it, the version that this replica was waiting for at the time. */
   readonly #unsupplied = new Map<OriginId, number>();
 
   constructor(database: DatabasePort) {
@@ -42,13 +44,13 @@ export class LostVersions {
     const isLost = (origin: OriginId, version: number): boolean => {
       if (version === LEGACY_LOSS_MARKER) return true;
       const isWriterGone = !memberOrigins.has(origin);
-      // A finding of `checkWriter` applies only while the replica is still waiting for that same version.
+      // An entry of `#unsupplied` is outdated if this replica now waits for a different version.
       return isWriterGone || version === this.#unsupplied.get(origin);
     };
     return new Map(missingDependencies(this.#database).filter(([origin, version]) => isLost(origin, version)));
   }
 
-  /** Whether a peer with these versions can send some of the lost ones after all. */
+  /** Whether a peer can send some of the lost versions after all. `peerHoldings` lists the peer's versions. */
   isAnyOffered(peerHoldings: HoldingLookup): boolean {
     return [...this.find()].some(
       ([origin, version]) => version !== LEGACY_LOSS_MARKER && this.#hasFirstMissingVersion(peerHoldings, origin),
@@ -56,11 +58,11 @@ export class LostVersions {
   }
 
   /**
-   * Checks whether a peer can supply the missing versions that its own node wrote. If not, it is running a different
-   * database, so waiting is pointless even if the member table still lists that origin.
+   * Counts an awaited version as lost if it was written under the peer's node id, but the peer cannot supply it. The
+   * peer must then be running a different database.
    *
-   * The member table can stay wrong for ever. For example, a short-lived clone of the peer lists its own database
-   * there, and only this replica receives that write. The real peer then never learns that it has to correct the table.
+   * The member table may never show this loss. Suppose that a short-lived clone of the peer enters its own origin in
+   * the table, and only this replica receives the entry. The real peer never sees the entry, and so never corrects it.
    */
   checkWriter(peer: NodeId, peerHoldings: HoldingLookup): void {
     if (this.#database.isComplete) return this.#unsupplied.clear();

@@ -1,11 +1,11 @@
 /**
  * Recovers rows that this replica lacks because a writer is permanently gone (design decision 5).
  *
- * Suppose that A writes a row, and B overwrites it. A peer then sends us A's transaction (version) without that row,
- * and our replica is "incomplete" until B's version arrives. If it never will, we merge other replicas' rows into ours.
- * One complete peer can be enough. Failing that, we merge all members.
+ * Suppose that A writes a row, and B overwrites it. A peer then sends A's transaction (version) without the row, and
+ * this replica is "incomplete" until B's version arrives. If B's version is lost, the replica gets the row by merging
+ * peers, which means copying all their rows. One complete peer can be enough. Failing that, it merges all members.
  *
- * `MergePlanner` calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
+ * The caller repeatedly calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
  */
 import {
   coversHeads,
@@ -32,7 +32,7 @@ interface Repair {
   readonly lost: Heads;
   /** The peers whose rows have been merged during this repair. */
   readonly merged: Set<NodeId>;
-  /** No peer is read before this time. */
+  /** The earliest time at which the next merge may start. */
   notBeforeMs: number;
   readonly peerChoice: RepairPeerChoice;
   /** Decides whether one merged peer had every row that may be missing here. */
@@ -57,8 +57,8 @@ export class LostWriterRepair {
   }
 
   /**
-   * Returns the peer whose rows to merge now, if any. It starts a repair if versions are lost, and marks that repair as
-   * finished once no member is left to merge.
+   * Returns the peer to merge now, if any. As side effects, it starts a repair if versions are lost, and marks the
+   * repair as finished once no member is left to merge.
    */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     // 1. Start, continue or cancel the repair, depending on which versions are lost now.
@@ -68,7 +68,8 @@ export class LostWriterRepair {
       return undefined;
     }
     const self = originNode(this.#database.origin);
-    // Many members may need this repair at once. Their rank by node id spreads them over different peers and times.
+    // Many members may need this repair at once. Each uses its position in the order of node ids (`rank`) to choose a
+    // peer and a time, so that they do not all load the same peer.
     const rank = peers.filter((peer) => peer < self).length;
     const repair = this.#continueOrStartRepair(lost, rank, monotonicMs);
     if (monotonicMs < repair.notBeforeMs || this.#awaitsWritersBesides(lost)) return undefined;
@@ -78,12 +79,12 @@ export class LostWriterRepair {
     // Even if no peer was complete, there is nothing more to recover once all have been merged.
     if (this.#hasMergedAllMembers(repair, unmergedPeers, self)) repair.finishedWith = "all";
     const chosen = repair.peerChoice.next(unmergedPeers, this.#completePeers, rank, monotonicMs);
-    // Remember which versions we have now, so that `onMerged` can check that the peer had them all.
+    // Remember this replica's current versions, so that `onMerged` can check that the peer had them all.
     if (chosen !== undefined) repair.fullCopyCheck.beforeMerge();
     return chosen;
   }
 
-  /** The repair starts again if more versions have been lost since it began. */
+  /** Returns the running repair. Starts a new repair if there is none, or if more versions have been lost since. */
   #continueOrStartRepair(lost: Heads, rank: number, nowMs: number): Repair {
     if (this.#repair !== undefined && coversHeads(this.#repair.lost, lost)) return this.#repair;
     this.#repair = {
@@ -97,7 +98,10 @@ export class LostWriterRepair {
     return this.#repair;
   }
 
-  /** The repair waits while other missing versions can still arrive, as they may bring news of the lost writers. */
+  /**
+   * Whether this replica is also waiting for versions that can still arrive. The repair waits for those versions,
+   * because they may bring news of the lost writers.
+   */
   #awaitsWritersBesides(lost: Heads): boolean {
     const awaitedWriters = missingDependencies(this.#database); // These include the lost writers.
     return awaitedWriters.length > lost.size;
@@ -122,7 +126,7 @@ export class LostWriterRepair {
       return;
     }
     repair.merged.add(peer);
-    // This one peer was enough if it was complete, and had every version that we had before the merge.
+    // This one peer was enough if it was complete, and had every version that this replica had before the merge.
     if (repair.fullCopyCheck.passes(peerStateAtStart)) repair.finishedWith = "one";
   }
 
@@ -135,16 +139,14 @@ export class LostWriterRepair {
     });
   }
 
-  /**
-   * Ends the repair once enough peers have been merged, and returns the writers to stop waiting for. Their lost
-   * versions do not count as held, so they are replicated as usual if a writer returns after all.
-   */
+  /** Ends the repair if enough peers have been merged, and returns the lost writers to stop waiting for. */
   takeResult(): { readonly origins: OriginId[]; readonly from: "one" | "all" } | undefined {
     if (this.#repair?.finishedWith === undefined) return undefined;
     const { lost: lostAtStart, finishedWith } = this.#repair;
     this.#repair = undefined;
     const origins: OriginId[] = [];
     for (const [origin, neededVersion] of this.#lostVersions.find()) {
+      // Leave out a writer of which more versions have been lost since the repair began.
       const isCoveredByRepair = neededVersion <= (lostAtStart.get(origin) ?? 0);
       if (isCoveredByRepair) origins.push(origin);
     }
@@ -153,7 +155,7 @@ export class LostWriterRepair {
 
   // The remaining methods take news from normal replication.
 
-  /** Records whether a peer is complete, which it shows by offering a digest of its rows for comparison. */
+  /** Records whether a peer is complete. */
   noteComparable(peer: NodeId, isComplete: boolean): void {
     if (!isComplete) return void this.#completePeers.delete(peer);
     // A peer that has just become complete is worth merging again.
@@ -174,8 +176,8 @@ export class LostWriterRepair {
   }
 
   /**
-   * Called when more transactions arrive without their overwritten rows. The peer that we have merged may have lacked
-   * those rows too, so a repair that relied on that one peer is reopened.
+   * Handles the arrival of more versions without their overwritten rows. If the repair finished after merging one peer,
+   * it is reopened, because that peer may have lacked these rows too.
    */
   noteRebuiltChanges(): void {
     const repair = this.#repair;

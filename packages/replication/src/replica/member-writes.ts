@@ -1,7 +1,8 @@
 /**
- * Keeps the replicated member table up to date. If a host goes offline, the other members first record its departure,
- * so that it no longer counts towards majorities, and much later remove (evict) it. About once a second, this class
- * undoes such records about this node, which is evidently running, and writes those that are due about other nodes.
+ * Writes this node's updates to the replicated member table, about once a second.
+ *
+ * When a host goes offline, the other members record its departure, and much later remove (evict) it from the table.
+ * This class writes such records about other nodes. It also undoes any about this node, which is evidently running.
  */
 import { type NodeId, type Now, originNode } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -26,28 +27,31 @@ export class MemberWrites {
     this.#ownRow = new OwnMemberRow(database, writes);
   }
 
-  /** Throws `store-failed`. */
+  /** Writes the records that are due. `seen` says which members are live. Throws `store-failed`. */
   onRound(seen: MembersSeen, now: Now): ReplicaEffect[] {
     // After a restart, `mayWrite` is false while peers check that this disk has not been rolled back.
     const effects = this.#diskCheck.mayWrite ? this.#recordOwnReturn(now) : [];
     const recordsAboutOthers = this.#eviction.due(seen, now);
     effects.push(...recordsAboutOthers.flatMap((row) => this.#writes.writeOwn(row, now)));
-    this.#eviction.noteWritten(); // Keeps it from recording the same absence twice.
+    // Tell `Eviction` which absences now have a record, so that it does not return those records again.
+    this.#eviction.noteWritten();
     return effects;
   }
 
+  /** Undoes an eviction or departure that other members have recorded for this node. */
   #recordOwnReturn(now: Now): ReplicaEffect[] {
     const { members, origin } = this.#database;
     const self = originNode(origin);
     return [
-      // Take a new writer id (origin), because agents of earlier releases never accept an evicted id again.
+      // An evicted node takes a new writer id (origin), because agents of earlier releases never accept an evicted id.
       ...(members.isSelfEvicted ? this.#diskCheck.renew("evicted", now) : []),
+      // Restore this node's row in the member table, if the row is missing or wrong.
       ...this.#ownRow.rewriteIfWrong(self, now),
       ...this.#withdrawDeparture(self, now),
     ];
   }
 
-  /** If a departure is recorded for this node, withdraws it by writing one without a cause. */
+  /** Clears this node's departure record, if it has one. `departing(self, undefined)` means "has not departed". */
   #withdrawDeparture(self: NodeId, now: Now): ReplicaEffect[] {
     const { members } = this.#database;
     if (members.departure(self) === undefined) return [];

@@ -1,10 +1,10 @@
 /**
- * Decides when this member copies (merges) all of a peer's rows, instead of exchanging single transactions (versions).
- * There are three reasons. Each has its own helper, to which this class passes the news from peers.
+ * Decides when this member merges a peer, which means copying all of the peer's rows instead of fetching single
+ * transactions (versions). There are three reasons for a merge, and a helper class watches for each:
  *
- * - `behind`: very many versions are missing here. This merge starts at once, and the others in a later round.
- * - `lost-writer`: a peer has sent version 5 without one row, because version 8 overwrites it. This replica now awaits
- *   that row. If version 8 is lost together with its writer, only a merge can bring the row.
+ * - `behind`: very many versions are missing here.
+ * - `lost-writer`: a peer has sent version 5 without one row, because version 8 overwrites that row. This replica is
+ *   "incomplete" until 8 arrives. If 8 is lost together with its writer, only a merge can bring the row.
  * - `differing`: a peer has the same versions, but different rows (divergence).
  */
 import type { Holdings, NodeId, Now } from "@patina/base";
@@ -35,10 +35,14 @@ export class MergePlanner {
     this.#divergenceRepair = new DivergenceRepair(database, config);
   }
 
-  /** Handles a peer's report of its versions. The report may omit writers for which both hold the same. */
+  /**
+   * Handles a peer's report of its versions, and starts a merge at once if this replica is far behind. The report may
+   * omit the writers of which both replicas hold the same versions.
+   */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
     this.#lostWriterRepair.noteWriter(peer, theirs); // A version is lost if even its writer lacks it.
-    this.#lostWriterRepair.noteOffer(theirs, now); // The repair waits while a peer can still send such versions.
+    // Postpone the lost-writer repair if this peer can send the lost versions after all.
+    this.#lostWriterRepair.noteOffer(theirs, now);
     this.#merge.noteOrigins(theirs.size); // A merge's timeout grows with the number of writers.
     return this.#farBehind.needsSnapshot(theirs, now) ? this.#merge.begin(peer, "behind", now) : [];
   }
@@ -51,12 +55,13 @@ export class MergePlanner {
     return [...effects, ...this.#divergenceRepair.takeRequestsTo(peers)];
   }
 
-  /** Repairing a lost writer takes priority over peers with different rows. */
+  /** Starts a `lost-writer` merge if one is due, or else a `differing` merge. */
   #beginNextMerge(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    // If this replica no longer awaits any rows, an interrupted merge need not be resumed.
+    // A replica that has become complete in another way need not resume an interrupted merge.
     if (this.#database.isComplete) this.#merge.dropInterrupted();
 
-    // A lost-writer repair merges one peer after another. If `nextPeer` finds none left, it marks the repair as done.
+    // A lost-writer repair merges one peer after another. `nextPeer` marks the repair as done if no peer is left, so
+    // check for the repair's end after that call.
     const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
     const repairEndEffects = this.#endLostWriterRepairIfDone();
     if (repairEndEffects.length > 0) return repairEndEffects;
@@ -66,7 +71,7 @@ export class MergePlanner {
     return differingPeer === undefined ? [] : this.#merge.begin(differingPeer, "differing", now);
   }
 
-  /** Throws `store-failed`. */
+  /** Tells the helpers that a merge has finished. Throws `store-failed`. */
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#farBehind.onMerged();
     this.#divergenceRepair.onMerged(merged, now);
@@ -75,13 +80,13 @@ export class MergePlanner {
     return this.#endLostWriterRepairIfDone();
   }
 
-  /** Gives up waiting for the lost versions if enough peers have been merged. Otherwise, it returns no effects. */
+  /** Stops waiting for the lost versions if enough peers have been merged. Returns an event only in that case. */
   #endLostWriterRepairIfDone(): ReplicaEffect[] {
     const result = this.#lostWriterRepair.takeResult();
     if (result === undefined) return [];
     const { origins: lostWriters } = result;
-    // An interrupted merge may have left rows here whose versions were never recorded. Normal replication cannot pass
-    // those rows on, so the peers have to merge them from this member.
+    // An interrupted merge may have left rows here without recording their versions. Normal replication sends only
+    // recorded versions, so the peers can get those rows only by merging this member.
     const hasRowsWithoutVersions = this.#database.merges.giveUp(lostWriters);
     if (hasRowsWithoutVersions) this.#divergenceRepair.askPeersToMerge();
     const repairFinished = event({ kind: "restituted", ...result });
@@ -92,7 +97,7 @@ export class MergePlanner {
     return this.#merge.reason !== undefined;
   }
 
-  /** Whether a merge is copying missing data. No versions are requested meanwhile, as the snapshot has nearly all. */
+  /** Whether a running merge is bringing nearly all missing versions, so that none need be requested separately. */
   get isCopying(): boolean {
     return this.#isMerging && this.#merge.reason !== "differing";
   }
@@ -105,17 +110,17 @@ export class MergePlanner {
 
   // News for the `lost-writer` case.
 
-  /** "Comparable" means that the peer awaits no overwritten rows itself, so it is a good source for the repair. */
+  /** Records whether the peer is complete (`isComparable`), which makes it a good source for the repair. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
     this.#lostWriterRepair.noteComparable(peer, isComparable);
   }
 
-  /** The peer holds exactly the same versions as this replica, so it cannot supply the missing ones. */
+  /** Handles a peer that holds exactly this replica's versions, and so cannot supply a missing version. */
   noteEqualHoldings(peer: NodeId): void {
     this.#lostWriterRepair.noteWriter(peer, this.#database.held);
   }
 
-  /** More versions have arrived without their overwritten rows, so the peers merged so far may no longer be enough. */
+  /** Records that more versions have arrived with rows omitted, so the peers merged so far may not be enough. */
   noteRebuiltChanges(): void {
     this.#lostWriterRepair.noteRebuiltChanges();
   }
@@ -126,12 +131,12 @@ export class MergePlanner {
     this.#divergenceRepair.noteCompared(peer, hasSameRows);
   }
 
-  /** The peer asks this member to merge its rows. */
+  /** Handles a peer's request to be merged. */
   onDiffers(peer: NodeId): void {
     this.#divergenceRepair.onAskedToMerge(peer);
   }
 
-  /** This replica and the peer have different content under the same version numbers. */
+  /** Records that this replica and the peer have different content under the same version numbers. */
   noteFork(peer: NodeId): void {
     this.#divergenceRepair.noteFork(peer);
   }

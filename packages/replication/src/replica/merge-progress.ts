@@ -1,36 +1,31 @@
 /**
- * Works out which transactions a replica has gained by merging a snapshot of a peer's rows, which arrives in pieces.
+ * Holds the state of a merge, in which a replica copies a snapshot of a peer's rows, piece by piece. Its main job is to
+ * work out which transactions the replica has gained.
  *
- * Each writer (origin) numbers its transactions as versions, and a replica's holdings say which of them it has. If the
- * sender holds versions 1-50, and a row of version 7 could not be written here, the merge has brought 1-6 and 8-50.
+ * Each writer (origin) numbers its transactions as versions, and a replica's holdings list the versions that it has. If
+ * the sender holds versions 1-50, and a row of version 7 could not be written here, the merge has brought 1-6 and 8-50.
  */
 import { heldVersions, type Holdings, type OriginId, Ranges } from "@patina/base";
 import type { SnapshotPiece } from "@patina/gossip";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 
 export class MergeProgress {
-  /** The versions that the senders of all pieces held. */
+  /** The versions that the snapshot covers: those that its sender held. */
   coveredVersions: ReadonlyMap<OriginId, Ranges>;
   /**
-   * The versions with skipped rows, whose timestamp was too far ahead or which a table rejected. They arrive later
-   * through normal replication.
+   * The versions of which a row was skipped, because it was dated too far ahead or its table rejected it. Normal
+   * replication fetches these versions later.
    */
   readonly skippedVersions = new Map<OriginId, Ranges>();
-
-  // `PieceWriter`, which writes the rows, reads the next two fields and sets the third.
-
   /** The versions that the current sender last reported. */
   senderHoldings: Holdings;
-  /** Which records of deleted rows the current sender has purged. Undefined if it has purged none. */
+  /** Which tombstones (records of deleted rows) the current sender has purged. Undefined if it has purged none. */
   senderPurge: PurgeAnnouncement | undefined;
-  /** Whether the merge has restored rows that were missing from versions which this replica already held. */
+  /** Set by the caller if the merge has brought a row that was missing although its version was already held. */
   hasRecovered = false;
-
-  // The last two fields are only kept for the merge's result.
-
-  /** The state that the sender reported with the first piece. */
+  /** The versions that the sender held (`holdings`) and needed (`dependencies`) at the first piece. */
   readonly first: Pick<SnapshotPiece, "holdings" | "dependencies">;
-  /** How many local rows were removed because the sender had deleted them. */
+  /** The caller's count of the local rows that it has removed because the sender had deleted them. */
   removed = 0;
 
   constructor({ holdings, dependencies }: SnapshotPiece) {
@@ -40,8 +35,8 @@ export class MergeProgress {
   }
 
   /**
-   * Adopts the state that a sender has reported. An interrupted merge may resume with another sender, and then covers
-   * only what both held. If the first held a writer's versions 1-50 and the second 1-40, only 1-40 are covered.
+   * Records the state that a sender has reported. An interrupted merge may resume with another sender, and then covers
+   * only the versions that both senders held. If the first held 1-50 and the second holds 1-40, only 1-40 are covered.
    */
   noteSenderState(holdings: Holdings, purge: PurgeAnnouncement | undefined): void {
     const covered = new Map<OriginId, Ranges>();
@@ -59,7 +54,7 @@ export class MergeProgress {
     this.skippedVersions.set(origin, Ranges.of(version, version).union(earlier));
   }
 
-  /** The covered versions, without the skipped ones. */
+  /** Returns the versions that the merge has brought in full: those that are covered and were not skipped. */
   mergedVersions(): Map<OriginId, Ranges> {
     const merged = new Map<OriginId, Ranges>();
     for (const [origin, versions] of this.coveredVersions)

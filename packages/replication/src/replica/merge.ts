@@ -4,8 +4,7 @@
  *
  * 1. `onPiece` writes the snapshot's pieces, which are requested one at a time.
  * 2. If this replica missed deletions whose tombstones the peer has purged, `sweep` removes the deleted rows.
- * 3. `#finish` records the peer's versions as held. This comes last, so that an interrupted merge is simply found to be
- *    necessary again.
+ * 3. `#finish` records the peer's versions as held.
  */
 import type { NodeId, Now } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
@@ -28,7 +27,7 @@ import { PieceWriter } from "./piece-writer.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
-/** A batch of the peer's rows. `number` identifies it, and `previous` is the number of the piece that it builds on. */
+/** A batch of the peer's rows. `number` and `previous` chain the pieces, so that a stale response is recognised. */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
 /** The timer that makes `RemoteChanges` call `sweep` again. */
@@ -51,9 +50,8 @@ export interface MergeStep {
 }
 
 /**
- * A replica catches up if it lacks so many versions that the snapshot is smaller (`behind`), or if it missed a purged
- * deletion (`outdated`). Any other merge is a repair: two replicas have the same versions but different rows, or this
- * one depends on versions that will never arrive.
+ * Whether the merge is a catch-up: this replica lacks very many versions (`behind`), or has missed a purged deletion
+ * (`outdated`). Any other merge is a repair, which looks for rows that are missing from versions already held here.
  */
 const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
 
@@ -62,9 +60,9 @@ export class Merge {
   readonly #config: AgentConfig;
   readonly #writer: PieceWriter;
   readonly #pieceRequests: PieceRequests;
-  /** The peer that is being asked, with the request's deadline and retries. Undefined while no merge is running. */
+  /** The exchange with the current peer, including its deadline and retries. Undefined while no merge is running. */
   #transfer: Transfer | undefined;
-  /** What has been merged so far. It outlives an interrupted transfer, so that any peer can continue it. */
+  /** What has been merged so far. It outlives an interrupted transfer, so that another peer can send the rest. */
   #snapshot: IncomingSnapshot | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig, futureDatedChanges: EarlyChanges) {
@@ -74,7 +72,7 @@ export class Merge {
     this.#pieceRequests = new PieceRequests(database, config);
   }
 
-  /** Does nothing while another merge is under way. */
+  /** Starts a merge by requesting a piece. Does nothing while another merge is running. */
   begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
     if (this.#transfer !== undefined) return [];
     // Only a catch-up merge may resume from the progress of an interrupted merge.
@@ -101,8 +99,9 @@ export class Merge {
     if (!answersLastRequest(piece, transfer, this.#cursor)) return { effects: [] };
     noteReceived(transfer); // Resets the count of retries.
 
-    // Some pieces, such as the first, also carry the peer's full state: its versions, and what it has purged. If it has
-    // purged more meanwhile, a row from an earlier piece may have been deleted without a trace, so start again.
+    // Some pieces, such as the first, also carry the peer's full state: its versions, and which tombstones it has
+    // purged. A new purge may have erased the tombstone of a row that an earlier piece brought. Nothing would ever
+    // delete that row here, so start again.
     if (hasFullState(piece) && this.#snapshot?.isInvalidatedBy(senderPurge) === true) {
       this.#discardSnapshot();
       return { effects: [this.#requestPiece(transfer, now)] };
@@ -137,12 +136,15 @@ export class Merge {
     if (transfer === undefined || snapshot?.missedPurge === undefined) return { effects: [] };
     transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs; // `onRoundDue` retries after this deadline.
     const { rows, isDone } = snapshot.sweep(snapshot.missedPurge, this.#config.sweepRowsMax);
-    // A call either announces removed rows or finishes the merge, but never both.
+    // If the last batch has removed rows, report them now, and leave step 3 to the next call.
     if (rows.length > 0) return { effects: [event({ kind: "changed", source: "remote", rows }), SCHEDULE_SWEEP] };
     return isDone ? this.#finish(transfer, snapshot, []) : { effects: [SCHEDULE_SWEEP] };
   }
 
-  /** Step 3. */
+  /**
+   * Step 3: records the peer's versions as held, and ends the merge. This step comes last, so that after an
+   * interruption the versions still count as missing, and cause another merge.
+   */
   #finish({ peer, reason }: Transfer, snapshot: IncomingSnapshot, effects: ReplicaEffect[]): MergeStep {
     const { skippedVersions, first, hasRecovered, removed } = snapshot.progress;
     snapshot.recordVersions();
@@ -154,14 +156,14 @@ export class Merge {
     };
   }
 
-  /** Undefined unless a merge is under way. */
+  /** The reason for the running merge. Undefined if no merge is running. */
   get reason(): MergeReason | undefined {
     return this.#transfer?.reason;
   }
 
   /**
-   * Whether deleted rows are being removed. Remote changes must wait meanwhile, because another outdated replica could
-   * send a deleted row again after the sweep has passed it.
+   * Whether step 2 is running. Remote changes must wait meanwhile. Otherwise another outdated replica could send a
+   * deleted row into a part of the table that has already been swept, and the row would survive.
    */
   get isSweeping(): boolean {
     return this.#snapshot?.missedPurge !== undefined; // `planSweep` sets this field if a sweep is needed.

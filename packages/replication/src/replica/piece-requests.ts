@@ -1,11 +1,11 @@
 /**
- * Requests the pieces of a peer's snapshot one at a time, for `Merge`, and recognises the responses.
+ * Requests the pieces of a snapshot of a peer's rows one at a time, and recognises the responses.
  *
- * Besides rows, the first piece has the peer's full state, such as its version vector. That state is large, so a later
- * request names the `previous` piece that was written here, and the peer may then omit the state:
+ * Besides rows, the first piece carries the peer's full state, such as its version vector. The state is large, so each
+ * later request names the last piece that was written here. The peer may then omit the state:
  *
  *   request { previous: 0 }  ->  piece { number: 7, previous: 0 }, with the full state
- *   request { previous: 7 }  ->  piece { number: 8, previous: 7 }, without it
+ *   request { previous: 7 }  ->  piece { number: 8, previous: 7 }, without the full state
  */
 import type { NodeId, Now } from "@patina/base";
 import { isSameCursor } from "@patina/gossip";
@@ -14,7 +14,7 @@ import type { DatabasePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 
-/** As `previous`, this asks for the full state in a request, and marks a piece that has the full state. */
+/** The value of `previous` in a request for the full state, and in a piece that has the full state. */
 const NO_PREVIOUS_PIECE = 0;
 
 interface PieceHeader {
@@ -31,7 +31,7 @@ export interface Transfer {
   /** The monotonic time at which the merge's next step becomes overdue. */
   untilMs: number;
   retries: number;
-  /** The piece that the next request names. */
+  /** The value of `previous` for the next request. */
   previous: number;
 }
 
@@ -40,15 +40,15 @@ export function newTransfer(peer: NodeId, reason: MergeReason): Transfer {
 }
 
 /**
- * Extra timeout for large pieces. A piece may list every database that has ever written (origin) four times. At
- * 4 Mbit/s, the lists of 1,000 origins take this long to arrive.
+ * The extra timeout for every 1,000 writers (databases that have ever written). A piece may list each writer four
+ * times. At 4 Mbit/s, those lists take 200 ms per 1,000 writers.
  */
 const WAIT_PER_1000_ORIGINS_MS = 200;
 
 export class PieceRequests {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** The most writers (origins) that a peer has reported. */
+  /** The most writers that any peer has reported. */
   #originCountMax = 0;
 
   constructor(database: DatabasePort, config: AgentConfig) {
@@ -75,18 +75,22 @@ export function hasFullState(piece: PieceHeader): boolean {
   return piece.previous === NO_PREVIOUS_PIECE;
 }
 
-/** False for a stale piece, such as a second response to a repeated request. */
+/** Whether the piece responds to the latest request. A second response to a repeated request does not. */
 export function answersLastRequest(piece: PieceHeader, transfer: Transfer, requestedCursor: Uint8Array): boolean {
   if (!isSameCursor(piece.after, requestedCursor)) return false;
   return hasFullState(piece) || piece.previous === transfer.previous;
 }
 
-/** Writing the piece may still fail. Until `noteWritten`, a further request therefore asks for the full state. */
+/**
+ * Records that a piece has arrived. Writing the piece may still fail, so until `noteWritten`, any further request asks
+ * for the full state.
+ */
 export function noteReceived(transfer: Transfer): void {
   transfer.retries = 0;
   transfer.previous = NO_PREVIOUS_PIECE;
 }
 
+/** Records that the piece was written, so that the next request can name it. */
 export function noteWritten(transfer: Transfer, piece: PieceHeader): void {
   transfer.previous = piece.number;
 }

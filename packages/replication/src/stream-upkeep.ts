@@ -1,7 +1,7 @@
 /**
  * Opens and closes an agent's streams (its connections to other members) as members come and go. In a small cluster,
- * every member has a stream to every other. In a large cluster (`isRelayed`), `delivery` chooses some members, which
- * pass changes on to the rest. The methods do no I/O, and return the effects that the caller must carry out.
+ * every member has a stream to every other. In a large cluster (`isRelayed`), an agent keeps streams to only some
+ * members, which relay its changes to the rest. The methods return effects for the caller to carry out.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
@@ -19,12 +19,13 @@ export class StreamUpkeep {
 
   onMemberChanged(member: Member, previous: MemberState | undefined): Effect[] {
     const { delivery, peers, streams } = this.#components;
-    // A switch between alive and suspect affects no stream. It happens often in a large cluster, so skip the update.
+    // If the same process was up before and is still up, it has at most switched between alive and suspect, which
+    // affects no stream. Such switches are frequent in a large cluster, which therefore skips the update.
     const keepsSameStreams = delivery.isRelayed && isUp(member) && isSameProcess(peers.up().get(member.nodeId), member);
     peers.onMember(member);
     const effects: Effect[] = [];
     if (!isUp(member)) effects.push(...streams.disconnect(member.nodeId));
-    // If a dead member is back, the network path to other members may be working again too.
+    // A dead member's return may mean that a network fault is over, so retry the other missing streams at once.
     if (previous === "dead" && isUp(member)) effects.push(...streams.redialAll());
     if (!keepsSameStreams) effects.push(...this.updateStreamsSoon());
     effects.push({ kind: "event", event: { kind: "member", member, previous } });
@@ -34,13 +35,14 @@ export class StreamUpkeep {
   /** Updates the streams. A large cluster waits briefly, so that one update covers many members that join at once. */
   updateStreamsSoon(): Effect[] {
     const { config, peers } = this.#components;
-    // The members are counted here, because `isRelayed` still reflects the previous update.
+    // Count the members instead of using `isRelayed`, which changes only when the streams are updated.
     if (peers.count <= config.gossip.directMembersMax) return this.updateStreams();
     if (this.#isStreamUpdateDue) return [];
     this.#isStreamUpdateDue = true;
     return [{ kind: "wake", afterMs: config.updateStreamsAfterMs, timer: { kind: "update-streams" } }];
   }
 
+  /** Lets `delivery` choose the members that need a stream, and opens and closes streams to match. */
   updateStreams(): Effect[] {
     const { delivery, peers, replica } = this.#components;
     this.#isStreamUpdateDue = false;
@@ -51,17 +53,18 @@ export class StreamUpkeep {
   }
 
   /**
-   * In a large cluster, opens a temporary stream to the next member that has no permanent one, so that every pair of
-   * members compares its data now and then. `slowdown` is the factor by which an overloaded host does this less often.
+   * In a large cluster, opens a temporary stream to the next member that has no permanent stream, so that every pair of
+   * members compares its data now and then. An overloaded host does this `slowdown` times less often.
    */
   rotateTemporaryStream(hasSynced: boolean, slowdown: number, now: Now): Effect[] {
     const { delivery, peers, rotatingSync } = this.#components;
     const keepsStreamTo = (node: NodeId): boolean => delivery.keepsStreamTo(node);
-    // An agent that still has to catch up skips this, because these streams are too short-lived for catching up.
+    // Until the agent has caught up (`hasSynced`), use no temporary streams: they close too soon for catching up.
     if (!delivery.isRelayed || !hasSynced) return rotatingSync.end(keepsStreamTo);
     return rotatingSync.next(peers.up(), keepsStreamTo, now, slowdown);
   }
 
+  /** Handles a closed stream. `isRefused` means that nothing was listening at the dialled address. */
   onClosed(stream: StreamId, isRefused?: boolean): Effect[] {
     const { streams, duplicatePeers, peers, reachability, replica } = this.#components;
     const { effects, node } = streams.onClosed(stream, isRefused);

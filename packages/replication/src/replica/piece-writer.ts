@@ -1,10 +1,6 @@
 /**
- * Writes the rows of one piece of a peer's snapshot to the database, for `Merge`. The rows are grouped into changes, by
- * the version (transaction) that wrote them. Each origin (writing database) numbers its own versions, and `Heads` has
- * one such number per origin.
- *
- * Every merge writes the rows of versions that are new here. A merge that looks for lost rows then also writes those of
- * versions that were already applied. If that second step changes the digest (the hash of all rows), rows were missing.
+ * Writes the rows of one piece of a peer's snapshot to the database. Each origin (writing database) numbers its
+ * transactions as versions, and a `Change` holds the rows of one version. `Heads` has one version number per origin.
  */
 import type { Change, Heads, Now } from "@patina/base";
 import type { SnapshotPiece } from "@patina/gossip";
@@ -25,15 +21,19 @@ export class PieceWriter {
     this.#earlyChanges = earlyChanges;
   }
 
+  /** Writes the rows of the versions that this replica has not applied yet. */
   writeNewVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const newChanges = piece.changes.filter((it) => !isApplied(this.#database, it));
     return this.#write(newChanges, piece.dependencies, progress, now);
   }
 
-  /** Recovers lost rows, without bringing deleted rows back. Sets `progress.hasRecovered` if any row changes. */
+  /**
+   * Writes the rows of the versions that this replica has already applied, in case some of those rows are missing here.
+   * Sets `progress.hasRecovered` if that changes the digest, the hash of all rows.
+   */
   rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const database = this.#database;
-    // Normally nothing is skipped. If the peer has missed deletions, though, its older rows may be deleted ones.
+    // If the peer has missed deletions, its older versions may contain deleted rows, so skip those versions.
     const skipUpTo = this.#versionsThatMayUndoDeletions(progress);
     const changes = piece.changes.filter(
       (it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0),
@@ -46,24 +46,26 @@ export class PieceWriter {
   }
 
   /**
-   * Returns, for each origin, the version up to which the peer's rows could undo a deletion. Suppose that version 3
-   * wrote a row, version 8 deleted it, and this replica has since purged its record of the deletion. A peer that never
-   * got version 8 still sends the row, and nothing here would reject it.
+   * Returns, for each origin, the version up to which the peer's rows could undo a deletion. The map is normally empty.
+   *
+   * Suppose that version 3 wrote a row, version 8 deleted it, and this replica has since purged its record of the
+   * deletion. A peer that never got version 8 still sends the row, and nothing here would reject it.
    */
   #versionsThatMayUndoDeletions(progress: MergeProgress): Heads {
     const { deletions } = this.#database;
     const deletionsPurgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
     const deletionsPurgedHere = deletions.forgotten(); // The latest of each origin: version 8 in the example.
-    // The peer knows of a deletion if it holds that version, or has purged it too.
+    // The peer has missed the deletion if it neither holds version 8 nor has purged that far itself.
     const hasPeerMissedDeletions = isOutdated(progress.senderHoldings, deletionsPurgedByPeer, deletionsPurgedHere);
-    // `settled` gives the versions that this replica had when it purged, say 1 to 40. The purge left no trace of which
-    // of them wrote the deleted row, so all of them must be skipped.
+    // The purge left no trace that version 3 was the one that wrote the row. So return every version that this replica
+    // held when it purged (`settled`).
     return hasPeerMissedDeletions ? deletions.settled() : new Map();
   }
 
   /**
-   * Changes whose timestamp (`hlc`) is too far in the future, or which a table rejects, are recorded as skipped.
-   * `dependencies` are later versions that have overwritten rows at the peer, and so must arrive here too.
+   * Writes the changes. A change is recorded as skipped if its timestamp (`hlc`) is too far in the future, or if a
+   * table rejects it. `dependencies` are later versions that have overwritten rows at the peer, and must arrive here
+   * too.
    */
   #write(changes: readonly Change[], dependencies: Heads, progress: MergeProgress, now: Now): ReplicaEffect[] {
     const latestTimestamp = this.#earlyChanges.latestAccepted(now, this.#database.highWater());

@@ -1,14 +1,15 @@
 /**
- * Runs anti-entropy for `Replica`: the periodic comparison with a peer that makes the cluster converge even if every
- * pushed change is lost. Each writer (origin) numbers its transactions as versions, and a member's holdings list the
- * versions that it has. In a round between A and B:
+ * Runs anti-entropy: the periodic comparison with a peer that makes the cluster converge even if every pushed change is
+ * lost. Each writer (origin) numbers its transactions as versions, and a member's holdings list the versions that it
+ * has. In a round between A and B:
  *
  * 1. A sends a `sum`, with a hash of its holdings and a digest of its rows (`onRoundDue`).
- * 2. If B has the same hash, it compares the digests, and replies with a `sum`. Different digests lead to a merge, in
- *    which a member reads a snapshot of all the other's rows.
+ * 2. If B has the same hash, B compares the digests, and ends the round with its own `sum` (`onSum`).
  * 3. Otherwise, B reports its holdings, in full (`onHoldings`) or only for recently active writers (`onRecent`).
  * 4. A requests the versions that it lacks. If B lacks some too, A replies with its own holdings.
  * 5. B's response ends with a `repaired` frame. If there may be more to fetch, A starts again (`onRepaired`).
+ *
+ * Along the way, this class passes what it learns about the peer to `#tombstoneGc`, `#diskCheck` and `#planner`.
  */
 import type { Heads, Holdings, NodeId, Now, Rng } from "@patina/base";
 import {
@@ -55,19 +56,19 @@ export class Reconciliation {
   /** Purges the records of deleted rows (tombstones), once comparisons show that every member has them on disk. */
   readonly #tombstoneGc: TombstoneGc;
   /**
-   * Detects that this member's disk was reset to an old copy, in which case peers hold writes of this member that it
-   * lacks itself. After a restart, local writes wait until comparisons have ruled that out.
+   * Detects that this member's disk was reset to an old copy. The sign is that a peer holds some of this member's own
+   * writes which the disk lacks. A peer without such writes "confirms" the disk.
    */
   readonly #diskCheck: StaleDiskCheck;
-  /** Decides when to merge, from what each comparison shows about the peer. */
+  /** Decides when to merge a snapshot of all of a peer's rows, for example because the digests differ. */
   readonly #planner: MergePlanner;
   /** Times the rounds, and picks their peers. Its `onAnswer` ends the round with a peer. */
   readonly #antiEntropy: AntiEntropy;
   readonly #requests: VersionRequests;
   readonly #caughtUp: CaughtUpEvents;
   /**
-   * A peer may send version 5 without a row that version 9 has overwritten. This member then depends on version 9.
-   * Until that arrives, `remindWriter` asks for it in each comparison with the member that wrote it.
+   * Tracks the versions that this member depends on. If a peer sends version 5 without a row that version 9 has
+   * overwritten, this member depends on version 9. `remindWriter` asks the writer of version 9 to send it.
    */
   readonly dependencies: DependencyExchange;
   /** Peers that held the same versions at the last comparison. */
@@ -79,13 +80,13 @@ export class Reconciliation {
   readonly #receiver: ReportReceiver;
   /** `database.held.revision`, a counter of changes to this member's holdings, at the last round. */
   #revisionAtRound: number | undefined;
-  /** The same counter when a peer was last asked for all missing versions. */
+  /** `database.held.revision` when a peer was last asked for all missing versions. */
   #revisionAtRequest: number | undefined;
   /** Whether any peer has reported different versions or rows since the last round. */
   #hasDiffered = false;
   /**
-   * Whether to add a report of the versions on disk to the first response. This is set in a large cluster, where many
-   * peers connect for only one comparison.
+   * Whether the report in step 3 is followed by a report of the versions on disk. A large cluster needs this, because
+   * many of its peers connect for only one comparison.
    */
   reportsDurableAtOnce = false;
 
@@ -110,9 +111,7 @@ export class Reconciliation {
     return { kind: "wake", afterMs: this.#antiEntropy.nextRoundAfterMs(), timer: { kind: "sync" } };
   }
 
-  /**
-   * Starts a round with one of the peers, unless one is in progress. Idle rounds may be skipped, unless `isHurried`.
-   */
+  /** Starts a round with a peer, unless a round is running. An idle round may be skipped, unless `isHurried`. */
   onRoundDue(peers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
     const revision = this.#database.held.revision;
     // A round is idle if no peer has differed, no version was added, and no dependency is missing (`isComplete`).
@@ -152,12 +151,15 @@ export class Reconciliation {
     return haveSameVersions ? this.#onSameVersions(from, theirs, now) : this.#onDifferentVersions(from, theirs, now);
   }
 
+  /** Reports this member's holdings (step 3), unless the peer's `sum` was already a reply. */
   #onDifferentVersions(from: NodeId, { isReply }: SumFrame, now: Now): ReplicaEffect[] {
     this.#peersWithSameVersions.delete(from);
     this.#hasDiffered = true;
     if (isReply) {
       this.#antiEntropy.onAnswer(from, now);
-      return []; // One of us has applied more versions meanwhile. The next round compares again.
+      // The peer replied because the hashes matched, but one side has gained versions since. Leave that to the next
+      // round.
+      return [];
     }
     const report = this.#reports.current(from, INVITING_REPLY);
     return this.reportsDurableAtOnce ? [report, ...this.#reports.durable(from)] : [report];
@@ -167,15 +169,15 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     this.#peersWithSameVersions.add(from);
     this.#planner.noteEqualHoldings(from);
-    // If the peer has these versions on disk, tell the tombstone collector. No exceptions are passed, as all are equal.
+    // Tell the tombstone collector that the peer has this member's versions on disk, without any exception.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [
       ...this.#caughtUp.announce(from, now), // Emits the `synced` event.
       ...this.dependencies.remindWriter(from),
-      // Full reports are costly, so only one peer at a time is asked for one. Now compare with those that had to wait.
+      // Full reports are costly, so some peers may have been kept waiting. Compare with those peers now.
       ...this.#receiver.resumePostponedPeers(from),
     ];
-    // The peer's holdings equal ours, so there is nothing to fetch, and it confirms at once that our disk is current.
+    // The peer holds nothing that this member lacks, so it confirms the disk at once.
     const awaitsResponse = false;
     this.#diskCheck.onHoldings(from, this.#database.held, awaitsResponse, now);
     const ours = this.#database.comparableDigest();
@@ -201,14 +203,14 @@ export class Reconciliation {
     return this.#receiver.onShort(from, frame, now, (theirs, all) => this.#actOnReport(from, theirs, all, now));
   }
 
-  /** The peer found our list of recently active writers insufficient. */
+  /** Sends the full holdings to a peer for which the list of recently active writers was not enough. */
   onHoldingsWant(from: NodeId, flags: Report): ReplicaEffect[] {
     return this.#reports.repeatInFull(from, flags);
   }
 
   /**
-   * Handles a report of either size. `theirs` may omit origins where the peer is not ahead, whereas `fullHoldings`
-   * builds the complete list on demand.
+   * Handles a peer's report of its holdings. `theirs` may omit the writers for which the peer is not ahead, and
+   * `fullHoldings` builds the complete list on demand.
    */
   #actOnReport(from: NodeId, theirs: Holdings, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
     this.#hasDiffered = true;
@@ -231,12 +233,10 @@ export class Reconciliation {
 
   // Step 5: handle the response to the request.
 
-  /**
-   * Handles a `repairing` frame, which lists, by writer, the highest version on which the peer's rows depend. The disk
-   * check gets this member's own entry, which may name a write that the disk has lost.
-   */
+  /** Handles the `repairing` frame that begins a response. It lists the versions on which the response depends. */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
     this.dependencies.onReceived(dependencies);
+    // A dependency on one of this member's own versions may reveal a write that the disk has lost.
     return this.#diskCheck.onOwnVersion(dependencies.get(this.#database.origin) ?? 0, now);
   }
 

@@ -1,6 +1,7 @@
 /**
- * Applies the changes that other members send. They first enter the `Inbox`, which puts each writer's (origin's)
- * numbered transactions (versions) in order. What happens next depends on the load:
+ * Applies the data that other members send: single changes, and the pieces of snapshots. A change is one numbered
+ * transaction (version) of one writer (origin). Changes first enter the `Inbox`, which puts them in order. What happens
+ * next depends on the load:
  *
  *   quiet     changes are applied as soon as they arrive
  *   busy      changes are gathered for a few milliseconds, so that many frames share one transaction
@@ -23,7 +24,7 @@ import { Gathering } from "./gathering.js";
 interface SharedParts extends CommitParts {
   readonly config: AgentConfig;
   readonly inbox: Inbox;
-  /** Compares this replica with peers, and requests (`want`) the transactions, or versions, that it lacks. */
+  /** Compares this replica with peers. Its `want` method requests missing versions. */
   readonly reconciliation: Reconciliation;
   /** Delays changes whose timestamps are in the future. */
   readonly early: EarlyChanges;
@@ -68,12 +69,13 @@ export class RemoteChanges {
       const gaps = inbox.knownGaps(database.held, writers);
       return [...this.#gathering.waitForMore(config.gossip.gatherMs), ...reconciliation.want(from, gaps, now)];
     }
-    // Apply the changes now. One writer's backlog is left to its timer, so that it does not delay the other writers.
+    // Apply the changes now. During a backlog, the scope `fresh` applies only the changes of writers without a backlog,
+    // so that those writers do not have to wait for it.
     const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
 
-  /** Changes are gathered while frames arrive quickly. Waiting gains nothing during a backlog, or with a full slice. */
+  /** Whether to wait for more changes. Waiting helps if frames arrive quickly, with no backlog and no full slice. */
   #shouldGather(newChanges: readonly Change[], now: Now): boolean {
     const { config, inbox } = this.#shared;
     // A frame with nothing new neither starts nor ends the gathering.
@@ -96,7 +98,7 @@ export class RemoteChanges {
   /** Commits one slice from the inbox. The scope `fresh` leaves out the writers that have a backlog. */
   #applyNextSlice(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
     const { database, config, inbox, early, merge } = this.#shared;
-    // Wait while a snapshot merge is removing deleted rows. A change could bring back a row that it has already passed.
+    // Apply nothing during a sweep. A change could put a deleted row back into a part that has already been swept.
     if (merge.isSweeping) return [];
     this.#gathering.onApplied();
 
@@ -116,7 +118,8 @@ export class RemoteChanges {
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
 
-    // 3. Schedule a retry of the future-dated changes. That needs all of them, and `fresh` has skipped some writers.
+    // 3. Schedule a retry of the future-dated changes. `waitFor` needs the complete list of them, so skip this step if
+    // the scope `fresh` has left out some writers.
     return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
   }
 
@@ -157,6 +160,7 @@ export class RemoteChanges {
     const { database, diskCheck, merge } = this.#shared;
     // If the peer knows of our own version 9, but we have written only 7, then our disk is an old copy.
     const diskCheckEffects = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
+    // The piece also counts as the peer's response, for which the disk check may be waiting.
     diskCheck.onAnswered(from, now);
     // This database wrote its own versions, so it need not wait for them.
     const dependencies = new Map([...piece.dependencies].filter(([origin]) => origin !== database.origin));
@@ -166,7 +170,7 @@ export class RemoteChanges {
     ];
   }
 
-  /** After a merge, applies the changes that arrived meanwhile, and compares with the peer. */
+  /** Returns a merge step's effects. After the last step, also applies the waiting changes, and compares again. */
   #afterMergeStep({ effects, merged }: MergeStep, now: Now): ReplicaEffect[] {
     if (merged === undefined) return effects;
     const { planner, reconciliation } = this.#shared;

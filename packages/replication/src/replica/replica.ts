@@ -1,13 +1,13 @@
 /**
  * Keeps one member's replica of the cluster's data in sync with the others. Each database numbers its transactions as
- * versions, and they reach a peer in one of three ways, each of which is the fallback for the one before:
+ * versions. A version reaches a peer in one of three ways:
  *
  * 1. `Spread` pushes each new version immediately.
- * 2. `Reconciliation` regularly compares versions with a peer, and fetches the missing ones.
- * 3. `Merge` reads all of a peer's rows.
+ * 2. If the push is lost, `Reconciliation` fetches the version in its next comparison (anti-entropy round).
+ * 3. If fetching versions is not enough, `Merge` reads all of a peer's rows.
  *
- * This class only creates the components, and passes each write, timer and network message (frame) to the right one.
- * Its methods return effects, such as "send this frame to that node", to its owner, `Agent`.
+ * This class creates the components, passes each write, timer and network message (frame) to the right component, and
+ * periodically syncs the database to disk. Its methods return effects, such as "send this frame to that node".
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { Inbox } from "@patina/gossip";
@@ -62,10 +62,11 @@ export class Replica {
   readonly #tombstoneGc: TombstoneGc;
   /** Decides which members have been down for so long that they are removed. */
   readonly #eviction: Eviction;
-  /** What peers have purged. A member that was away for too long learns from this that it has missed deletions. */
+  /** Records which tombstones peers have purged, which can show that this member has missed deletions. */
   readonly #announcements: PurgeAnnouncements;
-  /** Reads all of a peer's rows, if fetching versions is not enough. The planner decides when. */
+  /** Reads all of a peer's rows. */
   readonly #merge: Merge;
+  /** Decides when to merge. */
   readonly #planner: MergePlanner;
   /**
    * A host that starts from an old copy of its disk would reuse version numbers. After a restart, this check therefore
@@ -125,8 +126,8 @@ export class Replica {
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
     const joinMemberTable = (): ReplicaEffect[] => {
-      // Two copies of a disk must not write under the same database id. If an earlier run seems never to have used its
-      // id, this disk may have been copied just before the first write. A new id then costs nothing, so take one.
+      // Two copies of a disk must not write under the same database id. If this disk shows no write under the id that
+      // an earlier run took, it may be a copy from just before that run's first write. Replace the id to be safe.
       this.#diskCheck.replaceUnusedId();
       return [
         // An id with writes is replaced only if a copy is suspected, for example because the host's address changed.
@@ -180,8 +181,8 @@ export class Replica {
   #onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     const effects = [...this.#syncToDisk(now), ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now))];
     const isLargeCluster = this.#spread.announcesHeads; // Only large clusters announce their latest versions.
-    // Tombstones can be purged only after a report from every member, which takes a large cluster many rounds. While
-    // they pile up, even an idle member must therefore run every round.
+    // A purge needs a report from every member, and collecting those takes a large cluster many rounds. While
+    // tombstones are piling up, even an idle member therefore skips no round.
     const mustNotSkipRound = isLargeCluster && this.hasManyTombstones;
     return [...effects, ...this.#reconciliation.onRoundDue(peers, now, mustNotSkipRound)];
   }
@@ -189,22 +190,20 @@ export class Replica {
   /** Requests the versions that peers have announced, but that have not arrived. */
   #onPullDue(now: Now): ReplicaEffect[] {
     const { asks, effects } = this.#spread.onPullDue(now);
-    // `pullAfterMs` lists the delay before each attempt. A request times out after the delay of the second attempt.
+    // `pullAfterMs` lists the delay before each attempt. The second delay also serves as the request's timeout.
     const [, timeoutMs] = this.#config.gossip.pullAfterMs;
     const wants = asks.flatMap(({ from, gaps }) => this.#reconciliation.want(from, gaps, now, timeoutMs));
     return [...wants, ...effects];
   }
 
-  /**
-   * Periodically syncs the applied changes to disk, so that other members can rely on them. It then lets the database
-   * purge tombstones.
-   */
+  /** Syncs the applied changes to disk if that is due, and then runs the tombstone collector. */
   #syncToDisk(now: Now): ReplicaEffect[] {
     try {
       if (this.syncsAt(now)) {
         this.#database.makeDurable();
         this.#syncedMs = now.monotonicMs;
       }
+      // Other members may rely on this replica's versions only if they are on disk, with no rows missing.
       if (this.#database.isDurable && this.#database.isComplete) this.#tombstoneGc.noteDurable(now);
       const isMerging = this.#merge.reason !== undefined;
       this.#tombstoneGc.run(now, isMerging);
@@ -218,19 +217,21 @@ export class Replica {
 
   /** Set in a large cluster, whose members pass changes on for each other instead of all being connected. */
   set isRelayed(isOn: boolean) {
-    // A change can get lost on the way, so also announce the numbers of new versions.
+    // A relay may lose a change. Announcing the numbers of new versions lets the other members notice the loss.
     this.#spread.announcesHeads = isOn;
-    // Many peers connect for only one comparison, so the first response must say which versions are on disk here.
+    // To purge tombstones, a peer must know which versions are on disk here. Many peers connect for only one
+    // comparison, so tell them in the first response.
     this.#reconciliation.reportsDurableAtOnce = isOn;
   }
 
   /**
-   * Starts a comparison with a peer that has just connected. It also sends the hash of the peer's own latest version
-   * that is held here, from which the peer can tell whether its disk is an old copy.
+   * Starts a comparison with a peer that has just connected. Also sends the hash of the latest version received from
+   * that peer, so that the peer can tell whether its own disk is an old copy.
    */
   greet(peer: NodeId, now: Now): ReplicaEffect[] {
     const hashFrames = sendHistoryHashes(this.#database, peer);
-    // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
+    // Drop the peer's versions that are still in the inbox. The peer may have restarted from an old disk that lacks
+    // those versions, and would then use their numbers for different transactions.
     const noExceptions = (): Ranges => Ranges.empty;
     this.#inbox.drop((writerId) => originNode(writerId) === peer, noExceptions);
     return [...hashFrames, ...this.compareWith(peer, now)];
@@ -280,11 +281,12 @@ export class Replica {
     return !this.#database.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
   }
 
+  /** How long the node has been down. Undefined if it is up, or is not in the member table. */
   goneForMs(node: NodeId, now: Now): number | undefined {
     return this.#eviction.goneForMs(node, now);
   }
 
-  /** The writer whose versions peers have been offering for too long without their arriving, if there is one. */
+  /** Returns a writer, if any, whose versions are still missing here although peers have long had them. */
   overdue(now: Now): Overdue | undefined {
     return this.#planner.offers.overdue(now);
   }

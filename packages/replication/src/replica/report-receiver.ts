@@ -1,7 +1,11 @@
 /**
- * Handles the reports in which a peer lists the transactions (versions) that it holds from each writer. If the peer is
- * ahead, this member fetches what it lacks. If the peer is behind, it gets this member's report as a reply, unless its
- * own report was already a reply. The methods send nothing themselves, but return the messages as effects.
+ * Handles the reports in which a peer lists the transactions (versions) that it holds from each writer.
+ *
+ * - If the peer is ahead, this member fetches what it lacks.
+ * - If the peer is behind, this member replies with its own report, unless the peer's report was itself a reply.
+ * - If a short report is not enough to tell, this member asks for a full report.
+ *
+ * The methods return their messages as effects.
  */
 import { type Holdings, NO_HOLDING, type NodeId, type Now } from "@patina/base";
 import { type AntiEntropy, hasVersionsBeyond, type Frame } from "@patina/gossip";
@@ -11,14 +15,14 @@ import type { DatabasePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import { FullReportLimiter } from "./full-report-limiter.js";
 
-/** Lists all writers. */
+/** A report that lists all writers. */
 type FullReport = Extract<Frame, { kind: "holdings" }>;
 /** The usual report. It lists only the recently active writers, with one hash for the rest. */
 type ShortReport = Extract<Frame, { kind: "recent" }>;
 
 /**
- * Requests the versions that the peer has and this member lacks. `listed` covers only the writers in the report. If the
- * function needs the peer's versions for every writer, it calls `buildAll`.
+ * A callback that requests the versions which the peer has and this member lacks. `listed` has the peer's versions for
+ * the writers in the report. `buildAll` returns the peer's versions for every writer.
  */
 type FetchMissing = (listed: Holdings, buildAll: () => Holdings) => ReplicaEffect[];
 
@@ -61,7 +65,7 @@ export class ReportReceiver {
     const { holdings: listed, restHash, isReply, isDurable } = frame;
     const { held: ours } = this.#database;
     const ourRestHash = ours.hash(listed.keys()); // `hash` leaves out the given writers.
-    // Different hashes mean that the two sides differ in an unlisted writer. Only the full report shows in which.
+    // If the hashes differ, the two sides differ in an unlisted writer, and only the full report shows which writer.
     if (ourRestHash !== restHash) return this.#askForFullReport(from, frame, now);
 
     // The peer holds the same as this member, except for the listed writers.
@@ -77,13 +81,13 @@ export class ReportReceiver {
   #askForFullReport(peer: NodeId, { isReply, isDurable }: ShortReport, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(peer, now); // The peer has responded, even if its report was not enough.
     if (!this.#fullReports.mayAsk(peer, now)) return []; // It is another peer's turn, so this one is postponed.
-    // The full report takes the place of the short one, so it is requested with the same two flags.
+    // The full report replaces the short report, so the request tells the peer which flags the short report had.
     return [{ kind: "frame", to: peer, frame: { kind: "holdings-want", isReply, isDurable } }];
   }
 
   /**
-   * Called when a peer's hash matches ours. This member has then largely caught up, and may no longer need full reports
-   * from the postponed peers. It starts a new comparison with each, by sending a checksum of its data (`sum`).
+   * Starts a new comparison with each postponed peer, by sending a checksum (`sum`). Call it when a peer's hash matches
+   * this member's. This member has then largely caught up, so the postponed peers' short reports may now be enough.
    */
   resumePostponedPeers(matchedPeer: NodeId): ReplicaEffect[] {
     const postponedPeers = this.#fullReports.onMatched(matchedPeer);

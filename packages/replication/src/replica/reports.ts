@@ -1,9 +1,11 @@
 /**
- * Builds the reports in which this member tells a peer which transactions (versions) it has. They serve two purposes:
+ * Builds the reports in which this member tells a peer which transactions (versions) it has. The peer uses them in two
+ * ways:
  *
- * - The peer fetches what it lacks. For that, it needs the current versions.
- * - The peer purges a tombstone once every member has the deletion on disk. For that, it trusts only reports with the
- *   flag `isDurable`. A busy member's current versions are never all on disk, so it also reports its last fsync.
+ * - To fetch what it lacks, the peer needs this member's current versions.
+ * - To purge a tombstone, the peer must know that every member has the deletion on disk, so it needs a report with the
+ *   flag `isDurable`. A busy member's current versions are never all on disk. Such a member therefore sends a second
+ *   report, of the versions that it had at its last fsync.
  */
 import type { NodeId, Now } from "@patina/base";
 import { type Frame, NOT_COMPARABLE, type Report } from "@patina/gossip";
@@ -13,8 +15,9 @@ import type { ReplicaEffect } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 import { VersionLists } from "./version-lists.js";
 
-/** A peer may respond to a report with one of its own, but never to a reply. */
+/** Flags a report that the peer may answer with a report of its own. */
 export const INVITING_REPLY = { isReply: false } as const;
+/** Flags a report that the peer must not answer. */
 export const AS_REPLY = { isReply: true } as const;
 
 /** A report of the last fsync is flagged as a reply, so that the peer sends nothing in return. */
@@ -30,7 +33,7 @@ export class Reports {
   readonly #parts: ReportsParts;
   /** A full list has every writer's versions. A short list has those that changed recently, and a hash of the rest. */
   readonly #lists: VersionLists;
-  /** Identifies the last fsync that each peer has been told of. */
+  /** For each peer, the database's revision (a change counter) at the last fsync that was reported to that peer. */
   readonly #reportedRevisions = new Map<NodeId, number>();
 
   constructor({ database, config, tombstoneGc }: ReportsParts) {
@@ -38,10 +41,10 @@ export class Reports {
     this.#lists = new VersionLists(database, config);
   }
 
-  /** The smallest report: one hash of the current versions, and one of all rows. */
+  /** Builds the smallest report: a hash of the current versions, and a hash of all rows (the digest). */
   sum(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     const { database } = this.#parts;
-    // There is no hash of the rows while they may rightly differ from a peer's, for example after a rejected change.
+    // Omit the digest while the rows are expected to differ from a peer's, as they do after a rejected change.
     const digest = database.comparableDigest() ?? NOT_COMPARABLE;
     const holdingsHash = database.held.hash();
     return frameTo(to, { kind: "sum", holdingsHash, digest, isReply, isDurable: this.#isAllOnDisk });
@@ -60,7 +63,7 @@ export class Reports {
     return [frameTo(to, this.#lists.shortIfPossible(FSYNC_FLAGS, lastFsync))];
   }
 
-  /** Responds to a peer that could not use a short list. `original` has the flags with which that list was sent. */
+  /** Sends a full list to a peer for which a short list was not enough. `original` has the short list's flags. */
   repeatInFull(to: NodeId, original: Report): ReplicaEffect[] {
     const current = frameTo(to, this.#lists.full({ isReply: original.isReply, isDurable: this.#isAllOnDisk }));
     if (!original.isDurable || this.#isAllOnDisk) return [current];
@@ -70,7 +73,7 @@ export class Reports {
     return lastFsync === undefined ? [current] : [current, frameTo(to, this.#lists.full(FSYNC_FLAGS, lastFsync))];
   }
 
-  /** Whether the current versions are on disk, and no rows that they depend on have yet to arrive. */
+  /** Whether the current versions are on disk, with none of their rows still missing. */
   get #isAllOnDisk(): boolean {
     return this.#parts.database.isDurable && this.#parts.database.isComplete;
   }

@@ -32,8 +32,8 @@ export class RequestResponder {
   }
 
   /**
-   * Responds to a request for versions. The results of all steps are sent together, because each further response would
-   * cost the peer two round trips. After a database error, nothing is sent, which is safer than breaking off.
+   * Starts the response to a request for versions. All steps contribute to a single response, because each further
+   * response would cost the peer two round trips. After a database error, the peer gets nothing rather than a fragment.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const database = this.#database;
@@ -42,13 +42,13 @@ export class RequestResponder {
     return catchDatabaseErrors(() => this.#readStep(from, new ResponseDraft(database, gossip, wants, steps)));
   }
 
-  /** A draft that reaches this limit is sent as it is, and tells the peer if versions are still missing. */
+  /** Returns how many steps a draft may take. After that, it is sent as it is, and marked as incomplete if need be. */
   #allowedSteps(peer: NodeId): number {
     // Only one draft is kept for each peer, so a second request must be answered at once.
     if (this.#drafts.has(peer)) return SINGLE_STEP;
-    // If version 9 has overwritten a row of version 5, then 5 is sent without that row, and the response must say "you
-    // also need 9". The list of such versions is read only at the last step. While this replica still awaits some of
-    // them itself, that list can shrink between steps, and might no longer cover what an earlier step has read.
+    // Suppose that this replica got version 5 without a row that version 9 overwrites, and is still waiting for 9. A
+    // response with version 5 must warn the peer: "You also need 9." Such warnings are built in the last step. If this
+    // replica gave up waiting for 9 between two steps, the warning would be lost, so read everything in one step.
     if (!this.#database.isComplete) return SINGLE_STEP;
     return this.#config.gossip.repairStepsMax;
   }
@@ -61,7 +61,8 @@ export class RequestResponder {
     this.#drafts.delete(to);
     return catchDatabaseErrors(() => {
       if (!draft.isOutdated) return this.#readStep(to, draft);
-      // Tombstones were purged since the draft began, so it might bring a deleted row back at the peer. Start over.
+      // A row in the draft may since have been deleted, and its tombstone purged. The peer would keep that row for
+      // ever, so start a new draft.
       return this.#readStep(to, new ResponseDraft(this.#database, this.#config.gossip, draft.wants, SINGLE_STEP));
     });
   }
@@ -95,8 +96,8 @@ export class RequestResponder {
 }
 
 /**
- * Keeps the writers whose purged tombstones may be among the wanted versions. A purge up to version 7 affects a request
- * for 5 to 9, but not one for 8 to 9.
+ * Returns the purges that may have removed tombstones from the wanted versions. A purge up to version 7 affects a
+ * request for 5 to 9, but not a request for 8 to 9.
  */
 function purgesAffecting(wants: readonly OriginRanges[], lastPurgedByWriter: Heads): Heads {
   const affecting = new Map<OriginId, number>();

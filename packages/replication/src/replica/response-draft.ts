@@ -11,21 +11,23 @@ export class ResponseDraft {
   readonly wants: readonly OriginRanges[];
   readonly #database: DatabasePort;
   readonly #config: GossipConfig;
-  /** The database's record of purged tombstones when the draft began. `isOutdated` checks if it has been replaced. */
+  /** The database's record of purged tombstones when the draft began. Only the object's identity is used. */
   readonly #forgotten: unknown;
   /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
   readonly #frames: Frame[] = [];
   /** The versions whose rows have all been overwritten, so that only their numbers are sent. */
   readonly #empties: EmptyVersions[] = [];
-  /** When the bytes or the steps run out, the response is sent as it is, even if it is incomplete. */
+  /** How many more bytes may be read before the response is sent, even if it is incomplete. */
   #bytesLeft: number;
+  /** How many more steps may run before the response is sent, even if it is incomplete. */
   #stepsLeft: number;
   /** Whether requested versions were left out, because they exceed the limit or are not held here. */
   #lacksVersions = false;
   /** False once the response has a rebuilt version, which lacks any rows that were overwritten since. */
   #isExact = true;
 
+  /** `steps` must be 1 unless `database.isComplete`, or a dependency could be dropped before `frames` reads it. */
   constructor(database: DatabasePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
     this.#database = database;
     this.#config = config;
@@ -46,8 +48,9 @@ export class ResponseDraft {
   }
 
   /**
-   * Whether tombstones were purged since the draft began, so that it must be discarded. A row in the draft may have
-   * been deleted meanwhile, and without its tombstone it would permanently reappear at the peer.
+   * Whether tombstones were purged since the draft began, so that the draft must be discarded. Suppose that an earlier
+   * step read a row, which was then deleted. With the tombstone purged, the peer would get the row but never its
+   * deletion.
    */
   get isOutdated(): boolean {
     return this.#forgotten !== this.#database.deletions.forgotten(); // Each purge creates a new object.
@@ -77,10 +80,10 @@ export class ResponseDraft {
     return this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
   }
 
+  /** Returns the whole response: the dependencies, the changes, the empty versions, and a closing `repaired` frame. */
   frames(): Frame[] {
     // If version 9 overwrote a row of version 5, the rebuilt version 5 lacks that row. The dependencies tell the peer
-    // that it needs version 9 too. Reading them once, at the end, is enough, because the caller allows several steps
-    // only while the list of dependencies cannot shrink.
+    // that it needs version 9 too.
     const dependencyFrames: Frame[] = this.#isExact
       ? []
       : [{ kind: "repairing", dependencies: this.#database.dependencies() }];
@@ -89,7 +92,7 @@ export class ResponseDraft {
     return [...dependencyFrames, ...this.#frames, ...emptyFrames, { kind: "repaired", isComplete }];
   }
 
-  /** Adds what was read to the response. Empty versions are those whose rows have all been overwritten. */
+  /** Adds the result of one database read to the response. */
   #add(changes: readonly Change[], { origin, versions: empty }: EmptyVersions): void {
     const { frameBytesMax, spansMax } = this.#config;
     for (const versions of splitBySpans(empty, spansMax)) this.#empties.push({ origin, versions });
@@ -100,7 +103,7 @@ export class ResponseDraft {
   }
 }
 
-/** The decoder limits the spans in a set of versions. With a limit of 2, `1-3,5,8` becomes `1-3,5` and `8`. */
+/** Splits versions into sets that the peer can decode. With `spansMax` 2, `1-3,5,8` becomes `1-3,5` and `8`. */
 function splitBySpans(versions: Ranges, spansMax: number): Ranges[] {
   const parts: Ranges[] = [];
   let rest = versions;

@@ -1,6 +1,7 @@
 /**
- * Compares the cluster's member table with the members that are responding. From the result, `Eviction` learns who is
- * missing, and whether this member is entitled to record that in the table.
+ * Compares the cluster's member table with the members that are responding. The result shows which nodes are missing.
+ * Two further checks say whether this member may record a missing node in the table: `isOurTurn` and
+ * `hasHeardMajoritySince`.
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -23,6 +24,7 @@ export interface RollCall {
   readonly voters: readonly NodeId[];
   readonly isSmallCluster: boolean;
   readonly down: ReadonlySet<NodeId>;
+  /** The members that are down, plus, in a small cluster only, those that are suspected. */
   readonly downOrSuspected: ReadonlySet<NodeId>;
   /** How many responding members have a lower id than this one, and so get their turn to write a record first. */
   readonly lowerIdCount: number;
@@ -36,8 +38,9 @@ export function takeRollCall({ members, origin }: DatabasePort, config: AgentCon
   const others = members.roster().filter((node) => node !== self);
   const isSmallCluster = voters.length <= config.gossip.directMembersMax;
   const isDown = (node: NodeId): boolean => !live.has(node);
-  // Only a small cluster acts as early as on a suspicion. In a large one, most members are known only through gossip.
-  // Early in a network partition they still look alive, so the smaller side could take itself for the majority.
+  // A large cluster ignores suspicions. Suppose that a network partition has just begun. This member soon suspects its
+  // direct peers on the other side, but knows the other members there only through gossip, so they still look alive.
+  // Even on the smaller side, it would count a majority, and record the suspects as dead.
   const isDownOrSuspected = (node: NodeId): boolean => isDown(node) || (isSmallCluster && isSuspected(node));
   return {
     self,
@@ -53,8 +56,9 @@ export function takeRollCall({ members, origin }: DatabasePort, config: AgentCon
 const ROUNDS_PER_TURN = 2;
 
 /**
- * Normally, the member with the lowest id writes the record. It may be too new to have met the missing node, so in a
- * small cluster the others take turns after it: the second after two intervals, the third after four, and so on.
+ * Whether it is this member's turn to record a missing node. The member with the lowest id goes first. If that member
+ * has only just joined, it may not know the node. In a small cluster, the others therefore follow in the order of their
+ * ids: the second after two sync intervals, the third after four, and so on.
  */
 export function isOurTurn(rollCall: RollCall, missingForMs: number, config: AgentConfig): boolean {
   if (rollCall.lowerIdCount === 0) return true;
@@ -63,8 +67,8 @@ export function isOurTurn(rollCall: RollCall, missingForMs: number, config: Agen
 }
 
 /**
- * A network partition cuts off many members at once, but they are detected one by one. Only the members that were heard
- * from after a node went missing therefore count towards the majority.
+ * Whether most voters have been heard from since `sinceMs`, when a node went missing. Earlier contact proves nothing,
+ * because a partition that cut off the node may also have cut off members that still look alive.
  */
 export function hasHeardMajoritySince(sinceMs: number, { voters, self }: RollCall, heardOf: LastHeard): boolean {
   const votersHeardSince = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);

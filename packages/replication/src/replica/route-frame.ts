@@ -1,6 +1,7 @@
 /**
  * Passes each message (frame) from a peer to the component of `Replica` that handles it. Members exchange transactions,
- * which each writer numbers as versions. If that cannot make two replicas equal, one merges a snapshot of the other.
+ * which each writer numbers as versions. If that cannot make two replicas equal, one replica "merges" a snapshot of all
+ * the other's rows. This file starts such a merge if a peer's response shows that this member has missed deletions.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { Frame, UnknownFrame } from "@patina/gossip";
@@ -39,7 +40,8 @@ export interface FrameHandlers {
 
 export function routeFrame(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
   const { remoteChanges, diskCheck, planner } = handlers;
-  // A busy member gathers pushed changes into a batch. Other frames need a current database, so they apply it first.
+  // A busy member gathers pushed changes into a batch. Any other frame needs a current database, so apply the batch
+  // first.
   const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
   const effects = [...(isPush ? [] : remoteChanges.applyGathered(now)), ...dispatch(handlers, from, frame, now)];
   // Handling the frame may have revealed a fork: the peer has different content under the same version numbers.
@@ -49,12 +51,12 @@ export function routeFrame(handlers: FrameHandlers, from: NodeId, frame: Replica
 
 function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
   const { remoteChanges, spread, reconciliation, responder, announcements, merge, planner, diskCheck } = handlers;
-  // A peer's response to our request for versions takes several frames:
+  // A peer's response to a request for versions takes several frames:
   //
-  //   which tombstones it has purged → `repairing` → `changes` and `empty` → `repaired`
+  //   announcement of purged tombstones → `repairing` → `changes` and `empty` → `repaired`
   //
-  // The first part may show that we have missed a deletion which the peer can no longer send. We then ignore the data
-  // in the middle, and start a merge at `repaired`.
+  // The announcement may show that this member has missed a deletion which the peer can no longer send. This member
+  // then ignores the response's data, and starts a merge when `repaired` arrives.
   const hasMissedDeletions = announcements.outdates(from);
   switch (frame.kind) {
     // New data.
@@ -89,10 +91,10 @@ function dispatch(handlers: FrameHandlers, from: NodeId, frame: ReplicaFrame, no
         ...(hasMissedDeletions ? merge.begin(from, "outdated", now) : []),
         ...reconciliation.onRepaired(from, frame, now),
       ];
-    // The peer's hashes of this node's own history, which reveal a rolled-back disk.
+    // "These are my hashes of your own transactions." They can reveal that this member's disk is an old copy.
     case "links":
       return catchDatabaseErrors(() => diskCheck.onLinks(frame.links, now));
-    // Before a response, these three frames announce which tombstones the peer has purged.
+    // "I have purged these tombstones." The announcement consists of up to three frames.
     case "horizon":
     case "forgotten":
     case "settled":

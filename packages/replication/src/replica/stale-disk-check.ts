@@ -32,19 +32,20 @@ export class StaleDiskCheck {
   /** The nodes that had already been removed from the cluster when this process started. */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
   readonly #confirmations: PeerConfirmations;
-  /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
+  /** The groups of local writes that are waiting, in order of arrival. The daemon limits their number. */
   readonly #deferred: (readonly TicketedWrite[])[] = [];
-  /** Set if the wait ended without a single confirmation, and cleared once this database catches up with a peer. */
+  /** Whether writes began without a single peer's confirmation. Cleared once this database catches up with a peer. */
   isUnconfirmed = false;
 
-  /** `hasPeers` says whether there are seeds or known members. Without any, nobody can have seen another copy. */
+  /** `hasPeers` says whether there are seeds or known members. A database without peers has nobody to wait for. */
   constructor(database: DatabasePort, config: AgentConfig, hasPeers: boolean) {
     this.#database = database;
     this.#config = config;
     this.#confirmations = new PeerConfirmations(config);
     this.#history = new OwnHistory(database);
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
-    // A database that has never written under its id need not wait: the id is new, or `replaceUnusedId` replaces it.
+    // A database with no writes under its id need not wait, because it gets an id that no copy has used: either the id
+    // was just created, or `replaceUnusedId` will replace it.
     this.#mayWrite = this.#history.wasEmptyAtStart || isAlone;
     this.#evictedAtStart = new Set(database.members.evicted());
   }
@@ -61,19 +62,19 @@ export class StaleDiskCheck {
     return reason === undefined ? [] : this.renew(reason, now);
   }
 
-  // Step 1: checks at startup, which need no peer. Both throw `store-failed`.
+  // Step 1: checks at startup, which need no peer. They may throw `store-failed`.
 
   /**
-   * Silently replaces an id that an earlier run took but, according to this disk, never wrote under. The disk may have
-   * been copied just before the first write, and another new id costs the members nothing.
+   * Replaces an id that an earlier run took, if this disk shows no write under it. The disk may be a copy from just
+   * before that run's first write. Replacing an unused id costs the other members nothing, and emits no event.
    */
   replaceUnusedId(): void {
     if (hasUnusedId(this.#database)) this.#database.renew();
   }
 
   /**
-   * Takes a new id if the database has moved to another address or directory, or is older than its own backups. If no
-   * member will check the database, it also does so when the backups are unreachable.
+   * Takes a new id if the database has moved to another address or directory, or is older than its own backups. Also
+   * takes a new id if nothing can confirm the disk, because the backups are unreachable and no member will be asked.
    */
   renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
     const willMembersCheck = !this.#mayWrite;
@@ -82,13 +83,13 @@ export class StaleDiskCheck {
 
   // Step 2: hold back writes until the members have confirmed.
 
-  /** The members, and nodes evicted since the start. Any of them may have received versions that this disk has lost. */
+  /** Returns the nodes that may hold versions which this disk has lost: the members, and any evicted since startup. */
   nodesThatMustConfirm(): NodeId[] {
     const { members } = this.#database;
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
   }
 
-  /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
+  /** Sets `mayWrite` once the wait is over. `members` are the other nodes that must confirm. */
   decide(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#mayWrite) return [];
     this.#startedMs ??= now.monotonicMs;
@@ -131,31 +132,32 @@ export class StaleDiskCheck {
   }
 
   /**
-   * Handles a peer's report of the versions that it holds. Every report counts as a confirmation, because one that
-   * exposes an old copy makes us take a new id, after which confirmations no longer matter.
+   * Handles a peer's report of the versions that it holds: counts the report as a confirmation, and then checks it.
+   * Counting first is safe. If the check exposes an old copy, the database takes a new id, and `decide` no longer looks
+   * at confirmations.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isFetchingFromPeer: boolean, now: Now): ReplicaEffect[] {
-    // If we are fetching versions from the peer, they may reveal further members that must confirm. The peer's
-    // confirmation then takes effect only once they have arrived, in `onAnswered`.
+    // The versions that are being fetched from the peer may reveal further members that must confirm. The peer's
+    // confirmation therefore counts only once those versions have arrived (`onAnswered`).
     if (isFetchingFromPeer) this.#confirmations.awaitResponse(peer);
     else this.#confirmations.confirm(peer, now);
     const ourLastVersionAtPeer = theirs.get(this.#database.origin)?.head ?? 0;
     return this.onOwnVersion(ourLastVersionAtPeer, now);
   }
 
-  /** The peer has finished the answer to our first request. */
+  /** Counts the peer's confirmation, now that the versions requested from that peer have arrived. */
   onAnswered(peer: NodeId, now: Now): void {
     this.#confirmations.onResponse(peer, now);
   }
 
-  /** This database has caught up with the peer. */
+  /** Records that this database has caught up with the peer, which also counts as the peer's confirmation. */
   onSynced(peer: NodeId, now: Now): void {
     this.#isCaughtUp = true;
     this.isUnconfirmed = false;
     this.#confirmations.confirm(peer, now);
   }
 
-  /** If writes are still held back, a forgotten peer has to confirm again when it returns. */
+  /** Handles a peer's disconnection. If writes are still waiting, the peer must confirm again when it reconnects. */
   forgetPeer(peer: NodeId): void {
     this.#confirmations.stopAwaiting(peer);
     if (!this.#mayWrite) this.#confirmations.revoke(peer);

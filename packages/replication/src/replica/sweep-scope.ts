@@ -1,10 +1,10 @@
 /**
- * Lets a replica that was away for a long time work out which of its rows were deleted meanwhile. It downloads a
- * snapshot of a peer's rows (a merge), and may then remove (sweep) local rows that the snapshot lacks.
+ * Decides which local rows a replica may remove ("sweep") because a snapshot of a peer's rows lacks them. A replica
+ * needs this after it has been away for so long that the peer has purged its records of deletions.
  *
- * Each writer (origin) numbers its transactions (versions). Suppose that version 5 inserted a row, version 9 deleted
- * it, and the peer has since purged its record of the deletion (the tombstone). The only evidence left is that the peer
- * had version 5, and yet lacks the row. If the peer never had version 5, the row is just new to it, and must stay.
+ * Each writer (origin) numbers its transactions (versions). Suppose that version 5 inserted a row which the snapshot
+ * lacks. If the peer had version 5, then the peer once had the row, so the row must have been deleted. If the peer
+ * never had version 5, the row has just not reached the peer, and must stay.
  *
  * `Heads` is a map from each writer to one version number.
  */
@@ -12,11 +12,12 @@ import { type Heads, type OriginId, Ranges } from "@patina/base";
 import type { MergeProgress } from "./merge-progress.js";
 
 /**
- * The versions whose rows count as deleted if the snapshot lacks them. The snapshot must cover the version, and the
- * peer must have held it in full when it purged.
+ * Returns the versions whose rows count as deleted if the snapshot lacks them. A version must meet three conditions:
  *
- * Cloned disks add a third limit. If a writer's disk was copied at version 7 and both copies kept writing, `forkedAt`
- * has 7 for it. The peer's version 8 may then differ from ours, so the rows of versions above 7 are kept.
+ * - The snapshot covers the version.
+ * - The peer held the version in full when it purged.
+ * - The version is not above `forkedAt`. If a writer's disk was cloned at version 7 and both copies kept writing, there
+ *   are two different versions 8. The peer may hold the other version 8, and never have had this replica's rows.
  */
 export function sweepableVersions(
   { coveredVersions: versionsInSnapshot }: MergeProgress,

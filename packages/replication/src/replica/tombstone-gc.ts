@@ -24,7 +24,7 @@ import type { DatabasePort } from "../ports.js";
 import { ScanThrottle } from "./scan-throttle.js";
 import { SnapshotReaders } from "./snapshot-readers.js";
 
-/** Members report a version only after syncing it to disk, so they get this many sync intervals to report it. */
+/** How long members get to report a version, in disk-sync intervals. They report it only after syncing it to disk. */
 const SYNCS_PER_ROUND_MAX = 4;
 
 /** The versions that were on disk at one moment. `revision` is a counter that grows whenever the holdings change. */
@@ -38,22 +38,23 @@ export class TombstoneGc {
   readonly #config: AgentConfig;
   /** Collects the reports, and finds the "stable" versions, whose tombstones are safe to purge. */
   readonly #stability: Stability;
-  /** This member's own report. */
+  /** This member's own report: the versions that it has on disk. */
   #durable: DurableHoldings | undefined;
-  /** Updating that report and ending a round both scan the whole version vector, so each is throttled. */
+  /** Limits how often `#durable` is updated, because each update scans the whole version vector. */
   readonly #ownReportThrottle: ScanThrottle;
+  /** Limits how often a round ends, because ending a round also scans the whole version vector. */
   readonly #roundThrottle: ScanThrottle;
-  /** Each member has a copy of the database, with an `OriginId`. This caches the list of those ids as a map by node. */
+  /** A cache for `#databaseIdOf`. `copies` lists the members' database ids, and `byNode` indexes that list. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** The peers that are currently downloading all of this member's rows. */
   readonly #snapshotReaders: SnapshotReaders;
-  /** The last round's result: each writer's highest stable version (`heads`), and the databases that took part. */
+  /** The last round's result: each writer's highest stable version (`heads`), and the members' database ids then. */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
   #isPurgePending = false;
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
-  /** An agent that is still joining purges nothing, because every member would then have to merge its rows. */
+  /** Says whether this agent is still joining. A purge at that time would force every member to merge its rows. */
   readonly #joining: JoinState;
 
   constructor(database: DatabasePort, config: AgentConfig, joining = JOINED) {
@@ -68,7 +69,7 @@ export class TombstoneGc {
 
   /**
    * Ends the round if all members have reported, and tells the database which tombstones it may purge. Call it
-   * regularly.
+   * regularly. `isMerging` says whether this member is merging a snapshot of a peer's rows.
    */
   run(now: Now, isMerging = false): void {
     if (this.#durable === undefined) return; // No round can end without this member's own report.
@@ -80,13 +81,14 @@ export class TombstoneGc {
 
     if (!this.#isPurgePending) return;
     if (!isSameList(memberDatabaseIds, this.#stable.copies)) {
-      // A member that joined after the round may have an older write of a deleted row, so the purge is cancelled.
+      // The members have changed since the round. A new member may hold an old write of a deleted row, and without the
+      // tombstone, that write would bring the row back. Cancel the purge.
       this.#isPurgePending = false;
       return;
     }
 
-    // A replica that missed a purged deletion repairs itself by merging a snapshot of a peer's rows. While this member
-    // or a peer is doing so, the purge stays pending, and a later call carries it out.
+    // Leave the purge to a later call while this member is merging a peer's snapshot, or a peer is merging this
+    // member's snapshot, or this member is still joining.
     const isPeerMerging = this.#snapshotReaders.isAnyReading;
     if (isMerging || isPeerMerging || this.#joining.isWaiting) return;
     this.#isPurgePending = false;
@@ -116,17 +118,17 @@ export class TombstoneGc {
 
   // The reports that make up a round.
 
-  /** A member reports what it holds on disk. The report is ignored if its sender is not in the member table. */
+  /** Records a member's report of what it holds on disk. Ignores a sender that is not in the member table. */
   noteHeld(member: NodeId, holdings: Holdings): void {
     const databaseId = this.#databaseIdOf(member);
     if (databaseId !== undefined) this.#stability.noteHeld(databaseId, holdings);
   }
 
-  /** A member sends an abbreviated report: "I hold the same versions as you, except for these writers". */
+  /** Records a member's short report: "I hold the same versions as you, except for these writers." */
   noteHeldExcept(member: NodeId, exceptions: Holdings = new Map()): void {
     const { held } = this.#database;
-    // A shortcut: without exceptions, our own holdings can serve as the member's full report. Copying them is cheap
-    // only if there are few writers.
+    // Without exceptions, the member's holdings equal this member's, so a copy of those can serve as a full report.
+    // Take this shortcut only if there are few writers, because the copy is expensive otherwise.
     const hasFewWriters = held.size <= this.#config.gossip.wholeOriginsMax;
     if (exceptions.size === 0 && hasFewWriters) return this.noteHeld(member, held.all());
     const databaseId = this.#databaseIdOf(member);

@@ -1,10 +1,9 @@
 /**
- * Routes outgoing frames. It decides which members get a change directly and which through a relay, and chooses each
- * frame's lane, the priority queue of a stream (see `lanes.ts`). It also opens and releases streams as members come and
- * go.
+ * Routes outgoing messages (frames), and keeps open the connections (streams) that the routes need. It decides which
+ * members get a change directly and which through a relay, and chooses each frame's priority queue (lane).
  *
- * Where sending a change would be too costly, the peer gets a `heads` frame instead. That names only each writer's
- * latest version, and the peer requests what it lacks.
+ * If sending a change would be too costly, the peer gets a `heads` frame instead. That frame has only each writer's
+ * latest transaction number, and the peer then requests the transactions that it lacks.
  */
 import { type Change, changeBytes, type Heads, must, type NodeId, type Rng } from "@patina/base";
 import { encodeFrame, type Frame, type Interval, Topology } from "@patina/gossip";
@@ -50,10 +49,7 @@ export class Delivery {
     return this.#topology.isLarge;
   }
 
-  /**
-   * Opens the streams that the topology needs, and releases those to other live members. Streams to dead members are
-   * closed separately.
-   */
+  /** Opens the streams that the topology needs, and releases the streams to live members that it no longer needs. */
   updateStreams(up: ReadonlyMap<NodeId, Member>, mayRelay: (node: NodeId) => boolean): Effect[] {
     this.#topology.update([...up.keys()], mayRelay);
     const previousPeers = this.#streamPeers;
@@ -70,8 +66,8 @@ export class Delivery {
   }
 
   /**
-   * Sends one frame. All frames for the same peer and lane in one step of the agent form a message, which is queued or
-   * dropped as a whole. `begunMessages` records which messages this step has started.
+   * Sends one frame. Frames for the same peer and lane that are sent with the same `begunMessages` set form a unit,
+   * which the lane queues or drops as a whole. The set records which units already have their first frame.
    */
   sendFrame(to: NodeId, frame: Frame, begunMessages = new Set<string>()): Effect[] {
     const lane = RESPONSE_FRAMES.has(frame.kind) ? "repair" : "control";
@@ -80,19 +76,18 @@ export class Delivery {
     return this.#streams.send(to, lane, encodeFrame(frame), isContinuation);
   }
 
-  /**
-   * Sends this member's own changes to all members. A large cluster is divided into groups, and each other group
-   * gets the changes through two relays, in case one fails. `isUrgent` means that the changes include a deletion.
-   */
+  /** Sends this member's own changes to all members. `isUrgent` means that the changes include a deletion. */
   broadcast(changes: readonly Change[], isUrgent: boolean, isBusy = false): Effect[] {
     const lane: Lane = isUrgent ? "urgent" : "own";
+    // A large cluster is divided into groups. This member's own group gets the changes directly. Every other group gets
+    // them through two relays, in case one relay fails.
     const { direct, relays } = this.#topology.routes((node) => this.#streams.isReachable(node));
     const effects = this.#pushAll(direct, lane, changes);
     const isLargeBatch =
       changes.reduce((sum, change) => sum + changeBytes(change), 0) > this.#config.gossip.relayTwiceBytesMax;
     for (const { to, interval, isSecond } of relays) {
-      // A second copy doubles the frames that every member receives. That is too costly for a large batch, and for
-      // routine changes in a busy cluster, so the second relay then gets only the heads.
+      // Using the second relay doubles the frames that every member receives. That is too costly for a large batch, or
+      // for non-urgent changes in a busy cluster. The second relay then gets only a `heads` frame.
       if (isSecond && (isLargeBatch || (isBusy && !isUrgent)))
         effects.push(...this.#streams.sendHeads(to, encodeHeads(changes)));
       else effects.push(...this.#push(to, lane, encodeFrame({ kind: "relay", interval, changes }), changes));
@@ -106,7 +101,7 @@ export class Delivery {
     return this.#pushAll(nodes, "relayed", changes);
   }
 
-  /** Tells a few random members which versions exist, in case a relay lost some. */
+  /** Sends a `heads` frame to a few random members, so that they notice any changes that a relay has lost. */
   announceHeads(heads: Heads): Effect[] {
     const bytes = encodeFrame({ kind: "heads", heads });
     const reachable = this.#streams.reachable();
@@ -122,7 +117,7 @@ export class Delivery {
     return nodes.flatMap((node) => this.#push(node, lane, bytes, changes));
   }
 
-  /** A lagging peer gets only the heads of the changes. */
+  /** Sends the encoded changes to a peer, or only a `heads` frame if the peer's send queue has overflowed. */
   #push(node: NodeId, lane: Lane, bytes: Uint8Array, changes: readonly Change[]): Effect[] {
     if (this.#streams.isLagging(node)) return this.#streams.sendHeads(node, encodeHeads(changes));
     return this.#streams.send(node, lane, bytes);

@@ -1,11 +1,10 @@
 /**
  * Detects that two of this member's peers have the same node id, which happens when a copied data directory is run
- * twice. The process that started later wins. Frames from the older process are ignored, because the writes of two
- * databases would otherwise be mistaken for those of one. The older process is told so on its stream, since its
- * datagrams are discarded as replays.
+ * twice. Their writes would be mistaken for those of one database, so the process that started later wins. This class
+ * rejects the older process's connection (stream), and tells that process why.
  *
- * Only streams count as evidence, because they prove both a certificate and a running process. Datagrams can be
- * replayed, or forged by anyone who has the cluster's key.
+ * Only streams count as evidence, because a stream proves both a certificate and a running process. The failure
+ * detector's datagrams can be replayed, or forged by anyone who has the cluster's key.
  */
 import type { NodeId } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
@@ -31,11 +30,12 @@ export class DuplicatePeerDetector {
     this.#starts.set(node, starts.set(stream, { boot, address }));
     const latest = [...starts.values()].reduce((a, b) => (isLater(b, a) ? b : a));
     const olderStreams = [...starts].filter(([, start]) => isLater(latest, start));
-    // If several processes are connected, tell the older ones that a later process is running (`true`).
+    // If several processes are connected, reject all but the latest. `true` says that the winner is still running.
     if (olderStreams.length > 0)
       return olderStreams.flatMap(([olderStream]) => this.#refuse(olderStream, node, latest, true));
-    // A later process may also have run and exited (`false`). The connected process must then restart with a greater
-    // boot number, or its datagrams would be ignored for ever.
+    // Only one process is connected, but a later process may have run and exited (hence `false`). Members remember that
+    // higher boot number, and discard the connected process's datagrams as replays. The rejection makes the connected
+    // process restart with a higher number.
     const isOlderThanGoneProcess = member !== undefined && isGone(member) && member.boot > boot;
     return isOlderThanGoneProcess ? this.#refuse(stream, node, member, false) : [];
   }
@@ -46,13 +46,15 @@ export class DuplicatePeerDetector {
     if (starts?.size === 0) this.#starts.delete(node);
   }
 
-  /** A frame shows that the member is alive, unless its stream is known to belong to an older process. */
+  /** Whether a frame on this stream shows that the member is alive. False only for a known older process. */
   isSignOfLife(stream: StreamId, member: Member | undefined): boolean {
     const start = member === undefined ? undefined : this.#starts.get(member.nodeId)?.get(stream);
     return start === undefined || member === undefined || start.boot >= member.boot;
   }
 
-  /** Rejects a stream, and tells its process about the later one. `isThere` says whether that is still running. */
+  /**
+   * Rejects a stream, and sends it the winner's boot number and address. `isThere` means that the winner is running.
+   */
   #refuse(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, isThere: boolean): Effect[] {
     this.onClosed(stream, node);
     const reason = `a newer start of its node ${isThere ? "runs" : "ran"} at ${address}`;

@@ -2,8 +2,8 @@
  * Detects another process with this node's own id when there is no third member to report it, for example because every
  * host of a region was given the same certificate. Such processes meet because they all dial the seeds.
  *
- * The process that started later wins. The earlier one is superseded: it stops accepting writes, and keeps dialling the
- * winner. If the winner stops responding, the superseded process restarts and takes over.
+ * The process that started later wins. The earlier process is superseded, and "watches" the winner by dialling it
+ * regularly. If the winner stops responding, the superseded process restarts and takes over.
  */
 import type { Now } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
@@ -13,16 +13,16 @@ import type { PeerStreams } from "./peer-streams.js";
 import type { AgentEvent, Effect, StreamId } from "../protocol.js";
 import type { SupersededState } from "./superseded-state.js";
 
-/** The later process counts as gone after this many dials without an answer. */
+/** The winner counts as gone after this many dials without an answer. */
 const UNANSWERED_MAX = 5;
 
 export class DuplicateSelfDetector {
   readonly #self: ProcessStart;
   readonly #config: AgentConfig;
   readonly #streams: PeerStreams;
-  /** Records that this process has lost, and to whom. It does no dialling, and also takes other members' reports. */
+  /** Records that this process is superseded, so that the agent stops accepting writes. */
   readonly #supersededState: SupersededState;
-  /** The winner that this process keeps dialling. Undefined while no later process is known. */
+  /** The winner that this process watches, with the time of the last dial and the number of unanswered dials. */
   #laterProcess: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
 
   constructor(self: ProcessStart, streams: PeerStreams, supersededState: SupersededState, config: AgentConfig) {
@@ -32,7 +32,7 @@ export class DuplicateSelfDetector {
     this.#config = config;
   }
 
-  /** A process with this node's id has introduced itself. Its `boot` number is based on its start time. */
+  /** Handles the introduction of a process with this node's id. Its `boot` number is based on its start time. */
   onStart(stream: StreamId, { boot, address }: ProcessStart, now: Now): Effect[] {
     const start = { boot, address };
     if (boot === this.#self.boot && address === this.#self.address) {
@@ -41,7 +41,7 @@ export class DuplicateSelfDetector {
     // If the other process started later, this call marks the local one as superseded.
     const events = this.#supersededState.onMet(start, now);
     const isOlderThanWatched = this.#laterProcess !== undefined && isLater(this.#laterProcess.start, start);
-    // Only the latest process is watched. Meeting the same one again resets its count of unanswered dials.
+    // Watch only the latest process. If the watched process itself has answered, this call resets `unanswered`.
     if (!isOlderThanWatched) this.#watchIfLater(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
@@ -53,7 +53,7 @@ export class DuplicateSelfDetector {
   #endStream(stream: StreamId, duplicate: ProcessStart, reason: string): Effect[] {
     const latest = this.#supersededState.supersededBy;
     if (latest !== undefined && isLater(latest, duplicate)) {
-      // For example, A, B and C started in that order. We are B and have lost to C, so we refer A to C.
+      // Suppose that A, B and C started in that order. This process is B, and has lost to C, so it refers A to C.
       const laterProcessIsRunning = encodeFrame({ kind: "outlived", ...latest, isThere: true });
       return this.#streams.refuse(stream, laterProcessIsRunning);
     }
@@ -61,20 +61,19 @@ export class DuplicateSelfDetector {
     return this.#streams.closeAccepted(stream, reason);
   }
 
-  /** The receiving side of the frame above: A learns of C, and watches C instead of B. */
+  /** Handles an `outlived` frame, which refers this process to a later process. Watches the latest known process. */
   onOutlived({ boot, address }: ProcessStart, now: Now): void {
     const start = { boot, address };
     if (this.#laterProcess === undefined || isLater(start, this.#laterProcess.start)) this.#watchIfLater(start, now);
   }
 
-  /** Dials the later process again if it is time, or reports that it is gone. */
+  /** Dials the winner again if a dial is due, or takes over if the winner is gone. */
   onRound({ monotonicMs }: Now): Effect[] {
     const later = this.#laterProcess;
     if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
     if (later.unanswered === UNANSWERED_MAX) {
       this.#laterProcess = undefined;
-      // The winner is gone, so take over. This event, unlike the `outlived` frame, is not sent to anyone: it makes
-      // the daemon restart this agent with a boot number above the winner's.
+      // This local event makes the daemon restart the agent with a boot number above the winner's.
       return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
     }
     later.dialedMs = monotonicMs;
@@ -82,7 +81,7 @@ export class DuplicateSelfDetector {
     return this.#streams.dialOnce(later.start.address);
   }
 
-  /** Starts watching a process if its start is "credible": later than this process's own, and not in the future. */
+  /** Starts watching a process if it started later than this process, unless its start time is in the future. */
   #watchIfLater(start: ProcessStart, now: Now): void {
     if (!this.#supersededState.isCredible(start, now)) return;
     this.#laterProcess = { start, dialedMs: now.monotonicMs, unanswered: 0 };

@@ -20,7 +20,7 @@ import type { Effect, StreamId } from "../protocol.js";
 
 interface Stream extends GreetingState {
   readonly id: StreamId;
-  /** This agent has rejected the stream, and ignores its frames. */
+  /** Whether this agent has rejected the stream, and ignores its frames. */
   isRefused: boolean;
   /** The address that an outgoing stream was dialled at. */
   address?: string;
@@ -83,13 +83,13 @@ export class PeerStreams {
     return this.#queueDials([node]);
   }
 
-  /** The member is gone: closes all its streams, whichever end opened them. */
+  /** Closes all streams to a member that is gone, whichever end opened them. */
   disconnect(node: NodeId): Effect[] {
     this.#schedule.forget(node);
     return [...this.#streams.values()].flatMap((it) => (it.node === node ? this.close(it.id, "member gone") : []));
   }
 
-  /** Closes our stream to a live member that does not need one any more. Streams that it opened stay. */
+  /** Closes the outgoing stream to a live member, and stops redialling. Streams that the member opened stay open. */
   release(node: NodeId): Effect[] {
     this.#schedule.forget(node);
     return this.#closeOutgoingStream(node, "not needed");
@@ -101,10 +101,7 @@ export class PeerStreams {
     return this.#queueDials([node]);
   }
 
-  /**
-   * Dials all missing streams without waiting for their backoff. It is called when a dead member returns, because the
-   * network path to other members may be working again too.
-   */
+  /** Dials all missing streams without waiting for their backoff. */
   redialAll(): Effect[] {
     this.#schedule.resetAllBackoffs();
     return this.#queueDials(this.#schedule.wantedAddresses.keys());
@@ -156,8 +153,8 @@ export class PeerStreams {
     const fault = findGreetingFault(stream, hello, this.#self.nodeId, this.#cluster);
     if (fault !== undefined) return { effects: this.close(id, fault.reason), refused: fault };
     if (hello.node === this.#self.nodeId) {
-      // The other end claims this node's id. The stream never becomes ready, but stays open, so that
-      // `duplicate-self.ts` can find out which of the two processes started later.
+      // The other end claims this node's id. The stream never becomes ready, but stays open, so that the two processes
+      // can find out which of them started later.
       stream.hasOwnNodeId = true;
       return { effects: stream.direction === "in" ? this.#greet(stream) : [] };
     }
@@ -168,7 +165,8 @@ export class PeerStreams {
     stream.node = node;
     stream.isReady = true;
     this.#reachable = undefined;
-    // An agent is evidently listening there. An accepted stream has no address, so use the member's known one.
+    // The greeting proves that an agent is listening at the member's address. An incoming stream has no address, so
+    // look the address up.
     const address = stream.address ?? this.#schedule.wantedAddresses.get(node);
     if (address !== undefined) this.#addressesWithoutListener.delete(address);
     if (stream.direction === "in") return this.#greet(stream);
@@ -180,8 +178,8 @@ export class PeerStreams {
   // Rejecting and closing. To reject a stream, one end calls `refuse`, and the other end then gets `onRefused`.
 
   /**
-   * Stops reading from a stream, and sends the reason. Closing is left to the other end, because the reason might be
-   * lost if this end closed first. If the other end does not close the stream, it times out.
+   * Rejects a stream: ignores its frames from now on, and sends the reason. The other end is expected to close the
+   * stream, because closing it here could lose the reason. A timer closes the stream if the other end does not.
    */
   refuse(id: StreamId, reasonFrame: Uint8Array): Effect[] {
     const stream = this.#streams.get(id);
@@ -214,7 +212,7 @@ export class PeerStreams {
     return this.#streams.has(id) ? [{ kind: "close-stream", stream: id, reason }] : [];
   }
 
-  /** Closes a stream only if the other end opened it. The dialling end waits for that, so that it reads all frames. */
+  /** Closes a stream only if it is incoming. An outgoing stream stays open, so that this end can read all frames. */
   closeAccepted(id: StreamId, reason: string): Effect[] {
     return this.#streams.get(id)?.direction === "in" ? this.close(id, reason) : [];
   }
@@ -241,8 +239,8 @@ export class PeerStreams {
       return { effects: queuedDials, node };
     }
     const { wasFirstRedial, timers: redialTimers } = this.#schedule.onFailure(node);
-    // If a stream breaks and the first redial finds nothing listening, tell the failure detector. Later redials of the
-    // same outage are not reported.
+    // Tell the failure detector if the first redial of a broken stream finds nothing listening. Later redials belong to
+    // the same outage, and are not reported.
     const unreachableReport: Effect[] = foundNoListener && wasFirstRedial ? [{ kind: "unreachable", node }] : [];
     return { effects: [...unreachableReport, ...queuedDials, ...redialTimers], node };
   }
@@ -261,7 +259,7 @@ export class PeerStreams {
     return this.#readyStreamTo(node)?.lanes.isLagging === true;
   }
 
-  /** Whether the last dial got TCP's ECONNREFUSED, so probably no agent is listening. It is unrelated to `refuse`. */
+  /** Whether the last dial to this address got TCP's ECONNREFUSED, which suggests that no agent is listening. */
   hasRefused(address: string): boolean {
     return this.#addressesWithoutListener.has(address);
   }
@@ -284,8 +282,8 @@ export class PeerStreams {
   }
 
   /**
-   * Tells a lagging member each writer's latest transaction number (its head), in place of the changes themselves. The
-   * frame is skipped if control frames are already queued.
+   * Sends a frame with each writer's latest transaction number (its head), which stands in for the changes themselves.
+   * Skips the frame if control frames are already queued.
    */
   sendHeads(node: NodeId, bytes: Uint8Array): Effect[] {
     return this.#readyStreamTo(node)?.lanes.isIdle("control") === true ? this.send(node, "control", bytes) : [];
@@ -322,7 +320,8 @@ export class PeerStreams {
     const recentDials = this.#pendingDials().filter(({ rounds = 0 }) => rounds < DIAL_SLOT_ROUNDS);
     const freeSlots = this.#config.dialsAtOnceMax - recentDials.length;
     if (freeSlots <= 0) return [];
-    const dialLast = new Set(this.reachable()); // These members already have a ready stream.
+    // A member that is already connected through an incoming stream can wait.
+    const dialLast = new Set(this.reachable());
     return this.#schedule.dequeue(freeSlots, dialLast).flatMap((node) => {
       const address = must(this.#schedule.wantedAddresses.get(node), "the address of a waiting member");
       return this.#open(node, address);
@@ -372,7 +371,7 @@ export class PeerStreams {
     if (node !== undefined && direction === "out") this.#schedule.useLongestBackoff(node);
   }
 
-  /** Sets the greeting timeout. Without it, an address that hangs or is not a member would never be dialled again. */
+  /** Sets a timer that closes the stream unless it is ready. A hanging dial would otherwise never be retried. */
   #closeUnlessReadyInTime(stream: StreamId, afterMs = this.#config.greetingTimeoutMs): Effect {
     return { kind: "wake", afterMs, timer: { kind: "greeting", stream } };
   }

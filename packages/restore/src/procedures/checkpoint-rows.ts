@@ -1,9 +1,9 @@
 /**
  * When an operator rebuilds the global index, the user's own tables have to be preserved. Their rows normally come from
  * the running index servers (routers). This file adds the rows of the latest backup (checkpoint) in the object store,
- * if it has writes that the routers lack.
+ * if that checkpoint has writes that the routers lack.
  *
- * The store and the routers each have a generation, which is a number that every restore increases.
+ * Every restore starts a new, higher-numbered "generation". The store and the routers may be in different generations.
  */
 import { tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
 import {
@@ -29,8 +29,8 @@ export interface UsableRouters {
 }
 
 /**
- * Copies the latest checkpoint's rows into `target`, if it has writes that the routers lack. Returns the names of its
- * tables, and the reasons why checkpoints could not be read.
+ * Copies the latest checkpoint's rows into `target`, if the checkpoint has writes that the routers lack. Returns the
+ * names of the checkpoint's tables, and in `damage` the reasons why any checkpoints could not be read.
  */
 export async function addLatestCheckpoint(
   target: { add(source: Select): Promise<void> },
@@ -43,11 +43,12 @@ export async function addLatestCheckpoint(
   const damage: string[] = [];
   const isStoreEmpty = storeGeneration === 0;
   const isStoreOlder = storeGeneration < routerGeneration;
-  // Transactions can be compared only within one generation. Routers in another generation count as having none.
+  // Transactions can be compared only within one generation. If the store's generation is newer than the routers',
+  // `routerTransactions` stays empty, so that every write in the checkpoint counts as new.
   const comparableRouters = storeGeneration === routerGeneration ? newestRouters : undefined;
   try {
     const routerTransactions = comparableRouters === undefined ? [] : await transactionsHeldBy(comparableRouters);
-    // Checkpoints from before the routers' last restore are obsolete, so nothing is copied from them.
+    // An older store has only checkpoints from before the routers' last restore, and those are obsolete.
     if (isStoreEmpty || isStoreOlder) return { checkpointTables, damage };
 
     // Before downloading any data, find the latest checkpoints ("tips") that have new writes. There are several if
@@ -58,11 +59,11 @@ export async function addLatestCheckpoint(
       for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
     }
 
-    // Restore them into a temporary database, and copy its rows.
+    // Restore the latest checkpoints into a temporary database, and copy its rows.
     const request = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
     await withRestoredState({ ...request, onDamaged: ({ reason }) => damage.push(reason) }, async (restored) => {
-      // If a checkpoint was damaged, an older one has been restored instead. Unless that one has new writes too,
-      // copying it would only bring back rows that the routers have since deleted.
+      // If the latest checkpoint is damaged, an older checkpoint is restored instead, so check again for new writes.
+      // Copying a checkpoint without new writes would only bring back rows that the routers have since deleted.
       const isAhead = (tip: Manifest): boolean => hasNewWrites(tip, storeGeneration, routerTransactions);
       const isOnlySource = newestRouters.length === 0;
       if (isOnlySource || restored.branches.map(tipOf).some(isAhead)) await target.add(selectIn(restored.database));

@@ -1,7 +1,7 @@
 /**
- * Builds the database from which a restored cluster will start (the `Opening`), has the operator confirm the plan, and
- * commits the restore. The database has the backup's data, but preserves the current API tokens and worker drains. A
- * rebuild of the global app index also preserves the user's tables.
+ * Builds the database from which a restored cluster will start (its type is `Opening`), has the operator confirm the
+ * plan, and commits the restore. The database has the backup's data, but preserves the running agents' current API
+ * tokens and worker drains. A rebuild of the global app index also preserves the user's tables.
  */
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { openNextGeneration } from "./generations.js";
@@ -11,10 +11,10 @@ import type { RestorePlan, RestoreCluster } from "./request.js";
 import { type RunningAgent, askAgents } from "./running-agents.js";
 import { storeOpening } from "./store-opening.js";
 
-/** The final plan, or the agents' newer state if the opening has to be built again. */
+/** The result of the first build: the final plan, or the agents' newer state if the database must be built again. */
 type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonly RunningAgent[] };
 
-/** A dry run returns the plan without asking or committing. */
+/** Builds the database, commits the restore, and returns its plan. A dry run neither asks the operator nor commits. */
 export async function buildAndOpen(
   restore: RestoreCluster,
   objects: ObjectStore,
@@ -27,15 +27,16 @@ export async function buildAndOpen(
   const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
     ordersDigest + (keepsUserTables ? userDataDigest : "");
   const digestsBeforeBuild = new Set(running.map(preservedDigestOf));
-  // Both builds see the same list of checkpoints, so that `latest` still means the one that the operator confirmed.
+  // The database may be built twice. Fix the list of checkpoints now, so that `latest` in the second build still means
+  // the checkpoint that the operator has confirmed.
   const storeWithFixedList = withManifestCache(objects, cluster);
 
   const first = await withOpening<FirstBuild>(restore, storeWithFixedList, { running, generation }, async (opening) => {
     const plan = await planOf(restore, opening, running, generation);
     if (restore.isDryRun === true) return { plan };
     await restore.confirm?.(plan);
-    // If somebody revoked a token while the operator was reading the plan, the built database lacks that revocation.
-    // So ask the agents again. If preserved data has changed, build once more, and commit without another question.
+    // Somebody may have revoked a token while the operator was reading the plan, and the built database would make that
+    // token valid again. So fetch the agents' state again, and rebuild if the preserved data has changed.
     const runningNow = running.length > 0 ? await askAgents(fleet, cluster) : running;
     const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
     if (isOutdated) return { retryWith: runningNow };
@@ -44,6 +45,7 @@ export async function buildAndOpen(
   });
   if ("plan" in first) return first.plan;
 
+  // The second build is committed without another confirmation.
   say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
   return withOpening(restore, storeWithFixedList, { running: first.retryWith, generation }, async (opening) => {
     const plan = await planOf(restore, opening, first.retryWith, generation);
@@ -52,7 +54,10 @@ export async function buildAndOpen(
   });
 }
 
-/** Uploads the database, and then writes the cluster's next generation number to the store, which is the commit. */
+/**
+ * Uploads the database, and commits the restore by writing the cluster's next generation number to the store. The
+ * messages call that write "opening" the generation.
+ */
 async function commit(
   restore: RestoreCluster,
   objects: ObjectStore,

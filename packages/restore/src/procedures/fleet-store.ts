@@ -14,8 +14,9 @@ import type { RunningAgent } from "./running-agents.js";
 import { refuseOtherStore } from "./same-store.js";
 
 /**
- * Describes a command that adds or deletes checkpoints, and so must prove that the store belongs to its fleet. As
- * evidence, it has the CAs and node ids from the operator's files (`claimant`), and the ids of the `running` agents.
+ * Describes a command that adds or deletes checkpoints, and so must prove that the store belongs to its fleet. The
+ * evidence is `claimant`, which has the CAs and node ids from the operator's files, and the ids of the `running`
+ * agents.
  */
 interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
   readonly work: "restore" | "prune";
@@ -23,10 +24,11 @@ interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
 }
 
 /**
- * Opens the cluster's store. `patience` selects how long its requests may take.
+ * Opens the cluster's store. `patience` selects the request timeouts. Pass `change` if the command modifies the store.
  *
- * Throws `config-invalid` if the fleet has no store, and with `change` also `store-foreign` or
- * `store-differs`. If the fleet has moved away from the store, the first request throws `object-store-moved`.
+ * Throws `config-invalid` if the fleet has no store. With `change`, throws `store-differs` if the agents use another
+ * store, and `store-foreign` if another fleet owns this store. If the fleet has moved away from the store, the first
+ * request throws `object-store-moved`.
  */
 export async function openFleetStore(
   fleet: Fleet,
@@ -39,20 +41,17 @@ export async function openFleetStore(
   const objects = isDryRun ? readOnly(opened, cluster) : opened;
   const isRealRestore = work === "restore" && !isDryRun;
 
-  // Check 1: do the running agents use this store? If they use another, they would never see the restore.
+  // Check that the running agents use this store. Otherwise they would never see the restore.
   if (isRealRestore) await refuseOtherStore({ cluster, claimant }, objects, running);
 
-  // Check 2: does this fleet own the store? A real restore also records the owner there. Pruning may lack the
-  // permission for that write, so it suppresses the write in the same way as a dry run.
+  // Check that this fleet owns the store. The check also records the owner in the store, unless `isDryRun` is set. A
+  // prune may lack the permission for that write, so it sets `isDryRun` here too.
   const mayRecordOwner = isRealRestore;
   await refuseForeignStore({ cluster, claimant, isDryRun: !mayRecordOwner }, objects, running);
   return objects;
 }
 
-/**
- * The store URL that the fleet's description gives for a cluster. It may be remembered from an earlier command, which
- * `locateFleetStore` checks.
- */
+/** Returns the store URL in the fleet's description. It may be remembered from an earlier command, and outdated. */
 export function namedStore(fleet: Fleet, cluster: string): string | undefined {
   return fleet.checkpoints_by_cluster?.[cluster] ?? fleet.checkpoints;
 }
@@ -84,8 +83,8 @@ export async function locateFleetStore(
 }
 
 /**
- * Whether the records of a store move show that `next` has replaced `former`. Without this check, a cluster that simply
- * has its own store would be mistaken for one that has moved. The URLs in the records are compared, but never opened.
+ * Whether the records of a store move show that `next` has replaced `former`. Different URLs alone do not prove a move,
+ * because a cluster may simply have a store of its own. The URLs in the records are compared, but never opened.
  */
 async function isConfirmedSuccessor(next: ObjectStore, former: ObjectStore): Promise<boolean> {
   // A move leaves two records: the new store names where it came from, and the old store names where it went.

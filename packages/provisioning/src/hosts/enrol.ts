@@ -25,14 +25,17 @@ import { enrolledBundleFor, type JoinBundle } from "./join-bundle.js";
 import { requestCertificate } from "./request-certificate.js";
 import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
 
-/** A host that has enrolled before keeps its key, and therefore its node id. If it is rejected, no file is replaced. */
+/**
+ * Enrols this host. A host that has enrolled before keeps its key, and therefore its node id. If the signer rejects the
+ * application, no file is replaced.
+ */
 export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<JoinBundle, "cluster" | "register">> {
   const token = await readJoinToken(enrolment.token);
   const { region: cluster } = token;
   const home = resolve(enrolment.data, cluster);
   const paths = enrolledPaths(join(home, "tls"));
   const config = resolve(enrolment.etc, `${cluster}.toml`);
-  // Kubernetes makes the files of a mounted volume writable by their group, which is not accepted for keys.
+  // Kubernetes makes the files of a mounted volume group-writable, and Patina rejects keys with that permission.
   undoGroupWrite(join(home, "tls"));
   const key = existsSync(paths.key) ? await readSecret(paths.key, "this host's key") : await createMemberKey();
   const node = nodeIdFromKey(key, paths.key);
@@ -47,7 +50,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 
   let accepted: Accepted;
   try {
-    // Send even an expired token, because only a signer knows whether it has been extended.
+    // Send even an expired token, because only a signer knows whether the token has been extended.
     accepted = await requestCertificate(enrolment, applicant, { hasValidCertificate });
   } catch (thrown) {
     if (!hasEnrolledBefore) throw thrown;
@@ -60,7 +63,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 
   const { name } = applicant;
   const { address, fleet } = accepted;
-  // Take the backup store's key from the fleet's settings. Only newer signers also send it in `accepted` itself.
+  // Read the backup store's key from `accepted.fleet`, because older signers do not set `accepted.checkpoint_key`.
   const { checkpoint_key: storeKey } = fleet;
   installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
@@ -71,9 +74,9 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
 }
 
 /**
- * Returns a message if a host that has enrolled before can go on with its files, or undefined if `join` must fail. The
- * same command may run at every boot, long after its token has expired. The agent then renews its certificate itself,
- * even an expired one.
+ * Returns a message for the operator if a previously enrolled host can go on with its existing files, or undefined if
+ * `join` must fail. `join` may run at every boot, long after its token has expired. A rejected token is harmless then,
+ * because the agent renews its own certificate, even an expired certificate.
  */
 async function whyFailureIsHarmless(
   { code, message, details }: AppError,
@@ -84,8 +87,8 @@ async function whyFailureIsHarmless(
     return "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.";
   const isTokenRejected = code === "join-token-refused";
   const isSignerDown = TRANSIENT_CODES.has(code);
-  // The signer's remaining faults do not go away with time: it is untrusted, is switched off, or has invalid settings.
-  // The host can ignore those only while it does not need a new certificate.
+  // A misconfigured signer is untrusted, is switched off, or has invalid settings. Unlike an outage, such a fault does
+  // not pass by itself, so the host can ignore the fault only while its current certificate is valid.
   const isSignerMisconfigured = !isSignerDown && SIGNER_SPECIFIC_CODES.has(code);
   const isHarmless = isTokenRejected || isSignerDown || (isSignerMisconfigured && hasValidCertificate);
   return isHarmless ? `This host has enrolled before, and keeps its files: ${message}` : undefined;

@@ -17,8 +17,8 @@ export interface EnvironmentEntry {
 }
 
 /**
- * Stands for a comment that ends in a backslash. It needs a warning, as it hides the next line before systemd 254.
- * No other comment becomes an entry.
+ * The `name` of the entry for a comment that ends in a backslash. Before version 254, systemd treats the next line as
+ * part of such a comment, so the operator needs a warning. Other comments produce no entry.
  */
 export const CONTINUED_COMMENT = "#";
 
@@ -48,11 +48,15 @@ export function decodeValue(text: string): string {
   return quoted + decodeUnquoted(rest);
 }
 
-/** Trims blanks, joins continued lines, and turns `\x` into `x`. It takes one pass, so an escaped blank survives. */
+/**
+ * Trims blanks, joins continued lines, and turns `\x` into `x`. All three happen in one pass, so that an escaped blank
+ * is not first unescaped and then trimmed.
+ */
 function decodeUnquoted(text: string): string {
   const outerBlanks = /^[ \t]+|[ \t]+$/.source;
   const continuation = /\\(?:[\r\n]|$)/.source;
   const escaped = /\\(?<kept>[^])/.source;
+  // The group `kept` is empty for blanks and continuations, so those matches are simply removed.
   return text.replaceAll(new RegExp(`${outerBlanks}|${continuation}|${escaped}`, "g"), "$<kept>");
 }
 

@@ -1,11 +1,10 @@
 /**
- * Reads and writes the fleet directory, in which `patina fleet` keeps everything needed to set up hosts. It contains
- * the private keys of the CAs ("authorities"), so it belongs on the operator's workstation, and not on a host with an
- * agent. The content of `fleet.json` is called the plan. Its released key `machines` lists hosts, not instances of
- * apps.
+ * Reads and writes the fleet directory, in which `patina fleet` keeps everything needed to set up hosts. The directory
+ * contains the private keys of the CAs ("authorities"), so it belongs on the operator's workstation, and not on a host
+ * with an agent.
  *
- *   fleet.json                 the clusters, the checkpoint store and the hosts
- *   checkpoint-key.json        the key of that store: see store-keys.ts
+ *   fleet.json                 the "plan": the clusters, the checkpoint store, and the hosts (under `machines`)
+ *   checkpoint-key.json        the store key, which protects the checkpoints (backups): see store-keys.ts
  *   environment.json           variables for every agent, such as S3 credentials
  *   authorities/<cluster>/     the cluster's CA: see authority-dir.ts
  *   operator/                  the operator's own certificates, for PATINA_IDENTITY
@@ -70,7 +69,7 @@ export class FleetDir {
     const document = readJsonFile(file, { code: "config-invalid" });
     try {
       const plan = planSchema.parse(document);
-      // Flag each router that shares a worker's host again, because version 0.4.0 drops the flag from the file.
+      // A router on a worker's host has the flag `shares_host`. Version 0.4.0 drops that flag, so derive it again.
       return { ...plan, machines: plan.machines.map((it) => withSharedHostFlag(it, plan.machines)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
@@ -88,8 +87,8 @@ export class FleetDir {
   }
 
   /**
-   * Saves the plan. If there is a checkpoint key, the store's URL is also copied to `sealed_store`, so that `storeKey`
-   * can tell a lost key from a store that never had one.
+   * Saves the plan. If a store key exists, the field `sealed_store` is set to the store's URL. Should the key file go
+   * missing later, that field shows that the key was lost, and that the store is not simply unprotected.
    */
   write(plan: FleetPlan): void {
     const sealedStore = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
@@ -99,19 +98,15 @@ export class FleetDir {
     );
   }
 
-  /**
-   * A new store's key is first "prepared" in a file of its own. This "adopts" it as the current key. The URL must be
-   * normalised.
-   */
+  /** Makes a new store's key, which was prepared in a separate file, the current key. `store` is a normalised URL. */
   adoptKey(store: string): void {
     this.keys.adopt(store);
     this.write(this.read()); // This updates `sealed_store`.
   }
 
   /**
-   * Returns the key that protects the store's checkpoints (backups), if there is one. It first completes the setup of a
-   * key that an earlier command left unfinished, which may write to the directory. Throws `sealing-mismatch` if the key
-   * is lost or the hosts lack it.
+   * Returns the store key, if any. If an earlier command left the key's setup unfinished, this completes the setup, and
+   * so may write to the directory. Throws `sealing-mismatch` if the key is lost, or if the hosts never received it.
    */
   storeKey(): KeyRing | undefined {
     return repairAndReadStoreKey(this);
@@ -170,8 +165,8 @@ export class FleetDir {
   }
 
   /**
-   * Issues the operator's client certificate for as long as the CA is valid. Its key is stored beside the CA's key, so
-   * a shorter lifetime would add no protection.
+   * Issues the operator's client certificate, with the same lifetime as a CA. A shorter lifetime would add no
+   * protection, because whoever can read the operator's key can also read the CA's key in this directory.
    */
   async renewOperator(cluster: string): Promise<void> {
     await issueClient(this.operator, await this.authority(cluster), {
@@ -201,8 +196,9 @@ export class FleetDir {
   }
 
   /**
-   * Creates a cluster's CA and operator certificate if necessary. An interrupted `init` may have created only the CA,
-   * for a cluster that the plan does not list yet.
+   * Creates a cluster's CA and operator certificate if necessary. `isListed` means that the saved plan has the cluster.
+   * `init` saves the plan last, so a listed cluster is fully set up. For an unlisted cluster, an interrupted `init` may
+   * have created the CA, but not the operator certificate.
    */
   async #ensureAuthority(cluster: string, isListed: boolean): Promise<void> {
     const dir = this.authorityDir(cluster);

@@ -9,8 +9,9 @@ import { messageOf, must } from "@patina/base";
 import { type Finding, note } from "../finding.js";
 import { groupsOf, isSharedHost, ROUTER_USER, USER } from "./agent-user.js";
 
-/** These patterns match paths relative to /etc/patina: those that any agent reads, and those of the router. */
+/** Matches the paths that an agent reads. All paths here are relative to /etc/patina. */
 const FOR_AGENTS = /^tls\b|\.toml$/;
+/** Matches the paths that get the router's group. All other paths get the worker's group. */
 const FOR_THE_ROUTER = /^global\.|^tls\/(global|regions)(\/|$)/;
 /** The directories that both agents must be able to enter. The empty path is /etc/patina itself. */
 const COMMON_DIRECTORIES = ["", "tls"];
@@ -32,8 +33,9 @@ export function grantAgentsReadAccess(etc: string): void {
     const stats = statSync(path);
     // Apply `g+rx` to a directory, and `g+r` to a file.
     let mode = (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040);
-    // On a shared host, the agents have different groups, so the common directories get `o+x`. Settings may contain
-    // secrets, so they get `o-rwx`. Keys are private already, and other programs may need the certificates.
+    // On a shared host, a common directory has the worker's group, so the router needs `o+x` to enter it. A `.toml`
+    // file may contain secrets, so `o-rwx` hides it from the other agent. The remaining files need no change: keys are
+    // already private, and other programs may need the certificates.
     if (isShared && COMMON_DIRECTORIES.includes(name)) mode |= 0o001;
     else if (isShared && name.endsWith(".toml")) mode &= ~OTHERS_BITS;
     chownSync(path, stats.uid, FOR_THE_ROUTER.test(name) ? routerGid : workerGid);

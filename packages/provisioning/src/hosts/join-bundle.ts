@@ -36,7 +36,7 @@ const bundleSchema = z.strictObject({
   files: z.array(z.strictObject({ path: filePath, text: z.string(), secret: z.boolean() })),
   /** The files to delete, which are the CA certificates of retired regions. */
   removed: z.array(filePath),
-  // `join` of 0.4.0 refuses a file with any of these keys, so each is written only if the fleet uses it.
+  // `patina join` of version 0.4.0 rejects a bundle with any of the following fields, so unused fields are omitted.
   shares_host: z.literal(true).optional(),
   register: z.string().optional(),
   variables: variablesSchema.optional(),
@@ -45,8 +45,8 @@ const bundleSchema = z.strictObject({
 export type JoinBundle = z.infer<typeof bundleSchema>;
 
 /**
- * Builds a host's bundle. Its certificate is reissued if `mustRenew` is set, if it expires soon, or if the host's
- * address or the CA has changed.
+ * Builds a host's bundle. The host's certificate is reissued if `mustRenew` is set, if the certificate expires soon, or
+ * if the host's address or the CA has changed.
  */
 export async function joinBundleFor(
   fleet: FleetDir,
@@ -59,7 +59,7 @@ export async function joinBundleFor(
   const isRouter = cluster === GLOBAL_CLUSTER;
   const { cert, key } = memberPathsIn(fleet.memberDir(host));
   const authority = await fleet.authority(cluster);
-  // Hosts can also join ("enrol") with a token. A signer is a worker that gives them their certificates and keys.
+  // A signer is a worker that hands out certificates and keys to hosts that join ("enrol") with a token.
   const isSigner = host.signer === true;
   await issueCertificateIfDue(fleet, host, authority, mustRenew);
 
@@ -76,8 +76,8 @@ export async function joinBundleFor(
   ];
   if (backupKeyFile !== undefined)
     files.push({ path: `tls/${cluster}/${backupKeyFile.name}`, text: backupKeyFile.text, secret: true });
-  // A signer must get the gossip keyring after the other files that it passes on, because `patina fleet rotate` takes
-  // an enrolled host's new keyring as proof that the host has everything.
+  // The gossip keyring must follow the signer's files. `patina fleet rotate` assumes that an enrolled host with the new
+  // keyring has all new files. If a signer installed the keyring first, it could hand that keyring out with old files.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));
   files.push({ path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true });
   for (const other of otherTierClusters)
@@ -97,7 +97,7 @@ export async function joinBundleFor(
   };
 }
 
-/** Writes the host's certificate to the fleet directory. `ensureMember` leaves one that is still suitable as it is. */
+/** Issues the host's certificate in the fleet directory, unless the existing certificate can stay. */
 async function issueCertificateIfDue(
   fleet: FleetDir,
   host: FleetHost,
@@ -107,7 +107,7 @@ async function issueCertificateIfDue(
   const { cluster, address, days = MEMBER_DAYS } = host;
   const dir = fleet.memberDir(host);
   const hasCertificate = existsSync(memberPathsIn(dir).cert);
-  // While a new CA is still being distributed, some hosts would reject a certificate from it, so keep the old one.
+  // Keep the old certificate until every host trusts the new CA. Some hosts would reject a new certificate until then.
   if (hasCertificate && isDistributingNewCa(fleet, cluster)) return;
   const role = cluster === GLOBAL_CLUSTER ? "global" : "regional";
   const member = { role, days, hosts: [address], isSigner: host.signer === true } as const;
@@ -123,7 +123,7 @@ async function signerFiles(
 ): Promise<JoinBundle["files"]> {
   const { cluster } = host;
   const signersCaPath = join(fleet.memberDir(host), "signers.pem");
-  // As with its own certificate, a signer keeps the old CA until every host trusts the new one.
+  // Update this host's copy of the signers' CA, but keep the old copy until every host trusts the new CA.
   if (!existsSync(signersCaPath) || !isDistributingNewCa(fleet, cluster)) {
     const { certificate, key } = must(await signersAuthorityIn(fleet.authorityDir(cluster)), "the signers' authority");
     writeSecret(signersCaPath, certificate + key);
@@ -150,8 +150,8 @@ export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, keyName: str
 }
 
 /**
- * `patina fleet rotate` first distributes a new CA, and issues certificates from it only in the following round, `use`.
- * Until that round, some hosts may not trust the CA.
+ * Whether some hosts may not trust the cluster's new CA yet. `patina fleet rotate` distributes the CA in one round, and
+ * starts issuing certificates from that CA in the next round, which is named `use`.
  */
 function isDistributingNewCa(fleet: FleetDir, cluster: string): boolean {
   return nextRound(fleet, cluster) === "use";

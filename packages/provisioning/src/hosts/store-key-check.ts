@@ -1,10 +1,11 @@
 /**
- * Checks the key that protects a fleet's checkpoints (backups), so that hosts never write unprotected ones by accident.
- * Setting up that key in the operator's fleet directory takes three steps, and may have stopped after any of them:
+ * Reads the key that protects a fleet's checkpoints (backups), and completes or reports an interrupted setup of that
+ * key. Hosts must never write unprotected checkpoints by accident. The setup takes three steps in the operator's fleet
+ * directory:
  *
  * 1. The key is "prepared" in a file of its own.
- * 2. It is "adopted" as the current key.
- * 3. The plan (`fleet.json`) records in `sealed_store` which object store has a key.
+ * 2. The key is "adopted" as the current key.
+ * 3. The plan (`fleet.json`) records the store's URL in `sealed_store`, to show that the store has a key.
  */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
@@ -33,7 +34,8 @@ export function repairAndReadStoreKey(fleet: FleetFiles): KeyRing | undefined {
   const preparedKey = fleet.keys.prepared(normalisedUrl);
 
   if (preparedKey !== undefined && !isAdopted(preparedKey, currentKey)) {
-    // The setup stopped after step 1. It may continue only if no host can have used the store without the key.
+    // The setup stopped after step 1. If the fleet has ever had hosts, they may have written to the store without the
+    // key, so the setup must not continue automatically.
     const hasHadHosts = hosts.length + retiredHosts.length > 0;
     if (hasHadHosts) throw unadoptedKey(fleet, configuredUrl, fleet.keys.pathFor(normalisedUrl));
     fleet.adoptKey(normalisedUrl);
@@ -43,14 +45,14 @@ export function repairAndReadStoreKey(fleet: FleetFiles): KeyRing | undefined {
   const planRecordsKey = isSameStore(plan.sealed_store, configuredUrl);
   const hasKey = currentKey !== undefined;
   if (planRecordsKey && !hasKey) throw lostKey(fleet, normalisedUrl);
-  // Only step 3 is missing, as after a command of 0.4.0. Saving the unchanged plan fills in `sealed_store`.
+  // Step 3 is missing, for example after a command of version 0.4.0. `write` adds `sealed_store` to the plan it saves.
   if (hasKey && !planRecordsKey) fleet.write(fleet.read());
   return currentKey;
 }
 
 /**
- * Whether the prepared key has become the current one, which may have been rotated since. `names` is a secret string
- * that no rotation changes, so it identifies the key.
+ * Whether the prepared key has been adopted. The current key may have been rotated since, so this compares only
+ * `names`, a secret string that stays the same through every rotation.
  */
 function isAdopted(preparedKey: KeyRing, currentKey: KeyRing | undefined): boolean {
   return preparedKey.names === currentKey?.names;

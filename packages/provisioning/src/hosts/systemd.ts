@@ -19,8 +19,8 @@ import { type Changes, unitsOf, type Unit } from "./units.js";
 
 const UNITS = "/etc/systemd/system";
 /**
- * The Debian package installs its units here. They are not overridden, because package upgrades update them, whereas a
- * copy would keep this release's paths.
+ * Where the Debian package installs its units. A packaged unit is never copied to `UNITS`: the copy would override the
+ * packaged unit, and would keep this release's paths after a package upgrade.
  */
 const PACKAGED_UNITS = "/lib/systemd/system";
 /** The default directories, which are hard-coded in the units. */
@@ -31,9 +31,9 @@ export function hasSystemd(): boolean {
 }
 
 /**
- * Enables and starts the host's units, and returns the agent's service name once it has started. A running agent
- * reloads its keys itself, so it is restarted only for a new configuration. Needs root, and the user from `createUser`.
- * Throws `not-ready` if the agent waits too long for its store, in which case the other units stay queued behind it.
+ * Enables and starts the host's units, and returns the agent's service name once the agent has started. A running agent
+ * is restarted only for a new configuration, because it reloads new keys by itself. Needs root, and the agent's Unix
+ * user must exist. Throws `not-ready` if the agent waits too long for its backup store.
  */
 export async function startService(
   cluster: string,
@@ -47,17 +47,18 @@ export async function startService(
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
-  // An error message names the service that was being set up. At first that is the agent's, whose unit comes first.
+  // `currentService` is the service that the `catch` below names in its error. It starts as the agent's service.
   let [{ service: currentService }] = unitsOf(cluster, changes);
   const agentService = currentService;
-  // Set if the agent waits too long for its backup store. It is thrown last, so that the other units still get queued.
+  // Set if the agent waits too long for its store. Throw this error only after queuing the other units' starts.
   let storeWaitError: AppError | undefined;
   const writableDirs = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
     // A systemd drop-in file opens the agent's sandbox to its data and program directories.
     const programDirs = [dirname(process.execPath), resolve(home)];
     const hasNewPaths = installDropIn(agentService, dropInText(writableDirs, programDirs));
-    // Each unit has the `systemctl` arguments that `start` it. With `isNew`, they restart a running agent.
+    // Build the units again, because changed paths also count as a new configuration (`isNew`), which restarts the
+    // agent. Each unit's `start` holds its `systemctl` arguments.
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
     grantAgentsReadAccess(etc);
     createMissingDirs(writableDirs, intendedUserOf(agentService));
@@ -67,7 +68,8 @@ export async function startService(
       execFileSync("systemctl", ["enable", currentService], { stdio: "ignore" });
       // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
       for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
-      // The other units are ordered after the agent. If it is still waiting, `--no-block` only queues their start.
+      // The other units start only after the agent. If the agent is still waiting for its store, `systemctl` would wait
+      // too, so `--no-block` makes it queue the start and return.
       if (currentService === agentService)
         storeWaitError = await startAgent(unit, join(data, cluster, "node"), waitOptions);
       else execFileSync("systemctl", storeWaitError === undefined ? unit.start : ["--no-block", ...unit.start]);
@@ -96,8 +98,8 @@ function installUnitFiles(units: readonly Unit[]): void {
 }
 
 /**
- * Starts the agent's unit and watches it. Killing `systemctl` afterwards only ends the wait, and systemd continues the
- * start.
+ * Starts the agent's unit, and waits for the agent. Returns a `not-ready` error if the wait times out. `systemctl` is
+ * then killed, but systemd goes on starting the agent.
  */
 async function startAgent(
   { start }: Unit,
@@ -109,8 +111,8 @@ async function startAgent(
 }
 
 /**
- * Writes the drop-in, and returns true if an existing one changed. A first drop-in returns false, so that renewing keys
- * does not restart an agent that an earlier release installed.
+ * Writes the drop-in, and returns whether an existing drop-in has changed, which calls for a restart. Creating the file
+ * is no change. Otherwise, merely renewing keys would restart an agent that an earlier release installed without it.
  */
 function installDropIn(service: string, text: string): boolean {
   const path = join(UNITS, `${service}.service.d`, "patina-paths.conf");

@@ -40,19 +40,20 @@ import { validFor } from "./validity.js";
 
 export interface AuthorityDir {
   readonly authority: Authority;
-  /** The trusted certificates and the keyring, which every member needs. */
+  /** The content of `ca.crt`. */
   readonly trusted: string;
+  /** The content of `keyring.json`. */
   readonly keyring: string;
 }
 
 export interface NewAuthority {
   readonly cluster: string;
   readonly days: number;
-  /** Whether to replace an existing CA. Its certificate stays trusted, so that members can switch one by one. */
+  /** Whether to replace an existing CA. The old CA stays trusted, so that members can switch one by one. */
   readonly replace: boolean;
   /**
-   * The new text of `keyring.json`. It is given at the start of a _rotation_, which replaces not only the CA, but also
-   * the gossip keys and the signers' CA.
+   * The new content of `keyring.json`. Setting this turns a replacement into a _rotation_, which replaces the gossip
+   * keys and the signers' CA as well as the cluster's CA.
    */
   readonly rotatedKeyring?: string;
 }
@@ -60,8 +61,9 @@ export interface NewAuthority {
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/;
 
 /**
- * Creates a CA. Throws `data-dir-not-empty` if one exists and `replace` is false. A replacement needs only the old CA's
- * certificate, since a lost key is one reason to replace it. `takesOver` says whether a CA was replaced.
+ * Creates or replaces the cluster's CA. In the result, `takesOver` says whether a CA was replaced. A replacement works
+ * without the old CA's key, because that key may be lost. Throws `data-dir-not-empty` if a CA exists and `replace` is
+ * false.
  */
 export async function createAuthorityDir(
   dir: string,
@@ -81,7 +83,7 @@ export async function createAuthorityDir(
   const oldCertificate = certificateToReplace(dir, cluster);
   // A replacement also keeps the old CA and its signers' CAs, because hosts still have certificates from them.
   const stillTrusted = oldCertificate === undefined ? "" : oldCertificate + readSignersCertificates(crt);
-  // A rotation adds a new signers' CA as well, if the cluster has one.
+  // If the cluster has a signers' CA, a rotation also creates a new signers' CA.
   const replacesSignersCa = isRotation && existsSync(signers);
   const newSignersCa = replacesSignersCa ? await newSignersAuthority(cluster, newCa.certificate) : undefined;
   const trusted = newCa.certificate + stillTrusted + (newSignersCa?.certificate ?? "");
@@ -129,7 +131,7 @@ export async function createSignersAuthority(dir: string): Promise<void> {
   const { crt, signers } = pathsIn(dir);
   const { authority, trusted } = await openAuthorityDir(dir);
   const newCa = await newSignersAuthority(authority.cluster, authority.certificate);
-  // This is written first, because an interruption then leaves only a certificate without a key, which is harmless.
+  // Write `ca.crt` first. An interruption then leaves only a trusted certificate without a key, which is harmless.
   writePublic(crt, `${trusted.trimEnd()}\n${newCa.certificate}`);
   writeSecret(signers, newCa.certificate + newCa.key);
 }

@@ -29,17 +29,18 @@ export interface LiveQueriesOptions extends RunPorts {
   /** Must never return an id twice. */
   readonly newId: () => string;
   /**
-   * Returns a new query's first change id, which must be far from all earlier ids. Clients resume by a query's text and
-   * their last change id, which must not be mistaken for a change of a newer query with the same text.
+   * Returns a new query's first change id, which must be far from all earlier ids. A client resumes with the query's
+   * text and its last change id. If the query has been closed and recreated since, overlapping ids would let the client
+   * resume from an unrelated change.
    */
   readonly newFirstChangeId: () => number;
-  /** Receives the changes of the queries' results, for their clients. The method `onChanges` takes those of tables. */
+  /** Called with the changes of the queries' results, which are to be sent to the clients. */
   readonly onChanges: (changes: readonly QueryChanges[]) => void;
   /** Called once for each query that fails or is closed. */
   readonly onEnded: (id: string, error: AppError) => void;
-  /** Is called after each whole run, when the changes sent so far add up to the query's result in one snapshot. */
+  /** Called after each whole run. At that moment, the clients have been sent exactly the result of one snapshot. */
   readonly onExact?: (id: string) => void;
-  /** Is called when a query becomes dormant, so that any run in progress can be cancelled. */
+  /** Called when a query becomes dormant, so that any run in progress can be cancelled. */
   readonly onDormant?: (id: string) => void;
 }
 
@@ -60,7 +61,7 @@ export interface QueryFacts {
 }
 
 export class LiveQueries {
-  /** Tracks which callers use each query id, so that the limits can be shared fairly. */
+  /** Tracks which API callers use each query id, so that the limits can be shared fairly among callers. */
   readonly callers = new FairShares<string>();
   readonly #options: LiveQueriesOptions;
   /** The state that all queries share, and the callbacks through which a query reaches this object. */
@@ -89,10 +90,10 @@ export class LiveQueries {
       publish: (query, run) => this.#storeAndSend([query], run),
       onExact: (id) => options.onExact?.(id),
       end: (query, error) => this.#end(query, error),
-      fairSize: (query, unit) => this.#capacity.fairSize(query, unit), // The rows or bytes that it is entitled to.
+      fairSize: (query, unit) => this.#capacity.fairSize(query, unit), // The query's fair share of rows or bytes.
       makeRoom: () => this.#evictUntilWithinLimits(),
     };
-    // `found` has the queries that the journal held at startup. They are moved here, and come back as dormant.
+    // Restore the queries that the journal held at startup. `splice` empties the journal's list of them.
     for (const stored of journal.found.splice(0)) this.#addAsDormant(stored);
   }
 
@@ -107,9 +108,7 @@ export class LiveQueries {
     return this.#capacity.isCrowded;
   }
 
-  /**
-   * The ids of the queries that are waiting for a whole run, or are still applying the keys that changed during one.
-   */
+  /** Returns the ids of the queries that are in a whole run, which includes catching up with changes made meanwhile. */
   running(): string[] {
     const ids: string[] = [];
     for (const { id, isDormant, isCurrent } of this.#queries.values()) if (!isDormant && !isCurrent) ids.push(id);
@@ -122,7 +121,7 @@ export class LiveQueries {
     });
   }
 
-  /** Empty for an unknown id. */
+  /** Returns the query's SQL, or "" for an unknown id. */
   sqlOf(id: string): string {
     return this.#queries.get(id)?.spec.sql ?? "";
   }
@@ -145,9 +144,9 @@ export class LiveQueries {
   }
 
   /**
-   * Waits until a client can begin, and then gives `take` a view of the query's columns, rows and past changes. No
-   * change is applied during that call, so the client misses none and gets none twice. Throws what `take` throws,
-   * `subscription-unknown`, and the error of a run that fails meanwhile.
+   * Adds a client to a query. Waits until the query is ready, and then calls `take` with a view of its columns, rows
+   * and past changes. No change is applied during `take`, so the client neither misses a change nor gets one twice.
+   * Throws what `take` throws, `subscription-unknown`, or the error of a run that fails during the wait.
    */
   async join<T>(id: string, needsRows: boolean, take: (view: LiveView) => T): Promise<T> {
     const query = this.#queries.get(id);
@@ -163,7 +162,7 @@ export class LiveQueries {
   /** Takes the keys of changed table rows, and updates the affected queries in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
     const { collecting: queriesInWholeRun, limits, nowMs } = this.#context;
-    // These queries save the keys for later. Only the current queries are updated below.
+    // A query in a whole run saves the keys, and applies them after the run. Only current queries are updated below.
     for (const query of queriesInWholeRun) query.collect(changes);
     const changesByQuery = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
@@ -191,14 +190,14 @@ export class LiveQueries {
   }
 
   /**
-   * Runs the queries of a table again, because it has too many changed keys to list. Every query that is in a whole run
-   * runs again too, because the keys that it is saving for later are now incomplete.
+   * Handles a table with too many changed keys to list, by rerunning the queries that read the table. Every query in a
+   * whole run is rerun too. Such a query saves the changed keys of all tables, and now lacks this table's keys.
    */
   onUnknownChanges(table: string): void {
     for (const query of this.#nonDormantQueries()) if (query.reads(table) || !query.isCurrent) query.runAgain();
   }
 
-  /** A schema change can drop or recreate tables without reporting their keys, and outdates every plan. */
+  /** Reruns all non-dormant queries. A new schema outdates every plan, and can drop tables without reporting keys. */
   onNewSchema(): void {
     this.#options.db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema.
     for (const query of this.#nonDormantQueries()) {
@@ -212,7 +211,7 @@ export class LiveQueries {
     for (const query of this.#nonDormantQueries()) if (query.planned?.plan.isPolled === true) query.runAgain();
   }
 
-  /** Runs a query as a whole, unless such a run is under way. */
+  /** Starts a whole run of the query, unless the query is dormant or already running. */
   runWhole(id: string): void {
     const query = this.#queries.get(id);
     if (query?.isCurrent === true) query.runAgain();
@@ -235,7 +234,7 @@ export class LiveQueries {
     this.#addAsDormant({ id, number, spec, columns, changeId, lastRowId });
     this.#options.onDormant?.(id);
 
-    // Dormant queries are limited too, so this one may displace older ones.
+    // Dormant queries have a limit too, so older dormant queries may have to be closed.
     const idsToClose = this.#capacity.addDormant(id, result.bytes + sizeOfSpec(spec));
     for (const oldId of idsToClose) this.close(oldId);
   }
@@ -245,7 +244,7 @@ export class LiveQueries {
     if (this.#queries.get(id)?.columns === undefined) this.close(id);
   }
 
-  /** Ignores an unknown id. */
+  /** Closes the query, if it exists. */
   close(id: string): void {
     const query = this.#queries.get(id);
     if (query !== undefined) this.#end(query, unknownQuery(id));
@@ -274,8 +273,8 @@ export class LiveQueries {
   }
 
   /**
-   * Stores the queries' pending changes in the journal, and then hands them out. `run` numbers the whole run that
-   * produced the changes, and is omitted after an update by key.
+   * Stores the queries' pending changes in the journal, and then sends them to the clients. `run` is the number of the
+   * whole run that produced the changes, and is omitted after an update by key.
    */
   #storeAndSend(queries: readonly LiveQuery[], run?: number): void {
     // `take` removes and returns the changes that a result has accumulated.
@@ -284,7 +283,7 @@ export class LiveQueries {
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
     if (pending.length === 0) return;
     this.#options.journal.store(pending.map(({ number, changes }) => [number, changes]));
-    // The rows of a first result are stored, but have no change lines.
+    // A query's first result is stored, but is not a change, so it has no lines to send.
     const withLines = pending
       .map(({ id, changes: { lines } }) => ({ id, lines, run }))
       .filter(({ lines }) => lines.length > 0);

@@ -52,7 +52,7 @@ export class LiveQuery {
   #isRunRequested = false;
   /** Counts the whole runs, to tell `publish` which run a chunk of changes comes from. */
   #runNumber = 0;
-  /** Whether `result` is complete and in the query's order. Only a whole run makes this true. */
+  /** Whether `result` is complete and in the query's order, as a new client needs it. Only a whole run sets this. */
   #canServeNewClient = false;
   #waitingClients: Waiter[] = [];
 
@@ -78,8 +78,8 @@ export class LiveQuery {
   }
 
   /**
-   * Calls `onReady` between two changes, as soon as a client can begin. A new client needs the complete rows in order,
-   * which may take a whole run. A client that wants only changes can also begin whenever the query is `current`.
+   * Calls `onReady` as soon as a client can join, and never in the middle of a change. A client that `needsRows` may
+   * have to wait for a whole run. A client that wants only changes can also join whenever the query is `current`.
    */
   whenReady(needsRows: boolean, waiter: Waiter): void {
     const canBeginWithoutRows = !needsRows && this.isCurrent;
@@ -88,7 +88,7 @@ export class LiveQuery {
     if (this.#state !== "running") this.runAgain();
   }
 
-  /** Requests a whole run. If one is in progress, another follows it. */
+  /** Requests a whole run. If a run is in progress, the requested run follows it. */
   runAgain(): void {
     this.#isRunRequested = true;
     if (this.#state === "running" || this.#closeError !== undefined) return;
@@ -112,8 +112,8 @@ export class LiveQuery {
   }
 
   /**
-   * Updates the result by key. It starts a whole run instead if the SQL does not allow that, or if it takes too long.
-   * Nothing is sent before `publish`.
+   * Updates the result by key. Starts a whole run instead if the SQL does not allow updates by key, or if the update
+   * takes too long. The changes stay pending until `publish` sends them.
    */
   update(changes: readonly TableKeys[]): void {
     const updates = this.tracker.readUpdates(changes);
@@ -123,7 +123,8 @@ export class LiveQuery {
     if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#canServeNewClient = false;
     const limitError = this.budget.limitError(this.result.size, this.result.bytes);
     if (limitError !== undefined) return this.#engine.end(this, limitError);
-    // Updates by key remember each _match_ (a combination of joined rows). A whole run drops them if they are too many.
+    // For updates by key, the tracker remembers every _match_ (a combination of joined rows). If the matches exceed
+    // their limit, start a whole run, which discards them.
     if (this.tracker.matchCount > this.budget.matchesMax()) this.runAgain();
     this.#claimMemory(this.result.size, this.result.bytes);
   }
@@ -136,7 +137,7 @@ export class LiveQuery {
     for (const { onFailure } of this.#waitingClients.splice(0)) onFailure(error);
   }
 
-  /** The state `running`. It repeats whole runs until no further one is requested, and no client is waiting. */
+  /** Repeats whole runs until no run is requested and no client is waiting, and then makes the query `current`. */
   async #runUntilCurrent(hasStoredRows: boolean): Promise<void> {
     if (hasStoredRows) await this.#runInChunks(this.#loadStoredRows());
     while (this.#isRunRequested || this.#waitingClients.length > 0) {
@@ -144,8 +145,8 @@ export class LiveQuery {
       this.tracker.stop();
       const run = await this.#engine.run(this.id, () => this.#beginRun());
       await this.#adoptRunResult(run);
-      // There must be no `await` between the end of this loop and the change of state, or keys that arrived then would
-      // be lost.
+      // Do not add an `await` between this inner loop and the change to `current`. Keys that arrived during that wait
+      // would be lost: the loop would no longer apply them, and the query would not yet receive updates by key.
       while (this.#applyCollectedKeys() === "more-keys") await this.#pause();
       this.#stopCollectingKeys();
     }
@@ -165,7 +166,7 @@ export class LiveQuery {
     });
   }
 
-  /** Starts collecting changed keys, just before the child process takes its snapshot, and returns its request. */
+  /** Starts collecting changed keys, and returns the request for the child process, which then takes its snapshot. */
   #beginRun(): RunRequest {
     this.#throwIfClosed();
     this.#isRunRequested = false;
@@ -175,7 +176,7 @@ export class LiveQuery {
       planned: this.planned,
       rowsMax: this.budget.rowsMax(),
       resultBytesMax: Math.max(0, this.budget.bytesMax()),
-      // Only updates by key need the matches, and the tracker suspends those updates for a while after a problem.
+      // Only updates by key need the matches, so collect none while the tracker has suspended those updates.
       matchesMax: this.tracker.isSuspended ? COLLECT_NO_MATCHES : this.budget.matchesMax(),
       groupRowsMax: this.#engine.limits.groupRowsMax,
     };
@@ -209,8 +210,8 @@ export class LiveQuery {
     this.#runNumber++;
     this.planned = run.planned;
     this.#canServeNewClient = false; // Until the last chunk, `result` is a mix of old and new rows.
-    // `keyed.unit` is what an update by key recomputes: a row, a group, or the whole query, as with LIMIT. A result
-    // that is only ever recomputed as a whole has no row keys, so its rows are identified by their cells.
+    // A result row has a key only if it can be recomputed alone. If the only `unit` of recomputation is the whole
+    // query, as with LIMIT, rows are identified by their cells instead.
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
     const isRanked = plan.isSorted && this.spec.form === "ranked"; // Each row gets a number by which clients sort it.
     await this.#runInChunks(this.result.replace(run.rows, { isFirst, isKeyless, isRanked }));
@@ -234,7 +235,7 @@ export class LiveQuery {
 
   /** Applies one chunk of the keys that changed during the run. */
   #applyCollectedKeys(): "more-keys" | "done" {
-    // If too many keys of a table have changed, they were dropped, and only another whole run can catch up.
+    // If a table had too many changed keys to save, its keys were dropped. Only another whole run can then catch up.
     const tablesWithLostKeys = this.#changedDuringRun.takeOverflown();
     if (tablesWithLostKeys.some((table) => this.reads(table))) this.#isRunRequested = true;
 
@@ -242,7 +243,7 @@ export class LiveQuery {
     const changes = chunk.filter(({ table }) => this.reads(table));
     if (changes.length > 0) {
       this.#engine.inOneSnapshot(() => {
-        // This is checked only now, because `inOneSnapshot` may detect a new schema and request a run.
+        // Test the flag inside the snapshot, because `inOneSnapshot` requests a run if it detects a new schema.
         if (!this.#isRunRequested) this.update(changes);
       });
     }

@@ -37,7 +37,7 @@ export interface Planned {
   readonly schemaVersion: number;
 }
 
-/** One result row: an id by which later updates recognise it, and its serialised values. */
+/** One result row: the key by which later updates recognise the row, and its serialised values (cells). */
 export type KeyedCells = readonly [key: string, cells: string];
 
 /**
@@ -54,7 +54,7 @@ export interface Run {
   readonly rows: readonly KeyedCells[];
   /** Whether the query can be updated incrementally. If not, each change needs another full run. */
   readonly isKeyed: boolean;
-  /** The matches, if `isKeyed`. Where the keys of `rows` already are the matches, they are not repeated here. */
+  /** The matches. Empty if `isKeyed` is false, and also if the keys of `rows` already are the matches. */
   readonly matches: readonly string[];
 }
 
@@ -69,8 +69,8 @@ export class WholeRuns {
   }
 
   /**
-   * Throws `subscription-unsupported`, `sql-error` or `too-many`, and `subscription-unknown` if the schema no longer
-   * fits.
+   * Runs the query. Throws `subscription-unsupported`, `sql-error` or `too-many`, or `subscription-unknown` if a schema
+   * change has made the query invalid.
    */
   run(request: RunRequest): Run {
     try {
@@ -123,7 +123,7 @@ export class WholeRuns {
     return rows;
   }
 
-  /** Returns undefined if incremental updates would be too expensive or unreliable for this query. */
+  /** Returns `Run.matches`, or undefined if incremental updates would be too expensive or unreliable for this query. */
   #tryCollectMatches(
     { bound, isCheap }: Plan,
     keyed: KeyedPlan,
@@ -131,7 +131,7 @@ export class WholeRuns {
   ): string[] | undefined {
     // Incremental updates run in a thread that cannot be killed, so the work for each row must be cheap.
     if (matchesMax === COLLECT_NO_MATCHES || !isCheap) return undefined;
-    // Without `matchesSql`, there is nothing more to collect: `#readRows` has returned every match as a row's key.
+    // A query has no `matchesSql` if each match is a result row's key. `#readRows` has then read all matches already.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
     const groupSizes = new Map<string, number>();
@@ -141,14 +141,16 @@ export class WholeRuns {
         matches.push(match);
         if (matches.length > matchesMax) return undefined;
         if (keyed.unit === "row") continue;
-        // An update rereads a whole group, so the group must be small, and its values valid UTF-8 for the lookup.
+        // An update rereads a whole group, so the group must be small. The update finds the group by its GROUP BY
+        // values, which fails if those values contain invalid UTF-8 (`isGarbled`).
         const group = groupOf(match);
         const size = (groupSizes.get(group) ?? 0) + 1;
         if (size > groupRowsMax || isGarbled(group)) return undefined;
         groupSizes.set(group, size);
       }
     } catch {
-      // An expression has failed on a row that the query itself never reaches, such as one beyond its LIMIT.
+      // `matchesSql` also evaluates rows that the query never reaches, such as rows beyond its LIMIT. An expression can
+      // fail on such a row although the query itself works.
       return undefined;
     }
     return matches;

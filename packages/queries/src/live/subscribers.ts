@@ -35,7 +35,10 @@ const CHUNK_CHARS = 1 << 20;
 export class Subscribers {
   readonly #live: LiveQueries;
   readonly #config: LiveQueriesConfig;
-  /** For each client's number, its query's id, and the API caller against whose share of the limits it counts. */
+  /**
+   * Each client's query id and caller, by client number. A client is one subscription. A caller is a user of the API,
+   * whose clients all count against that caller's share of the limits.
+   */
   readonly #clients = new Map<number, { readonly id: string; readonly caller: string }>();
   readonly #cursors = new Map<number, Cursor>();
   /** Keeps each query while it has clients, and for a while afterwards. */
@@ -47,7 +50,7 @@ export class Subscribers {
     this.#retention = new QueryRetention(live, config);
   }
 
-  /** Attaches a client to a query, or throws. `reply` is called between two changes, so that the client misses none. */
+  /** Attaches a client to a query, or throws. No change is applied during `reply`, so the client misses no change. */
   async join(request: LiveJoin, reply: Reply, attempt: "first" | "retry" = "first"): Promise<void> {
     const { from = FROM_START, mayReset = false, skipRows, share: caller = NO_CALLER } = request.options;
     const beganMs = systemNow().monotonicMs;
@@ -74,7 +77,7 @@ export class Subscribers {
       const isStillConnected = this.#clients.has(request.client);
       this.leave(request.client);
       if (!isStillConnected || attempt === "retry") throw thrown;
-      // The query that was found may have ended, because it belonged to an older schema. One retry opens a new one.
+      // A schema change may have ended the existing query. Retry once, which creates a new query from the client's SQL.
       const hasQueryEnded = asAppError(thrown).code === "subscription-unknown";
       if (mayCreate && hasQueryEnded) return this.join(request, reply, "retry");
       throw thrown;
@@ -101,7 +104,7 @@ export class Subscribers {
     if (joined !== undefined) this.#retention.removeClient(joined.id, joined.caller);
   }
 
-  /** The caller against whom a query's full runs are counted. */
+  /** Returns the caller whose share of the limits pays for the query's full runs. */
   shareOf(id: string): string {
     return this.#retention.lastCaller(id);
   }
@@ -130,8 +133,8 @@ export class Subscribers {
   }
 
   /**
-   * Starts a client from the beginning. It gets the columns now, and then fetches the rows and the `eoq` (end of query)
-   * line.
+   * Returns the first reply for a client that starts from the beginning. The reply has the columns. The rows and the
+   * `eoq` (end of query) line are saved in a cursor, for `nextRows`.
    */
   #startAfresh(view: LiveView, { options, client }: LiveJoin, resetLine: string, beganMs: number): LiveReply {
     const { id, hash, columns, changeId } = view;
@@ -139,7 +142,7 @@ export class Subscribers {
     const head = `${resetLine}${JSON.stringify({ columns })}\n`;
     const endOfQueryLine = `${JSON.stringify({ eoq: { time, change_id: changeId } })}\n`;
     if (options.skipRows) {
-      // Corrosion's clients then expect nothing but changes.
+      // A client of the Corrosion-compatible API that skips the rows expects no columns and no `eoq` line either.
       const lines = options.isCorrosion === true ? "" : head + endOfQueryLine;
       return { kind: "joined", id, hash, lines, hasRows: false };
     }
@@ -148,7 +151,7 @@ export class Subscribers {
   }
 }
 
-/** Sends the changes that the client missed. If they have been dropped, it throws unless the client accepts a reset. */
+/** Sends the changes that the client missed. If they have been dropped, returns a reset line if allowed, or throws. */
 function resume(view: LiveView, from: number, mayReset: boolean, reply: Reply): "resumed" | { resetLine: string } {
   try {
     reply({ kind: "joined", id: view.id, hash: view.hash, lines: view.changesAfter(from), hasRows: false });

@@ -1,10 +1,10 @@
 /**
  * Runs all health checks of a registrar, the process that writes one row for each service of its host (the _worker_).
  * The registrar finds services in several sources (Docker, files and the Consul API), and passes each source's current
- * list to `follow`, which starts and stops checks to match. It then reads the results to decide which get traffic.
+ * list to `follow`, which starts and stops checks to match. The results decide which services get traffic.
  *
- * All sources share one instance, because a check of the whole worker, or its maintenance mode, applies to the services
- * of every source.
+ * All sources share one `HealthChecks`, because the worker's own checks and maintenance mode apply to the services of
+ * every source.
  */
 import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
@@ -22,7 +22,10 @@ const FIRST_RESULTS_WITHIN_MS = 4000;
 export interface WatchedCheck {
   readonly source: SourceName;
   readonly serviceId: string;
-  /** True for a check defined outside any service. Its `serviceId` is any source's service, or `WHOLE_WORKER`. */
+  /**
+   * True for a check that is defined on its own, rather than inside a service's definition. Its `serviceId` can then
+   * name a service of any source, or be `WHOLE_WORKER`.
+   */
   readonly isSeparate: boolean;
   /** Whether the check already existed when the registrar started. */
   readonly existedAtStart: boolean;
@@ -31,13 +34,16 @@ export interface WatchedCheck {
 
 export interface HealthOptions {
   readonly worker: WorkerLocation;
-  /** Has an entry for every source in use: the `state` that each service's row had when the registrar started. */
+  /**
+   * The `state` of each service's row when the registrar started, by source and service id. Every source in use has an
+   * entry, even a source without rows.
+   */
   readonly earlier: ReadonlyMap<SourceName, ReadonlyMap<string, string>>;
-  /** The saved states of TTL checks, which services update themselves instead of being probed. */
+  /** Saves the states of TTL checks across restarts. A TTL check is not probed: its service reports the status. */
   readonly reports: TtlReports;
   /**
-   * If the registrar now runs without `--consul`, the maintenance reasons that an earlier run saved, by service id.
-   * They stay in effect.
+   * The maintenance reasons that an earlier run saved, by service id. This is set if the registrar now runs without
+   * `--consul`, so that those services stay in maintenance mode.
    */
   readonly keptMaintenance?: ReadonlyMap<string, string> | undefined;
 }
@@ -102,7 +108,8 @@ export class HealthChecks {
     const key = checkKey(source, wanted);
     let initial = initialState(check, history);
     if (check.kind === "ttl") {
-      // A TTL check cannot be probed, so it resumes from its state before the restart, and is saved for the next one.
+      // No probe can recover a TTL check's status after a restart. So load the saved state at startup, and save the
+      // initial state for the next restart.
       if (existedAtStart) initial = { ...initial, ...this.#ttlStateBeforeRestart(source, wanted) };
       const expiresInMs = initial.leftMs;
       this.#options.reports.set(key, initial, expiresInMs);
@@ -150,7 +157,7 @@ export class HealthChecks {
     return this.#listings.get("consul")?.maintenance?.get(id);
   }
 
-  /** Returns a warning for each check of this source that has an earlier check's id. Docker's checks are exempt. */
+  /** Returns a warning for each check of this source whose id another check already uses. Ignores Docker's checks. */
   sharedIds(source: SourceName): string[] {
     const serviceIdByCheckId = new Map<string, string>();
     const warnings: string[] = [];
@@ -168,7 +175,7 @@ export class HealthChecks {
     return warnings;
   }
 
-  /** Applies a service's update to the TTL checks with this id. Returns false if there is no such check. */
+  /** Applies a service's reported status to the TTL checks with this id. Returns false if there is no such check. */
   report(id: string, { status, output }: Result): boolean {
     const ttlChecks = [...this.#checksByKey].filter(
       ([, { running }]) => running.check.id === id && running.check.kind === "ttl",
@@ -176,7 +183,7 @@ export class HealthChecks {
     for (const [key, { running }] of ttlChecks) {
       const result = { status, output: output.slice(0, running.check.outputCharsMax) };
       const ttlMs = running.check.intervalMs;
-      this.#options.reports.take(key, result, ttlMs); // Saves the update, so that it survives a restart.
+      this.#options.reports.take(key, result, ttlMs); // Saves the report, so that it survives a restart.
       running.report(result);
     }
     return ttlChecks.length > 0;
@@ -193,7 +200,8 @@ export class HealthChecks {
   }
 
   #hasAllResults(source: SourceName): boolean {
-    // Any source except Docker can define checks for the services of other sources, so its list is needed first.
+    // Every source except Docker can define checks for another source's services. Until all those sources have
+    // delivered their lists, some of the relevant checks may be unknown.
     const sourcesInUse = [...this.#options.earlier.keys()];
     const isListMissing = sourcesInUse.some((name) => name !== "docker" && !this.#listings.has(name));
     if (isListMissing) return false;

@@ -1,13 +1,14 @@
 /**
- * Chooses the state in which a health check starts. A new check is critical, unless its definition says otherwise.
- * Editing a check or restarting the registrar must not take a healthy service out of traffic, so those cases differ.
+ * Chooses the state in which a health check starts. A new check is critical, unless its definition says otherwise. But
+ * editing a check or restarting the registrar must not take a healthy service out of traffic. An edited check therefore
+ * inherits its status, and after a restart, a single success makes a check pass.
  */
 import type { Check } from "@patina/consul-protocol";
 import type { InitialState, RunningCheck } from "./running-check.js";
 
 /**
- * At startup, a check that tolerates several failures gets up to this many quick retries, so that one failed probe does
- * not stop a healthy service.
+ * The most quick retries that a check gets at startup. The first result then sets the status, so without retries, one
+ * failed probe would stop a service whose check normally tolerates several failures.
  */
 const FIRST_RETRIES_MAX = 2;
 
@@ -22,12 +23,14 @@ export function initialState(check: Check, { existedAtStart, replaced }: CheckHi
   const statusAndOutput = replaced?.result ?? { status: check.initial ?? ("critical" as const), output: "" };
   const leftMs = check.intervalMs; // A TTL check has its whole interval left before it expires.
 
-  // After a restart, the next result is "final": it sets the status regardless of the check's thresholds.
+  // A check's thresholds can require several results in a row to change the status. A "final" result sets the status at
+  // once. After a restart, the first result is always final.
   if (existedAtStart) {
     const retries = Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1);
     return { ...statusAndOutput, isNextFinal: true, retries, leftMs };
   }
-  // A definition can make a check's very first result final too. An edited check may already have had that result.
+  // Otherwise, the definition says whether the first result is final. If an edited check's previous version has had a
+  // result, the next result does not count as the first.
   const awaitsFirstResult = replaced?.hasResult !== true;
   return { ...statusAndOutput, isNextFinal: awaitsFirstResult && check.isFirstResultFinal, retries: 0, leftMs };
 }

@@ -18,24 +18,27 @@ import { SteadyView } from "./reloading.js";
 
 /** The interval between polls while a change is waiting to be confirmed. */
 export const CONFIRM_AFTER_MS = 150;
-/** A listing fails if an existing row's service is neither found nor confirmed as gone after this many polls. */
+/** The most polls that `resolveRows` makes before it throws. */
 const POLLS_MAX = 200;
 
 /** The names of the services that have a row in Patina, by service id. */
 export type Names = ReadonlyMap<string, string>;
 
 export class ConfirmedServices {
-  /** The result, by service id. It stays the same object for as long as nothing changes. */
+  /** The confirmed entries, by service id. The map stays the same object for as long as nothing changes. */
   entries: Entries = new Map();
   /** Whether the last poll left no change waiting to be confirmed. */
   isSettled = false;
   readonly #poller: AgentPoller;
-  /** Consul's latest lists, in which anything that disappears stays for a grace period, in case of a reload. */
+  /** Consul's services and checks. An item that disappears stays in this view for a grace period (filter 1). */
   readonly #viewWithoutReloads = new SteadyView();
   readonly #absences: AbsenceChecks;
-  /** The entries of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
+  /** The entries of the last poll, or undefined before the first poll. The next poll confirms them if it agrees. */
   #lastPollEntries: Entries | undefined;
-  /** From Patina's rows. After a restart, only they still have the name of a service that Consul no longer lists. */
+  /**
+   * The service names in Patina's rows. Filter 2 needs a missing service's name to ask Consul about the service. After
+   * a restart, only the service's row still has that name.
+   */
   #namesInRows: Names = new Map();
 
   constructor(api: ConsulApi, poller: AgentPoller) {
@@ -48,15 +51,15 @@ export class ConfirmedServices {
     const view = this.#viewWithoutReloads;
     const snapshot = await this.#poller.poll();
     for (const { ID } of snapshot.services) this.#absences.markListed(ID);
-    // Filter 1: start the grace period of whatever this poll lacks.
+    // Filter 1: start a grace period for each service or check that this poll lacks.
     view.observe(snapshot);
 
-    // Filter 2: ask Consul about each service whose grace period is over.
+    // Filter 2: ask Consul about each service that is still missing after its grace period (`lost`).
     const goneIds: string[] = [];
     for (const id of view.lost) {
       const name = this.entries.get(id)?.service?.app ?? this.#namesInRows.get(id);
       if (await this.#absences.isGone(id, name)) goneIds.push(id);
-      else view.keep(id); // It still exists, so it gets a new grace period.
+      else view.keep(id); // The service still exists, so it gets a new grace period.
     }
     view.forget(goneIds);
 
@@ -76,8 +79,8 @@ export class ConfirmedServices {
   }
 
   /**
-   * Call this before copying `entries` to the rows. After a restart, `entries` is empty, and copying it would delete
-   * every row. This therefore polls until each row's service is confirmed as present or gone, unless it already is.
+   * Polls until the service of each row is confirmed as present or gone. Call this before copying `entries` to the
+   * rows: after a restart, `entries` is empty, and copying it would delete every row.
    */
   async resolveRows(rows: Names): Promise<void> {
     this.#namesInRows = rows;
@@ -87,7 +90,8 @@ export class ConfirmedServices {
       const hasPolled = this.#lastPollEntries !== undefined;
       if (unresolved.length === 0 && hasPolled) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
-      // A service that vanished before our first poll would never be missed. Add it, so that the filters check it.
+      // The view notices a missing service only if it knows the service. A service that vanished before the first poll
+      // is unknown to the view, so announce its id.
       for (const id of unresolved) this.#viewWithoutReloads.expect(id);
       await delay(CONFIRM_AFTER_MS);
       await this.update();
@@ -95,7 +99,7 @@ export class ConfirmedServices {
   }
 
   #unresolvedIds(rows: Names): string[] {
-    // Services that are not mirrored, such as proxies, will never be confirmed, so do not wait for them.
+    // Some services, such as proxies, are never copied to rows. They never enter `entries`, so do not wait for them.
     const { services } = this.#viewWithoutReloads.snapshot();
     const unmirroredIds = new Set(services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
     const isConfirmed = (id: string): boolean => this.entries.has(id) || this.#absences.wasConfirmedGone(id);

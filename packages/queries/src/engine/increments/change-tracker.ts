@@ -34,7 +34,7 @@ export class ChangeTracker<Query> {
   readonly #query: Query;
   /** Performs the updates by key. It is set only by `trackKeys`. */
   #keyUpdater: Increments<Query> | undefined;
-  /** The index entries that `trackTables` has made. */
+  /** The index entries that `trackTables` has added, one for each of the query's tables. */
   #indexEntries: TableUse<Query>[] = [];
   /** The query's time budget. It sets each update's deadline, from the number of keys and the time used lately. */
   #timeBudget: TimeShare;
@@ -52,12 +52,12 @@ export class ChangeTracker<Query> {
     return this.#keyUpdater?.size ?? 0;
   }
 
-  /** Whether updates by key are paused after a problem. Meanwhile, whole runs do not try to collect matches. */
+  /** Whether updates by key are suspended, because they have failed twice or a whole run collected no matches. */
   get isSuspended(): boolean {
     return this.#context.nowMs() < this.#suspendedUntilMs;
   }
 
-  /** Loads a run's matches. It yields after each, so that the caller can let other queries run. */
+  /** Starts updates by key, by loading the run's matches. Yields after each match, so that other queries can run. */
   *trackKeys({ planned: { plan }, rows, matches }: Run, form: QuerySpec["form"]): Generator<void> {
     const { db, index, deadline, limits } = this.#context;
     this.#keyUpdater = new Increments({
@@ -69,23 +69,24 @@ export class ChangeTracker<Query> {
       onStep: () => deadline.check(),
     });
     this.#timeBudget = new TimeShare(limits.sliceMs);
-    // If there is exactly one result row per match, the run does not list the matches again.
+    // If each match has exactly one result row, the rows' keys are the matches, and `matches` is empty.
     const areRowKeysTheMatches = plan.keyed?.matchesSql === undefined;
     const allMatches = areRowKeysTheMatches ? rows.map(([key]) => key) : matches;
     // `stop` may clear `#keyUpdater` during a `yield`.
     for (const match of allMatches) yield this.#keyUpdater?.add(match);
   }
 
-  /** Call this after a run that collected no matches, without which the query cannot be updated by key. */
+  /** Makes every change to these tables cause a whole run. Call this after a run that collected no matches. */
   trackTables(tables: readonly string[]): void {
-    // Suspend updates by key. A running suspension is not extended, so that they eventually get another try.
+    // Whole runs collect no matches during a suspension, so each of them ends up here. If each also extended the
+    // suspension, updates by key would never get another try.
     if (!this.isSuspended) this.#suspend();
     // With no key columns and no row filter (`equalities`), an entry applies to every change of its table.
     this.#indexEntries = tables.map((table) => ({ query: this.#query, table, key: [], equalities: undefined }));
     for (const use of this.#indexEntries) this.#context.index.add(use);
   }
 
-  /** Returns the result rows that these keys have changed. */
+  /** Performs an update by key: takes the keys of changed table rows, and returns the changed result rows. */
   readUpdates(changes: readonly TableKeys[]): RowUpdates | "needs-whole-run" {
     const { deadline, nowMs, limits } = this.#context;
     const keyCount = changes.reduce((sum, { keys }) => sum + keys.length, 0);
@@ -94,8 +95,9 @@ export class ChangeTracker<Query> {
     try {
       return this.#keyUpdater?.update(changes) ?? "needs-whole-run";
     } catch {
-      // The update timed out, or a statement failed; the whole run will show whether the query itself is at fault. A
-      // single failure may be due to a busy host, so it takes two within `wholeForMs` to suspend updates by key.
+      // The update timed out, or a statement failed. The whole run will show whether the query itself is at fault. A
+      // busy host can cause a single failure, so suspend updates by key only after a second failure within
+      // `wholeForMs`.
       const hasFailedRecently = nowMs() - this.#lastFailureMs < limits.wholeForMs;
       if (hasFailedRecently) this.#suspend();
       this.#lastFailureMs = nowMs();

@@ -1,29 +1,31 @@
 /**
- * A live query (a SQL subscription) with GROUP BY remembers which rows, or joined rows, are in each group. These are
- * its _matches_. This file brings them up to date before a group is recomputed, which prevents the following race:
+ * A live query (a SQL subscription) with GROUP BY remembers its _matches_: the rows, or joined rows, in each group.
+ * This file brings a group's matches up to date before the group is recomputed. Otherwise, a query that counts the
+ * tasks on each host could go wrong like this:
  *
- * 1. A task is inserted, but the query has not been notified yet, and so remembers no match for it.
- * 2. The task's group is recomputed for another reason, and its count now includes the task.
- * 3. The task is deleted. Without a match, the query cannot tell which group to recompute, so the count stays wrong.
+ * 1. Task 7 is inserted on host 2. The query has not been notified yet, so it remembers no match for task 7.
+ * 2. Another change makes the query recompute host 2's count, which now includes task 7.
+ * 3. Task 7 is deleted. Neither the database nor a match links task 7 to host 2, so the count stays too high.
  */
 import { must } from "@patina/base";
 import type { GroupStatements } from "../plan/keyed-plan.js";
 import { isGarbled } from "../plan/match.js";
 import { firstSourceKey, type MatchTracker } from "./match-tracker.js";
 
-/** Updates the matches of `groups`. If a row has moved to or from another group, that group is added to the set. */
+/** Updates the matches of `groups`. If a row has moved to or from another group, adds that group to `groups`. */
 export function syncGroups<Query>(
   matches: MatchTracker<Query>,
   statements: GroupStatements,
   groups: Set<string>,
 ): "synced" | "needs-whole-run" {
-  // Added groups will be recomputed too, so this loop also visits them.
+  // The loop also visits the groups that it adds, because those groups will be recomputed too.
   for (const group of groups) {
-    // `group` is the GROUP BY values as text. If they had invalid UTF-8, they cannot be looked up in SQLite again.
+    // `group` holds the GROUP BY values as text. Decoding alters invalid UTF-8, so SQLite would not find such a group.
     if (isGarbled(group)) return "needs-whole-run";
     const matchesInDatabase = matches.read(statements, group);
     const differing = symmetricDifference(matches.remembered.inGroup(group), matchesInDatabase);
-    // Matches are reread by table row. In `tasks JOIN hosts`, every match has a task, so the first table is enough.
+    // `refresh` works on one table row at a time. Every match includes a row of the first table in FROM, so refreshing
+    // those rows covers all the differing matches.
     const keys = new Set([...differing].map(firstSourceKey));
     for (const key of keys) {
       const firstTable = must(matches.remembered.sources[0], "a source");

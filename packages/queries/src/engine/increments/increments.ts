@@ -45,7 +45,7 @@ export class Increments<Query> {
   readonly #plan: KeyedPlan;
   readonly #matches: MatchTracker<Query>;
   readonly #reader: KeyReader;
-  /** The number of the query's own columns. The plan's statements select each row's match after them. */
+  /** How many columns the user's query selects. The plan's statements append further columns, which hold the match. */
   readonly #columnCount: number;
   readonly #cellsText: (cells: readonly SqlValue[]) => string;
 
@@ -63,7 +63,7 @@ export class Increments<Query> {
     return this.#matches.remembered.size;
   }
 
-  /** Remembers a match that the last full run has found. */
+  /** Remembers a match that was found by the last whole run, which executed the query's full SQL. */
   add(match: string): void {
     this.#matches.remembered.add(match);
   }
@@ -72,7 +72,9 @@ export class Increments<Query> {
     this.#matches.remembered.close();
   }
 
-  /** Returns the changed result rows. After it has asked for a run or thrown, this object must not be used again. */
+  /**
+   * Returns the changed result rows. If this throws or returns "needs-whole-run", the object must not be used again.
+   */
   update(changes: readonly TableKeys[]): RowUpdates | "needs-whole-run" {
     this.#reader.beginUpdate();
     const keysBySource = this.#matches.keysToReread(changes);
@@ -82,15 +84,15 @@ export class Increments<Query> {
     return this.#touchesAnyMatch(keysBySource) ? "needs-whole-run" : new Map<string, string>();
   }
 
-  /** For a plain query, in which a result row comes from one match, and has that match as its key. */
+  /** Updates a query in which each result row comes from one match. The match is then the result row's key. */
   #updateRows(keysBySource: KeysBySource<Query>): RowUpdates {
     const updates: RowUpdates = new Map();
     for (const [source, keys] of keysBySource) {
       const rowsSql = must(source.rowsSql, "a statement for result rows");
       for (const key of keys) {
         const oldMatches = new Set(source.matches.get(key));
-        // The new matches normally all come from the result rows below, and `read` returns nothing. But a LEFT JOIN can
-        // have matches without a result row, as under `WHERE hosts.id IS NULL`, so for such a query `read` finds them.
+        // A LEFT JOIN can have matches without a result row: `WHERE hosts.id IS NULL` hides task 7 on host 2. `read`
+        // finds such matches. Without a LEFT JOIN, this set starts empty, and the result rows below supply every match.
         const newMatches = new Set(this.#matches.read(source, key));
         // Remove all the old result rows, and then put back those that the database returns now.
         for (const match of oldMatches) updates.set(match, NOT_IN_RESULT);
@@ -105,7 +107,7 @@ export class Increments<Query> {
     return updates;
   }
 
-  /** For a query with GROUP BY. Recomputes each group to which a changed row belonged, or now belongs. */
+  /** Updates a query with GROUP BY, by recomputing each group to which a changed row belonged or now belongs. */
   #updateGroups(keysBySource: KeysBySource<Query>): RowUpdates | "needs-whole-run" {
     const statements = must(this.#plan.group, "statements for groups");
     const groups = new Set<string>();
@@ -115,8 +117,8 @@ export class Increments<Query> {
         for (const group of this.#matches.refresh(source, key)) groups.add(group);
       }
     }
-    // Recomputing a group also counts new rows that have not been reported yet. `syncGroups` remembers their matches,
-    // or else a later deletion of such a row could not be traced to its group.
+    // A recomputed group also includes new rows whose keys have not been reported yet. `syncGroups` remembers those
+    // rows' matches. Without its match, such a row could be deleted without the query knowing which group to recompute.
     if (syncGroups(this.#matches, statements, groups) === "needs-whole-run") return "needs-whole-run";
 
     const updates: RowUpdates = new Map();
@@ -127,7 +129,10 @@ export class Increments<Query> {
     return updates;
   }
 
-  /** For a query that can only be run in full, such as one with a LIMIT. It can still skip irrelevant changes. */
+  /**
+   * Whether any changed row was or is part of a match. If none is, the result is unchanged, so even a query that can
+   * only be recomputed as a whole, such as a query with LIMIT, needs no run.
+   */
   #touchesAnyMatch(keysBySource: KeysBySource<Query>): boolean {
     for (const [source, keys] of keysBySource) {
       let touchedCount = 0;

@@ -1,16 +1,16 @@
 /**
  * Remembers the _matches_ of one live query (a SQL subscription). A match is one combination of table rows that the
- * query joins, written as their primary keys: in `tasks JOIN hosts`, task 7 on host 2 is a match. When host 2 is
- * deleted, the database no longer shows what it was joined with, so `Increments` looks that up here.
+ * query joins, such as task 7 on host 2 in `tasks JOIN hosts`. Once host 2 is deleted, only this set still shows which
+ * tasks were joined with that host. A match is stored as a string of the rows' primary keys and any GROUP BY values.
  *
- * The set also tells the index of all queries which rows this query uses, so that changes of those rows reach it.
+ * The set also registers each matched row in the `QueryIndex`, which routes changes of that row to this query.
  */
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
 import { groupOf, keysOf } from "../plan/match.js";
 import { MultiMap } from "./multi-map.js";
 import type { QueryIndex, TableUse } from "./query-index.js";
 
-/** A table in the query's FROM clause. `matches` maps the key of each of its rows to the matches that contain it. */
+/** A table in the query's FROM clause. `matches` maps a row's key to the matches that contain the row. */
 export type Source<Query> = KeyedSource & TableUse<Query> & { readonly matches: MultiMap<string> };
 
 export class MatchSet<Query> {
@@ -37,7 +37,6 @@ export class MatchSet<Query> {
     return this.#byGroup.get(group);
   }
 
-  /** `match` is a string with one line for each table's key. With GROUP BY, a last line has its group's values. */
   add(match: string): void {
     const keys = keysOf(match);
     this.#size++;

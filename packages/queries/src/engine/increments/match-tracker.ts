@@ -24,7 +24,7 @@ export class MatchTracker<Query> {
   /** Returns, for each source, the keys of the rows whose matches may have changed. */
   keysToReread(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const keysBySource = new Map(this.remembered.sources.map((source) => [source, new Set<string>()]));
-    // The map's first set belongs to the first table in FROM, such as `tasks`. The LEFT JOIN case below adds to it.
+    // This is the set that `keysBySource` holds for the first table in FROM, so adding to it changes the returned map.
     const [firstTableKeysToReread] = keysBySource.values();
     for (const [source, thisTableKeysToReread] of keysBySource) {
       const changedKeys = changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []));
@@ -33,8 +33,8 @@ export class MatchTracker<Query> {
         for (const key of changedKeys) thisTableKeysToReread.add(key);
         continue;
       }
-      // In `tasks LEFT JOIN hosts`, deleting host 2 creates the match "task 7 with no host", which a query for host 2
-      // would not find. Every match does have a task, so the host's previous and current tasks are reread instead.
+      // In `tasks LEFT JOIN hosts`, deleting host 2 creates the match "task 7 with no host". Rereading host 2 would not
+      // find that match, but rereading task 7 does. So reread every task that was or is joined with the changed host.
       for (const key of changedKeys) {
         const oldAndNewMatches = [...source.matches.get(key), ...this.read(source, key)];
         for (const match of oldAndNewMatches) firstTableKeysToReread?.add(firstSourceKey(match));
@@ -44,8 +44,8 @@ export class MatchTracker<Query> {
   }
 
   /**
-   * Updates the matches of one row. In a query with GROUP BY, each match also names its group. The groups of the old
-   * and new matches are returned, because their results must be computed again.
+   * Rereads and remembers the matches of one row. Returns the GROUP BY group of each old and each new match, so that
+   * the caller can recompute those groups.
    */
   refresh(source: Source<Query>, key: string): string[] {
     const oldMatches = new Set(source.matches.get(key));
@@ -55,10 +55,9 @@ export class MatchTracker<Query> {
     return groups;
   }
 
-  /** Reads the current matches of one row, or of one group, from the database. */
+  /** Reads the current matches of one row or one group from the database. Returns nothing for a plain query. */
   read({ matchesSql }: Pick<KeyedSource, "matchesSql">, key: string): string[] {
-    // Only a query with a LEFT JOIN, GROUP BY or LIMIT has this statement. In a plain join, each result row is a match,
-    // so the caller gets the matches by reading the result rows.
+    // A plain query, with no LEFT JOIN, GROUP BY or LIMIT, needs no `matchesSql`: its result rows show all its matches.
     if (matchesSql === undefined) return [];
     // Each returned row holds one match's keys, starting at column 0.
     return this.#reader.read(matchesSql, key).map((row) => matchText(this.#plan, row, 0));

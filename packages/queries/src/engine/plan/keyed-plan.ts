@@ -18,8 +18,9 @@ import type { SelectParts } from "./select-parts.js";
 import { chooseStrategy, type PlanContext, type Unit } from "./update-strategy.js";
 
 /**
- * A plan has the same pair of statements for the whole result, for one row of each source, and for one group. `rowsSql`
- * always reads result rows, and `matchesSql` reads the matches behind them. Unneeded statements are undefined.
+ * The statements for one query, at three scopes: the whole result, one row of a table (`sources`), and one GROUP BY
+ * group (`group`). At each scope, `rowsSql` reads result rows, and `matchesSql` reads matches. Every `matchesSql` is
+ * undefined if the result rows already show all matches, as in the query above.
  */
 export interface KeyedPlan {
   /**
@@ -29,11 +30,12 @@ export interface KeyedPlan {
    * - `query`: the whole result, as in a query with LIMIT.
    */
   readonly unit: Unit;
-  /** For a full run: all result rows. With `row` or `group`, each is followed by its match or its GROUP BY values. */
+  /** Reads all result rows. The unit `row` appends each row's match, and `group` appends its GROUP BY values. */
   readonly rowsSql: string;
-  /** For a full run: all matches, each with its GROUP BY values. */
+  /** Reads all matches, each with its GROUP BY values. */
   readonly matchesSql: string | undefined;
   readonly sources: readonly KeyedSource[];
+  /** Defined only for the unit `group`. */
   readonly group: GroupStatements | undefined;
 }
 
@@ -43,7 +45,7 @@ export interface GroupStatements {
   readonly matchesSql: string | undefined;
 }
 
-/** A table, with the statements for its one row whose key is in `@k0`, `@k1`, … */
+/** A table in FROM, with the statements for one changed row. The row's key is passed in `@k0`, `@k1`, … */
 export interface KeyedSource {
   readonly table: string;
   /** The names of the table's primary key columns. */
@@ -52,9 +54,9 @@ export interface KeyedSource {
   readonly isOptional: boolean;
   /** Conditions such as `app = 'shop'`, by which changes of irrelevant rows are skipped. */
   readonly equalities: Equalities | undefined;
-  /** Recomputes the result rows that depend on this row. Only the unit `row` has it. */
+  /** Reads the result rows that depend on the changed row. Defined only for the unit `row`. */
   readonly rowsSql: string | undefined;
-  /** Finds the matches that this row affects. */
+  /** Reads the matches that contain the changed row. */
   readonly matchesSql: string | undefined;
 }
 
@@ -95,7 +97,8 @@ export function keyedPlanOf(query: SelectParts, context: PlanContext): KeyedPlan
     group = { rowsSql: builder.selectRows(unit, conditions), matchesSql: selectMatches(conditions) };
   }
 
-  // The new statements may not compile, because a clause can refer to the alias of a result column that they omit.
+  // A generated statement may not compile. For example, WHERE can refer to the alias of a result column, but the
+  // statement for matches does not select that column.
   const allCompile = [rowsSql, matchesSql, group?.rowsSql].every((sql) => sql === undefined || context.compiles(sql));
   return allCompile ? { unit, sources, rowsSql, matchesSql, group } : undefined;
 }

@@ -24,8 +24,9 @@ import { readProgram } from "./program.js";
 import { isNamed, selectParts, type Tokens } from "./select-parts.js";
 
 export interface Plan {
-  /** The query with numbered parameters, and their values. */
+  /** The query, with its parameters renamed to `@p1`, `@p2`, … */
   readonly sql: string;
+  /** The values of those parameters. */
   readonly bound: Readonly<Record<string, SqlValue>>;
   readonly columns: readonly string[];
   readonly tables: readonly string[];
@@ -35,24 +36,24 @@ export interface Plan {
   /** The statements for updates by key. Undefined if the query is too complex, and must always run again in full. */
   readonly keyed: KeyedPlan | undefined;
   /**
-   * Whether the work for one row is known to be small. Only such a query may be updated by key, because that happens in
-   * a thread which cannot be killed.
+   * Whether the work for one row is known to be small. Updates by key require this as well as `keyed`, because they run
+   * in the live-query thread, which cannot be killed if a statement takes too long.
    */
   readonly isCheap: boolean;
 }
 
 /**
- * The longest SQL text, and the largest parameters, of a cheap query. Compiling a longer text would block the thread.
+ * A cheap query's limit for its SQL text, and for its parameters' total size. Compiling more would block the thread.
  */
 const CHEAP_CHARS_MAX = 256 << 10;
 
 /**
- * The virtual tables that describe the database file, and so change without notice. Others, such as json_each, depend
- * only on their arguments.
+ * Matches the virtual tables that describe the database file. Their changes are not reported, so they must be polled.
+ * Other virtual tables, such as json_each, depend only on their arguments.
  */
 const FILE_INFO_TABLES = /^(pragma_\w+|dbstat)$/i;
 
-/** Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
+/** Plans a query. Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
 export function planOf(db: Database, spec: QuerySpec): Plan {
   const tokens = selectTokens(spec.sql);
   const resultColumns = db.prepare(spec.sql).columns();
@@ -68,7 +69,7 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
   for (const tokenList of queryAndViews) rejectCurrentTime(tokenList, constantOf);
   const readsFileInfo = hasVirtualTable && queryAndViews.flat().some(({ value }) => FILE_INFO_TABLES.test(value));
 
-  // Only a simple query can be split into clauses, from which the statements for updates by key are built.
+  // The statements for updates by key are built from the query's clauses. `clauses` is undefined for a complex query.
   const isSorted = tokens.some((token) => token.depth === 0 && isWord(token, "ORDER"));
   const isRanked = isSorted && spec.form === "ranked"; // Clients get each row's position in the sort order.
   const clauses = selectParts(tokens, schema.tables);
@@ -129,7 +130,7 @@ function selectTokens(sql: string): Tokens {
   return tokens;
 }
 
-/** The query, and the views that it names directly or through other views. */
+/** Returns the tokens of the query, and of each view that the query names directly or through other views. */
 function withViews(tokens: Tokens, views: readonly { name: string; sql: string }[]): Tokens[] {
   const texts = [tokens];
   const unseen = new Set(views);

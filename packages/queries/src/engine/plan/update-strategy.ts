@@ -30,14 +30,15 @@ export interface PlanContext {
   readonly compiles: (sql: string) => boolean;
 }
 
-/** Returns undefined if the query has to run in full after every change. */
+/** Returns how to update the result, or undefined if the query has to run in full after every change. */
 export function chooseStrategy(query: SelectParts, context: PlanContext): UpdateStrategy | undefined {
   const { unit, groupBy } = chooseUnit(query, context);
   const hasLeftJoin = query.sources.some(({ isOptional }) => isOptional);
   const wholeWhere = query.WHERE.length === 0 ? [] : [query.WHERE];
   const matchFilters = hasLeftJoin ? filtersBeforeLeftJoins(query, context) : wholeWhere;
   if (matchFilters === undefined) return undefined;
-  // Without a filter, every change would cause a full run anyway, so tracking the matches would save nothing.
+  // With the unit `query`, matches serve only to skip the changes of rows that fail the filters. Without a filter, no
+  // change could be skipped, so tracking matches would save nothing.
   if (unit === "query" && matchFilters.length === 0) return undefined;
   return { unit, groupBy, matchFilters, isEachMatchAResultRow: unit === "row" && !hasLeftJoin };
 }
@@ -54,13 +55,15 @@ function chooseUnit(query: SelectParts, context: PlanContext): { unit: Unit; gro
 }
 
 /**
- * Returns the WHERE conditions that use no table on the right side of a LEFT JOIN. Only these may filter the matches.
- * For example, in `tasks LEFT JOIN hosts … WHERE hosts.id IS NULL`, a task enters the result when its host is deleted,
- * so the match of that task and host must be known although it was never in the result.
+ * Returns the WHERE conditions that use no left-joined table, or undefined if they cannot be determined. Only these
+ * conditions may filter the matches.
+ *
+ * In `tasks LEFT JOIN hosts … WHERE hosts.id IS NULL`, task 7 on host 2 fails the condition. Deleting host 2 brings
+ * task 7 into the result. The engine can find task 7 only if it has tracked that match despite the condition.
  */
 function filtersBeforeLeftJoins(query: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
-  // A condition qualifies if it compiles against the part of the FROM clause that precedes the first LEFT JOIN.
-  // Left-joined (optional) tables always come last here, so that part is the text up to the last other table.
+  // A condition qualifies if it compiles without the left-joined (optional) tables. In `query.sources`, those tables
+  // always come last, so cut the FROM clause off after the last non-optional table.
   const lastInnerSource = query.sources.findLast(({ isOptional }) => !isOptional);
   const inner = `SELECT 1 FROM ${textOf(lastInnerSource?.fromSoFar ?? [])}`;
   if (!compiles(inner)) return undefined;

@@ -34,8 +34,8 @@ export interface QueryTargets {
 
 /** Returns the best available agents, which may know only one region. */
 export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
-  // If the command connects through a tunnel or a local socket, the entry agent is the agent at the other end. It may be
-  // the only agent within reach.
+  // If the command connects through a tunnel or a local socket, the entry agent is the agent at the other end. It may
+  // be the only agent within reach.
   const entryAgent = entryAgentOf(fleet);
   if (fleet.global.length > 0) return targetsWithRouters(fleet, entryAgent);
   const workers = entryAgent === undefined ? Object.values(fleet.regions).flat() : [entryAgent];

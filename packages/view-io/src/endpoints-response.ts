@@ -1,7 +1,9 @@
 /**
- * Builds the response of `GET /v1/apps/:app/endpoints` in two steps, so that the route can cache the costly one.
- * `prepareResponse` selects the endpoints, and encodes everything up to the last field: `{"app":"shop",…,"ageMs":`.
- * For each request, `completeResponse` appends the list's _age_, the most by which it can be out of date.
+ * Builds the response of `GET /v1/apps/:app/endpoints`. Its last field, `ageMs`, says how far out of date the list may
+ * be, and differs for each request. The response is therefore built in two steps:
+ *
+ * 1. `prepareResponse` selects the endpoints, and encodes the cacheable `head`: `{"app":"shop",…,"ageMs":`.
+ * 2. `completeResponse` appends the current age and the closing brace.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { DirectAnswer } from "@patina/api";
@@ -13,7 +15,7 @@ import type { ListQuery } from "./list-question.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
 
 export interface ListContext extends Omit<Viewpoint, "places"> {
-  /** Differs between agents, so that they choose different machines as the nearest. */
+  /** A value that differs between agents, so that they do not all choose the same machines as the nearest. */
   readonly seed: string;
   /** The agent's in-memory cache of apps. */
   readonly view: View;
@@ -26,9 +28,9 @@ export interface PreparedResponse extends EncodedList {
   readonly app: string;
   readonly result: CallerList["result"];
   readonly query: ListQuery;
-  /** What the list omits because it is older than `max_age`. */
+  /** The regions and workers that the list omits, because their data is older than the request's `max_age`. */
   readonly tooOld: readonly TooOld[];
-  /** The regions and workers that count towards the list's age. Those that the list omits do not. */
+  /** The data from which `ageMs` is computed. Omitted regions and workers must not make the list look old. */
   readonly ageScope: AgeScope;
 }
 
@@ -49,7 +51,10 @@ export function prepareResponse(
   return { snapshot, app: list.app, result: list.result, query, tooOld, ageScope, ...encoded };
 }
 
-/** Whether the response must be prepared again. A region that it omits can catch up without any change to the app. */
+/**
+ * Whether `max_age` would now omit other regions or workers than the prepared response does. For example, fra was
+ * omitted for lagging, and has since caught up. The app has not changed, but the response must be prepared again.
+ */
 export function haveOmissionsChanged({ snapshot, query, tooOld }: PreparedResponse, nowMs: number): boolean {
   return tooOld.length > 0 && !isDeepStrictEqual(tooOld, snapshot.tooOld(nowMs, query.maxAgeMs, query.regions));
 }
@@ -72,7 +77,7 @@ export function completeResponse(
   return { status: 200, json, bytes, headers: ["ETag", etag] };
 }
 
-/** If even the data that is left in the list exceeds `max_age`, the client gets `unknown` instead of endpoints. */
+/** Returns the response `unknown`, for a list that is older than `max_age` even after the omissions. */
 function tooOldResponse(app: string, ageMs: number): DirectAnswer {
   const missing = [{ region: "(some)", reason: `the list is ${ageMs} ms old, which is more than max_age` }];
   const json = JSON.stringify({ app, result: "unknown", complete: false, missing, ageMs });

@@ -27,9 +27,9 @@ export interface EndpointsOptions extends ListContext {
   readonly onAnswered?: (result: CallerList["result"]) => void;
 }
 
-/** The size of the response cache, which drops the least recently used entries. */
+/** The size limit of the response cache. */
 const PREPARED_BYTES_MAX = 32 << 20;
-/** An allowance for each entry's overhead. The machines that an outdated entry keeps in memory are not counted. */
+/** The estimated overhead of one cache entry. It does not include the snapshot that the entry keeps in memory. */
 const ENTRY_BYTES = 300;
 
 /** Adds the route to the framework, and returns the direct route that serves cached responses. */
@@ -45,7 +45,7 @@ export function addEndpointsRoute(app: Hono, options: EndpointsOptions): DirectR
     const query = listQuery(searchParams);
     const snapshot = await snapshotFor(options, c.req.param("app"), query);
     const prepared = prepareResponse(snapshot, query, options, monotonicMs());
-    // Only existing apps are cached, because lookups of unknown names could otherwise displace them.
+    // Cache only the apps that exist. Otherwise, many lookups of unknown names could push real apps out of the cache.
     if (prepared.result === "found") byUrl.set(pathname + search, prepared);
     const answer = completeResponse(prepared, monotonicMs(), c.req.header("if-none-match"));
     onAnswered?.(answer.status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
@@ -62,14 +62,17 @@ export function addEndpointsRoute(app: Hono, options: EndpointsOptions): DirectR
       return undefined;
     }
     const answer = completeResponse(prepared, nowMs, ifNoneMatch(request));
-    // The list now exceeds `max_age`. Let the normal route rebuild it, because some regions may still be recent enough.
+    // The cached list has become older than `max_age`. Pass the request to the framework, which builds a new list from
+    // the regions that are still recent enough.
     if (answer.status === PLACEMENT_STATUS.unknown) return undefined;
     onAnswered?.(prepared.result);
     return answer;
   };
 }
 
-/** Waits until the view has the app. It avoids subscribing to other regions if this worker's own region is enough. */
+/**
+ * Returns the app's snapshot once its data has arrived. It subscribes to other regions only if the query needs them.
+ */
 async function snapshotFor(
   { view, ownRegion, rules }: EndpointsOptions,
   app: string,
@@ -80,8 +83,9 @@ async function snapshotFor(
     const local = await settled(view, app, "own");
     const hasHealthyMachine = (): boolean => callerList(local, {}, { rules }).regions.some((it) => it.passing > 0);
     const isFound = local.placement.result === "found";
-    // Without a healthy machine, the list falls back to unreachable ones. With tags, that depends on the other regions:
-    // a request for the tag `primary` must not get our unreachable former primary while another region has the new one.
+    // A query with tags also needs the other regions if no local machine is healthy. Say that our machine with the tag
+    // `primary` is unreachable, and fra has the new primary. From local data alone, the list would fall back to the
+    // unreachable machine, and send the client to the former primary.
     if (isFound && (tags.length === 0 || hasHealthyMachine())) return local;
   }
   return settled(view, app, "endpoints"); // Subscribes to the app's endpoints in all regions.
@@ -94,7 +98,7 @@ function toFrameworkResponse({ status, json, headers = [] }: DirectAnswer): Resp
   return new Response(status === 304 ? null : json, { status, headers: headerPairs });
 }
 
-/** Reads the raw headers, because creating an object of them would take a tenth of the request's time. */
+/** Returns the `If-None-Match` header. It avoids `request.headers`, which would take a tenth of the request's time. */
 function ifNoneMatch({ rawHeaders }: IncomingMessage): string | undefined {
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? "";

@@ -1,6 +1,7 @@
 /**
  * An `AppSnapshot` is the state of one app in an agent's in-memory cache (the view). HTTP, DNS and xDS format their
- * responses from a snapshot, and reuse them for as long as that snapshot is valid.
+ * responses from a snapshot, and reuse those responses while the snapshot is valid. This file also declares the cache
+ * entry that holds a snapshot (`SnapshotOwner`), and the source of the snapshot's data (`ViewSource`).
  */
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
@@ -15,14 +16,11 @@ export interface Composed {
    * sending its changes.
    */
   readonly placement: Omit<Placement, "endpoints">;
-  /** A region or a router has not sent the app's initial state yet, and may still do so. */
+  /** True while the agent is waiting for a region or a router (a global index server) to send the app's first state. */
   readonly isPending: boolean;
-  /** This agent's map of apps to regions is incomplete, so the app may run in further regions. */
+  /** True if the app may run in further regions that this agent does not know about. */
   readonly hasPartialMap: boolean;
-  /**
-   * A lookup need not wait for further regions, because this agent still has a router's last response about the app,
-   * or the fleet has no routers.
-   */
+  /** True if a lookup need not wait for such regions: a router has ruled them out earlier, or there are no routers. */
   readonly expectsNoOtherRegion?: boolean | undefined;
   /** Other apps that a case-insensitive lookup of this name could mean. Set only for a lower-case name. */
   readonly names: Spellings | undefined;
@@ -48,7 +46,7 @@ export class AppSnapshot implements Composed {
   readonly #cacheEntry: SnapshotOwner;
   readonly #rules: EndpointRules;
   #sourceAgeMs: Composed["ageMs"];
-  /** Set once the app has changed, to the time up to which this snapshot includes every change. */
+  /** The snapshot includes every change up to this time. Undefined until `beginAgeing` is called. */
   #completeUntilMs: number | undefined;
 
   constructor(composed: Composed, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
@@ -82,14 +80,14 @@ export class AppSnapshot implements Composed {
     return findTooOld(this, nowMs, maxAgeMs, wanted);
   }
 
-  /** The strict test of validity: the app is unchanged, and the snapshot has not expired. It has no side effects. */
+  /** Whether the app is unchanged, and this snapshot has not expired. The call has no side effects. */
   isLatest(nowMs: number): boolean {
     return this.#cacheEntry.snapshot === this && nowMs < this.expiresAtMs;
   }
 
   /**
-   * The lenient test: may this snapshot still be served? A large app is slow to format, so its old snapshot is served
-   * for a moment after a change. The call counts as a request, so the app stays subscribed.
+   * Whether this snapshot may still be served. Unlike `isLatest`, this can stay true for a moment after a large app
+   * changes, because a large app is slow to format again. The call counts as a request, so the app stays subscribed.
    */
   isCurrent(nowMs: number): boolean {
     return this.#cacheEntry.mayServe(this, nowMs);
@@ -103,16 +101,16 @@ export class AppSnapshot implements Composed {
     this.#completeUntilMs = nowMs - connectionDelayMs;
   }
 
-  /**
-   * Applies the strict test after trying to bring this snapshot up to date, which works if only columns that no caller
-   * needs have changed. The cache entry reads the app again, and passes the result to `renew` below.
-   */
+  /** Asks the cache entry to `renew` this snapshot if the app has changed, and then returns `isLatest`. */
   recheck(nowMs: number): boolean {
     this.#cacheEntry.tryToRenew(this);
     return this.isLatest(nowMs);
   }
 
-  /** Adopts later data that looks the same to callers, so their cached responses stay valid. Returns whether it did. */
+  /**
+   * Replaces this snapshot's data with `later` if callers would see no difference, for example because only an unused
+   * column has changed. Responses that were formatted from this snapshot then stay valid. Returns true on success.
+   */
   renew(later: Composed, neededColumns: Columns): boolean {
     if (statusFingerprint(this) !== statusFingerprint(later)) return false;
     const differsInColumns = patchOf(this.placement, later.placement, neededColumns) !== undefined;
@@ -129,15 +127,15 @@ export class AppSnapshot implements Composed {
   }
 
   /**
-   * Listeners that are called when the app changes or the view drops it. Unlike those of `View.watch`, they do not keep
-   * the app subscribed. They must not read it synchronously, because the change may be only half applied.
+   * The callbacks to run when the app changes or leaves the view. They do not keep the app subscribed. A callback must
+   * not read the app synchronously, because the change may be only half applied.
    */
   get dependents(): SnapshotOwner["dependents"] {
     return this.#cacheEntry.dependents;
   }
 }
 
-/** The fields other than the regions. The expiry is a string, because JSON cannot express Infinity. */
+/** Encodes the status fields for comparison. The expiry becomes a string, because JSON cannot express Infinity. */
 function statusFingerprint(composed: Composed): string {
   const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = composed;
   const { complete, result } = composed.placement;
@@ -173,23 +171,21 @@ export type Need = "own" | "endpoints" | "rows";
 
 /** Where a view gets its apps. A router reads them from the regions, and a worker from its own replica and a router. */
 export interface ViewSource {
-  /**
-   * Subscribes to the app for its callers' highest need, or unsubscribes if `need` is undefined. It is called before
-   * `compose`.
-   */
+  /** Subscribes to as much of the app as `need` says, or unsubscribes if it is undefined. Call it before `compose`. */
   want(app: string, need: Need | undefined): void;
+  /** Returns the data for a new snapshot. */
   compose(app: string, need: Need): Composed;
   /** Whether some region is known to have the app. It has to be cheap. */
   isKnown(app: string): boolean;
-  /** Whether the cached machines could not be fetched again, because their sender is unreachable. */
+  /** Whether the app's sender is unreachable, so that the cached machines could not be fetched again if dropped. */
   isLastKnown(app: string): boolean;
   /** The number of machines in all subscribed apps. */
   readonly machines: number;
-  /** The same object until a region comes or goes. */
+  /** Each region's location. The map stays the same object until a region is added or removed. */
   readonly regions: ReadonlyMap<string, Location | undefined>;
   readonly rules: EndpointRules;
   /** The columns that are available with the need `endpoints`. */
   readonly columns: Columns;
-  /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
+  /** Adds a listener for apps that may have changed. An undefined `app` stands for all apps that were unknown. */
   onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void;
 }

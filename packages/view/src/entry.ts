@@ -2,9 +2,9 @@
  * One app in an agent's in-memory cache (the view). The entry holds the app's current snapshot, from which responses
  * are formatted and cached. A change calls `invalidate`, and the next request calls `compose` for a new snapshot.
  *
- * Formatting a large app is slow, so its old snapshot can survive a change in two ways:
- * - It is renewed, with its cached responses, if the change turns out not to affect any endpoint.
- * - It is pinned for a moment, during which polling clients get it although it is outdated.
+ * Formatting a large app is slow, so an invalidated snapshot can stay in use in two ways:
+ * - Renewal: if the change affects no endpoint, the snapshot becomes current again, and its responses stay cached.
+ * - Pinning: once a client has polled the app, polling clients get the same snapshot for a moment, despite any change.
  */
 import { callerList } from "@patina/placement";
 import {
@@ -18,10 +18,7 @@ import {
 import { type Pin, pinIfLarge } from "./snapshot-pin.js";
 import { machineCount } from "./wire/parts.js";
 
-/**
- * Only an app of at least this size reuses its snapshot after an irrelevant change. For a smaller app, comparing two
- * snapshots takes longer than formatting the response again.
- */
+/** Smaller apps are never renewed, because comparing their snapshots takes longer than formatting a new response. */
 const RENEWED_MACHINES_MIN = 32;
 
 export class Entry implements SnapshotOwner {
@@ -30,24 +27,24 @@ export class Entry implements SnapshotOwner {
   readonly need: Need;
   /** When a client last requested the app. */
   askedMs: number;
-  /** An entry with listeners is never dropped. */
+  /** The callbacks of clients that watch the app. The view never drops an entry that has listeners. */
   listeners: Set<() => void> | undefined;
   /** Some region is known to have the app. */
   isKnown = false;
   /** The current snapshot, or undefined if the app has changed since it was built. */
   snapshot: AppSnapshot | undefined;
-  /** The invalidated snapshot, kept in case the change turns out not to affect it. */
+  /** The invalidated snapshot that the next `compose` tries to renew. */
   #awaitingRenewal: AppSnapshot | undefined;
   /** The pinned snapshot, and the time until which it is served. */
   #pin: Pin | undefined;
   /** The regions and their locations when the last snapshot was built. */
   #regionsAtLastBuild: ViewSource["regions"] | undefined;
-  /** A snapshot is pending while clients should wait for some region's data, and is ready otherwise. */
+  /** Whether any snapshot so far was ready, which means that it was not waiting for a region's data (`isPending`). */
   #wasEverReady = false;
   #dependents: SnapshotOwner["dependents"] | undefined;
   readonly #composeAgain: (entry: Entry) => void;
 
-  /** `refresh` calls this entry's `compose`, and supplies the data source for it. */
+  /** `refresh` must call `entry.compose`. It is a callback because the entry does not hold the data source. */
   constructor(app: string, need: Need, nowMs: number, refresh: (entry: Entry) => void) {
     this.app = app;
     this.need = need;
@@ -59,22 +56,24 @@ export class Entry implements SnapshotOwner {
   mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
-    // True if the snapshot is current or can be renewed now, and has not expired.
+    // `recheck` calls `tryToRenew` below, and then returns whether the snapshot is current and has not expired.
     return snapshot.recheck(nowMs);
   }
 
-  /** Called by a snapshot's `recheck`. If a change has invalidated that snapshot, it is renewed or replaced now. */
+  /** If this snapshot is awaiting renewal, runs `compose`, which either renews or replaces the snapshot. */
   tryToRenew(snapshot: AppSnapshot): void {
     if (this.#awaitingRenewal === snapshot) this.#composeAgain(this);
   }
 
-  /** Caches that were built from the snapshot. Unlike `listeners`, they do not keep the entry from being dropped. */
+  /**
+   * The callbacks of caches that were built from the snapshot. Unlike `listeners`, they do not keep the entry alive.
+   */
   get dependents(): SnapshotOwner["dependents"] {
     this.#dependents ??= new Set();
     return this.#dependents;
   }
 
-  /** The snapshot that polling clients still get, whatever has changed since. */
+  /** Returns the pinned snapshot, unless the pin has expired. */
   pinned(nowMs: number): AppSnapshot | undefined {
     if (this.#pin !== undefined && nowMs >= this.#pin.untilMs) this.#pin = undefined;
     return this.#pin?.snapshot;
@@ -88,10 +87,12 @@ export class Entry implements SnapshotOwner {
     if (isCurrentAndReady && this.need !== "rows") this.#pin = pinIfLarge(snapshot, nowMs) ?? this.#pin;
   }
 
-  /** Builds the app's current snapshot, or reuses the outdated one if no relevant column has changed. */
+  /**
+   * Reads the app from the source, and returns the current snapshot: the renewed one if possible, or else a new one.
+   */
   compose(source: ViewSource, nowMs: number): AppSnapshot {
     const composed = source.compose(this.app, this.need);
-    // Cached responses also depend on the regions' locations. `source.regions` is the same object until they change.
+    // Cached responses also depend on the regions' locations, so a new `source.regions` object rules out a renewal.
     const hasSameRegions = this.#regionsAtLastBuild === source.regions;
     const renewable = hasSameRegions ? this.#awaitingRenewal : undefined;
     this.#regionsAtLastBuild = source.regions;
@@ -105,7 +106,10 @@ export class Entry implements SnapshotOwner {
     return this.snapshot;
   }
 
-  /** If an app that is already being served spreads to another region, its clients do not wait for that region. */
+  /**
+   * Clears `isPending` if the app was ready before, and still has endpoints. When an app spreads from iad to fra,
+   * clients thus keep getting iad's endpoints, instead of waiting for fra's data.
+   */
   #withoutNeedlessWait(composed: Composed, source: ViewSource): Composed {
     if (!composed.isPending || !this.#wasEverReady) return composed;
     const { endpoints = [] } = callerList(composed, {}, { rules: source.rules });
@@ -113,8 +117,8 @@ export class Entry implements SnapshotOwner {
   }
 
   invalidate(nowMs: number, kind: AppChangeKind = "content"): void {
-    // Dependent caches hear of every change, even if the snapshot is already invalid. They may have kept their copies
-    // after the previous change, if that affected only the data's `age` and no machine.
+    // Notify the dependents even if the snapshot is already invalid. A dependent may have ignored an earlier `age`
+    // change, which affects no machine, and must still hear of a `content` change that follows.
     for (const dependent of this.#dependents ?? []) dependent(kind);
     const { snapshot } = this;
     if (snapshot === undefined) return;

@@ -1,13 +1,13 @@
 /**
- * Computes how far out of date an agent's catalog of all apps may be. The catalog receives each region's apps over a
- * connection (`reader.link`), and is as old as the region that lags most.
+ * Computes the age of an agent's catalog of all apps, which says how far out of date the catalog may be. Each region
+ * sends its apps over a connection (`reader.link`), and the region that lags most determines the age.
  */
 import type { Clock } from "../clock.js";
 import type { Borrowed } from "../worker/borrowed-region.js";
 import type { CatalogRegion } from "./catalog-region.js";
 import { linkLagMs } from "./link-lag.js";
 
-/** The greatest lag among the regions that have any apps. `machineCounts` has one entry for each app of a region. */
+/** Returns the age of the whole catalog. Regions without apps do not count. */
 export function ageOfAllAppsMs(regions: Iterable<CatalogRegion>, clock: Clock): number {
   let oldestMs = 0;
   for (const { reader, machineCounts } of regions) {
@@ -18,16 +18,16 @@ export function ageOfAllAppsMs(regions: Iterable<CatalogRegion>, clock: Clock): 
   return oldestMs;
 }
 
-/** The greatest lag of one app, among the regions in which it runs. */
+/** Returns the age of one app. Only the regions that run the app count. */
 export function ageOfAppMs(app: string, regions: Iterable<CatalogRegion>, clock: Clock): number {
   let oldestMs = 0;
   for (const { reader, machineCounts } of regions) {
     if (!machineCounts.has(app)) continue;
     const nowMs = clock.monotonicMs();
-    // Normally, the catalog uses the app's last state from the connection, which `mirror` caches.
+    // The catalog normally serves the copy of the app that arrived over the link.
     const fromLink = reader.link.mirror.get(app);
-    // But if this agent's replica of its own region is stale, a copy from a router (a global index server) may replace
-    // that state. The age is that of whichever copy is in use.
+    // For this agent's own region, that copy comes from the local replica. If the replica is stale, the catalog may
+    // serve a copy from a router (a global index server) instead. Measure the copy that is being served.
     const fromRouter = reader.viaRouter?.replacementFor(app, fromLink?.part);
     if (fromRouter === undefined) oldestMs = Math.ceil(Math.max(oldestMs, linkLagMs(reader.link, fromLink, nowMs)));
     else oldestMs = Math.max(oldestMs, ageViaRouterMs(fromRouter, nowMs));
@@ -35,9 +35,9 @@ export function ageOfAppMs(app: string, regions: Iterable<CatalogRegion>, clock:
   return oldestMs;
 }
 
-/** The copy travels from another agent of the region, through the router, to this agent. The worst delay counts. */
+/** Returns the age of a copy that another agent has sent through a router: the greatest of three delays. */
 function ageViaRouterMs(copy: Borrowed, nowMs: number): number {
-  // This is 0 unless no router is current any more, or the copy was combined with rows of the stale replica.
+  // `staleMs` is 0 unless the router's updates have stopped, or the copy includes rows from the stale replica.
   const staleForMs = copy.staleMs;
   const sendingAgentLagMs = copy.part.age_ms ?? 0;
   const transitDelayMs = copy.ageMs(nowMs);

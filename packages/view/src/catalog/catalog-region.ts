@@ -16,13 +16,13 @@ export interface SharedCatalogState {
 }
 
 export class CatalogRegion {
-  /** Holds the link, and reads an app's machines from its cache. */
+  /** Reads the region's apps from the cache of `reader.link`. */
   readonly reader: RegionReader;
-  /** Unlists the region if it stays unreachable for `keepMs`, or is refused for having too many machines. */
+  /** Decides whether the catalog lists this region. A region is left out if it is too large, or down for `keepMs`. */
   readonly listing: RegionListing;
   /** The number of machines of each listed app. */
   readonly machineCounts = new Map<string, number>();
-  /** The apps that have more machines than an agent sends. */
+  /** The apps that are so large that the region has sent only some of their machines. */
   readonly truncatedApps = new Set<string>();
   readonly #catalog: SharedCatalogState;
 
@@ -35,24 +35,25 @@ export class CatalogRegion {
 
   subscribe(): void {
     const { name, link, viaRouter } = this.reader;
-    // These listeners cannot be removed, so they do nothing once the region has been replaced.
+    // The listeners below cannot be removed, so each checks that the catalog has not replaced or removed this object.
     const isInCatalog = (): boolean => this.#catalog.regions.get(name) === this;
     const onAppChanged = (app: string): void => {
       if (isInCatalog() && this.listing.isListed) this.#updateApp(app);
     };
     link.mirror.onChanged(onAppChanged);
-    viaRouter?.onChanged(onAppChanged); // A worker's second source of apps, for when its own replica is stale.
+    viaRouter?.onChanged(onAppChanged); // While the local replica is stale, apps also arrive through a router.
     link.onStatusChange(() => {
       if (isInCatalog()) this.checkLink();
     });
     link.followAll(true); // Asks the region to push all its apps.
   }
 
+  /** Updates the catalog if the region has become unreachable, or has come back. */
   checkLink(): void {
     const { reader } = this;
     const nowMs = this.#catalog.options.clock.monotonicMs();
-    // `contact` says whether the region is live, unreachable or only just back. The link has the current value, and the
-    // reader has the value that was last published. Every app depends on it, so a difference republishes them all.
+    // `reader.link.contact` says whether the region is reachable now. `reader.contact` is the value that was last
+    // published with the region's machines. If the two differ, every app must be published again.
     if (reader.contact !== reader.link.contact) {
       reader.contact = reader.link.contact;
       for (const app of this.machineCounts.keys()) this.#catalog.apps.publishChange(app, "present");
@@ -75,6 +76,7 @@ export class CatalogRegion {
     if (machines.leftOut === undefined) this.truncatedApps.delete(app);
     else this.truncatedApps.add(app);
     this.#catalog.apps.publishChange(app, "present");
+    // If this update has taken the catalog over its limit, the whole region is left out.
     if (this.#catalog.totalMachines > machinesMax) this.listing.refuse(clock.monotonicMs());
   }
 

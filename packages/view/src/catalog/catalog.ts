@@ -16,7 +16,7 @@ import { RegionReader } from "./region-reader.js";
 import { waitForChanges } from "./wait-for-changes.js";
 
 export const defaultCatalogLimits = {
-  /** A region that would take the catalog over this limit is rejected, and then ages like an unreachable region. */
+  /** The most machines in the catalog. A region that would exceed this limit is left out, as if it were unreachable. */
   machinesMax: 200_000,
   /** The most targets in one response to Prometheus. */
   targetsMax: 50_000,
@@ -50,8 +50,8 @@ export class Catalog {
   }
 
   /**
-   * Adds or replaces a region, or removes it if there is no link. While a worker's own replica is stale, it reads its
-   * region's requested apps through a router, and `borrowed` supplies those.
+   * Adds or replaces a region, or removes it if `link` is undefined. `borrowed` is a fallback for this agent's own
+   * region: while the local replica is stale, it supplies apps that were fetched through a router.
    */
   setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
     this.#regions.get(name)?.listing.end();
@@ -68,7 +68,8 @@ export class Catalog {
   }
 
   /**
-   * Increases with every change. It is based on the wall clock in milliseconds, so it also increases across restarts.
+   * Returns the version of one app, or of the whole catalog. Every change increases the version. Versions are based on
+   * the wall clock, so they also increase across restarts.
    */
   version(app?: string): number {
     if (app === undefined) return this.#apps.latestVersion;
@@ -76,8 +77,11 @@ export class Catalog {
   }
 
   /**
-   * All regions, or only those with one of these statuses. A region is `loading` until all its apps have arrived, and
-   * then `known`. If it fails while loading, it becomes `unknown`, and after a long outage later on, `lost`.
+   * Returns the names of all regions, or of those with one of these statuses:
+   * - `loading`: the region's apps are still arriving.
+   * - `known`: all its apps have arrived.
+   * - `unknown`: loading has failed.
+   * - `lost`: the region has been missing for longer than `keepMs`.
    */
   regions(...statuses: readonly RegionStatus[]): string[] {
     return [...this.#regions]
@@ -95,14 +99,18 @@ export class Catalog {
   }
 
   /**
-   * The app's machines with their health. With `region`, health is evaluated as if there were no other regions.
-   * `isAccepted` says which rows the caller will keep, such as those with a requested tag.
+   * Returns the app's machines with their health. With `region`, health is evaluated as if there were no other regions.
+   * `isAccepted` is the filter that the caller will apply, such as a tag. It removes no machine here, and only decides
+   * which machines can take over from a machine whose row may be outdated.
    */
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     return this.#lists.get(app, region, isAccepted);
   }
 
-  /** The address of a machine's worker. Undefined if it is the machine's own, or an earlier release sent the app. */
+  /**
+   * Returns the address of the worker that runs a machine. Undefined if the machine has the same address as its worker,
+   * or if the region's agent is too old to send workers' addresses.
+   */
   nodeHost(app: string, { region, worker = "" }: ListedMachine): string | undefined {
     const nodes = this.#regions.get(region)?.reader.part(app)?.nodes;
     return nodes !== undefined && Object.hasOwn(nodes, worker) ? nodes[worker] : undefined;
@@ -144,7 +152,7 @@ export class Catalog {
     return gaps;
   }
 
-  /** The listener is also called with the name in lower case when an app with capitals changes. */
+  /** Adds a listener for changed apps. A change to `Shop` is reported twice: as `Shop`, and as `shop`. */
   follow(onChanged: (app: string) => void): void {
     this.#apps.listeners.add(onChanged);
   }

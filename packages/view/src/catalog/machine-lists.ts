@@ -13,7 +13,7 @@ import type { CatalogApps } from "./catalog-apps.js";
 import type { CatalogRegion } from "./catalog-region.js";
 import type { AppInRegion } from "./region-reader.js";
 
-/** Says which rows the caller wants, such as those with a tag. It removes no rows here, but can affect their health. */
+/** The filter that the caller will apply to the list, such as a tag. Here it only affects health, as `get` explains. */
 type CallerFilter = (row: MachineRow) => boolean;
 
 interface ListOptions {
@@ -38,11 +38,12 @@ export class MachineLists {
     if (onlyRegion !== undefined) return this.#build(this.#readRegions(app), filter, onlyRegion);
     if (filter === undefined && entry.cachedList !== undefined) return entry.cachedList;
 
-    // A machine whose row may be outdated ("unconfirmed") loses its traffic if other machines can replace it. If the
-    // caller wants the tag `primary`, only machines with that tag can, so this caller needs a list of its own.
+    // A machine is "unconfirmed" if its row may be outdated. Such a machine gets traffic only if no other machine can
+    // replace it. Say that the only machine tagged `primary` is unconfirmed. A caller without a filter should use the
+    // other machines, but a caller that filters by `primary` has no others. The two callers need different lists.
     const byRegion = this.#readRegions(app);
     if (filter !== undefined && hasUnconfirmed(byRegion)) return this.#build(byRegion, filter);
-    // Without unconfirmed machines, a filter has no effect, so all callers can share the result.
+    // Either there is no filter, or no machine is unconfirmed and the filter has no effect. The list can be shared.
     entry.cachedList ??= this.#build(byRegion, filter);
     return entry.cachedList;
   }
@@ -53,7 +54,7 @@ export class MachineLists {
     );
   }
 
-  /** The list is sorted by region and id, because Traefik pairs two responses by position. */
+  /** Builds the list, sorted by region and id, because Traefik matches the entries of two responses by position. */
   #build(byRegion: readonly AppInRegion[], filter?: CallerFilter, onlyRegion?: string): ListedMachine[] {
     return listMachines(byRegion, this.#options.rules, onlyRegion, filter)
       .filter((it) => this.#regions.has(it.region)) // A machine may have moved to a region outside the catalog.

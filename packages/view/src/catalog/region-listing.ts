@@ -11,9 +11,10 @@ import { OversizeBackoff } from "./oversize-backoff.js";
  *   loading   its first load is in progress     yes, as they arrive
  *   known     all its apps have arrived         yes
  *   unknown   its first load has failed         no, until it responds again
- *   lost      it has been missing for long      no
+ *   lost      it is missing for over `keepMs`   no
  *
- * A client that needs a complete list gets an error while a region is `unknown`, but does without a `lost` one.
+ * A client that needs a complete list gets an error while a region is `unknown`. Once the region is `lost`, the
+ * client gets the list without that region.
  */
 export type RegionStatus = "loading" | "known" | "unknown" | "lost";
 
@@ -22,12 +23,12 @@ export class RegionListing {
   readonly #addedMs: number;
   /** How long an unreachable region's machines stay listed. */
   readonly #keepMs: number;
-  /** Notifies the catalog, which calls `refuse` at once if the newly listed machines exceed its limit. */
+  /** Tells the catalog to add or remove the region's machines. If there are too many, the callback calls `refuse`. */
   readonly #onListedChange: () => void;
   /** Pauses the subscription after the region has turned out to have too many machines. */
   readonly #backoff: OversizeBackoff;
   #status: RegionStatus = "loading";
-  /** Follows from the status, except that an `unknown` region can be listed while it is loading again. */
+  /** Whether the catalog includes the region's machines. This is the last column of the table above. */
   #isListed = true;
 
   constructor(link: RegionLink, nowMs: number, keepMs: number, onListedChange: () => void) {
@@ -74,19 +75,20 @@ export class RegionListing {
     }
   }
 
-  /** Subscribing anew clears `mirror.isWhole`, so a lost region is `known` only after it has sent everything again. */
+  /** Restarts the subscription, which clears `mirror.isWhole`. A lost region must resend every app to be `known`. */
   #requestEveryAppAgain(): void {
     this.#link.followAll(false);
     this.#link.followAll(true);
   }
 
   #updateDuringLoad(): void {
-    // A response does not count if its agent is behind the rest of its region.
+    // An agent that has not caught up with its region (`isBehind`) may lack rows, so it counts as not responding.
     const isResponding = this.#link.failure === undefined && !this.#link.isBehind;
     if (this.#status === "loading" && !isResponding) return this.#setStatus("unknown");
 
-    // If an `unknown` region responds again, its apps are listed as they arrive, without waiting for the large ones.
-    // The exception is a region that has been too large, which would appear and disappear with every retry.
+    // If an `unknown` region responds again, list its apps as they arrive, so that small apps do not wait for large
+    // apps. Do not do this for a region that was too large before: each retry would list its first apps, reach the
+    // limit, and remove those apps again.
     const mayListPartialLoad = this.#status === "unknown" && !this.#backoff.wasEverTooLarge;
     if (mayListPartialLoad) this.#setListed(isResponding);
   }
@@ -94,8 +96,7 @@ export class RegionListing {
   /** Unlists a region that has too many machines, and unsubscribes from it. `update` retries after a long pause. */
   refuse(nowMs: number): void {
     this.#backoff.pause(nowMs);
-    // To clients, the region looks unreachable. Those that need a complete list get errors at first (`unknown`), and
-    // do without the region (`lost`) if it is still too large `keepMs` after it was added.
+    // Treat the region like one that could never be reached: `unknown` for the first `keepMs`, and `lost` after that.
     const isNewRegion = nowMs - this.#addedMs <= this.#keepMs;
     this.#setStatus(isNewRegion ? "unknown" : "lost");
     this.#link.followAll(false);

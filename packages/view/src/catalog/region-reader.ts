@@ -7,20 +7,20 @@ import { machinesIn, type RegionLink } from "../sources/region-answers.js";
 import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
 
-/** `leftOut` counts the machines that were omitted because the app has too many. */
+/** One app's machines in one region. If the app is too large to send, `leftOut` counts the omitted machines. */
 export type AppInRegion = RegionMachines & { readonly leftOut?: number };
 
 export class RegionReader {
   readonly name: string;
   readonly link: RegionLink;
   /**
-   * Whether the region is unreachable (`lost`), has only just come back (`returning`), or is live (undefined). The
-   * catalog copies this from the link, and discards its cached lists whenever it does.
+   * Whether the region is unreachable (`lost`), has just come back (`returning`), or is live (undefined). This is a
+   * copy of `link.contact`, which the catalog updates when it republishes the region's apps.
    */
   contact: RegionLink["contact"];
   /**
-   * If this worker's replica of its own region falls behind, for example because its disk is full, it fetches some apps
-   * through a router instead. These states take precedence over those of the link.
+   * A second source of apps, for this agent's own region. If the local replica falls behind, for example because the
+   * disk is full, the agent fetches some apps through a router (a global index server).
    */
   readonly viaRouter: BorrowedRegion | undefined;
 
@@ -31,12 +31,16 @@ export class RegionReader {
     this.viaRouter = viaRouter;
   }
 
+  /** Returns the app's state: the router's copy if one is in use, and otherwise the link's copy. */
   part(app: string): RegionPart | undefined {
     const part = this.link.mirror.get(app)?.part;
     return this.viaRouter?.replacementFor(app, part)?.part ?? part;
   }
 
-  /** Leaves out destroyed machines. Undefined for an app with no machines left, and no moves between regions. */
+  /**
+   * Returns the app's machines that are not destroyed. Returns undefined if there are none, unless the region still has
+   * notes about machines that have moved between regions (`moves`).
+   */
   machines(app: string): AppInRegion | undefined {
     const part = this.part(app);
     if (part === undefined) return undefined;

@@ -1,6 +1,7 @@
 /**
- * Sends an app's latest state to one subscribing agent, once its `Outbox` has chosen the app. The message comes from
- * the app's `Topic`, which serialises it once for all subscribers. A long message goes out in pieces, as a "transfer".
+ * Sends an app's latest state to one subscribing agent. The message comes from the app's `Topic`, which serialises it
+ * once for all subscribers. `sendApp` sends a short message at once. A long message becomes a "transfer", which
+ * `sendPiece` sends piece by piece.
  */
 import type { Clock } from "../clock.js";
 import type { PacedOutput } from "./paced-output.js";
@@ -18,7 +19,7 @@ interface SenderContext {
   /** Writes text to the connection, and counts it for flow control. */
   readonly pacedOutput: PacedOutput;
   readonly subscriptions: Subscriptions;
-  /** The apps that are waiting to be sent, each with the time since when. */
+  /** The apps that are waiting to be sent, each with the time at which its wait began. */
   readonly queue: UpdateQueue;
   readonly transfers: Transfers;
   readonly onTransferStarted: () => void;
@@ -33,9 +34,7 @@ export class AppSender {
 
   /**
    * Takes the app out of the queue, and sends its update, or starts a transfer if the message is long.
-   *
-   * If an app changes during its transfer, the change is held back instead of being queued. `sendPiece` calls this
-   * method for it afterwards, with the time of the change as `heldBackSinceMs`.
+   * `heldBackSinceMs` is the time of a change that was not queued, because it had to wait for the app's last transfer.
    */
   sendApp(app: string, heldBackSinceMs?: number): void {
     const { clock, connection, queue, subscriptions, transfers } = this.#context;
@@ -47,14 +46,14 @@ export class AppSender {
     const topic = subscriptions.joinTopic(app, subscription);
     if (topic === undefined) return; // The subscription was rejected, for example because there are too many.
     if (transfers.byApp.has(app)) return; // The app's previous message has to finish first.
-    // While a transfer is running, the subscriber is told that the app has been out of date since this time.
+    // A transfer records when the wait began, so that this agent can report how far behind the subscriber is.
     const unsentSinceMs = heldBackSinceMs ?? queuedMs ?? nowMs;
     const isInSameProcess = connection.take !== undefined;
     if (isInSameProcess) this.#passAsObject(app, subscription, topic);
     else this.#sendAsText(app, subscription, topic, unsentSinceMs);
   }
 
-  /** Sends the text that the topic has serialised once for all subscribers. */
+  /** Sends the update as JSON, in one message or as a transfer. */
   #sendAsText(app: string, subscription: Subscription, topic: Topic<TopicReader>, unsentSinceMs: number): void {
     const { pacedOutput, subscriptions, transfers, onTransferStarted } = this.#context;
     // There is no update for an unchanged app, unless the subscriber is waiting for a reply (`mustSend`).
@@ -69,7 +68,7 @@ export class AppSender {
     onTransferStarted();
   }
 
-  /** A subscriber in this process needs no JSON, and shares the rows with the sender. */
+  /** Passes the state directly to a subscriber in this process, without serialising or copying the rows. */
   #passAsObject(app: string, subscription: Subscription, topic: Topic<TopicReader>): void {
     const { connection, subscriptions } = this.#context;
     const version = topic.versionToSend(subscription.deliveredVersion, subscription.mustSend);
@@ -78,7 +77,7 @@ export class AppSender {
     subscriptions.noteDelivered(app, subscription, version);
   }
 
-  /** Sends one piece. If that finishes a transfer, any change that the transfer lacked follows at once. */
+  /** Sends one piece of a transfer. After the last piece, it also sends any changes that the transfer lacked. */
   sendPiece(): void {
     const { subscriptions, transfers } = this.#context;
     const finished = transfers.sendNextPiece();
@@ -86,14 +85,14 @@ export class AppSender {
     const { app, version, isEarlier: reusedOldPieces, changedMs: heldBackSinceMs } = finished;
     const subscription = subscriptions.get(app);
     if (subscription !== undefined && reusedOldPieces) {
-      // Say that the app is at version 8, but the transfer reused the pieces of version 7 that were cached for another
-      // subscriber. This subscriber only stores them, and its reply is not complete until it has the patch from 7 to 8.
+      // Say that the app is at version 8, but the transfer reused cached pieces of version 7. The subscriber stores
+      // version 7 without serving it, and still waits for a reply. That reply is the patch from 7 to 8, sent below.
       subscription.deliveredVersion = version;
       subscription.mustSend = true;
     } else if (subscription !== undefined) {
       subscriptions.noteDelivered(app, subscription, version);
     }
-    // Send a patch if the pieces were old, or the app has changed during the transfer. The time is set in both cases.
+    // `heldBackSinceMs` is set if the pieces were old, or if the app has changed during the transfer.
     if (heldBackSinceMs !== undefined) this.sendApp(app, heldBackSinceMs);
   }
 }

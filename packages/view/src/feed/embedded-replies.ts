@@ -1,11 +1,11 @@
 /**
- * Another agent (the subscriber) can ask this one for the current state of some apps, as in
- * `{ ask: 7, apps: ["shop"] }`. This file decides how each of those apps reaches it:
+ * Another agent (the subscriber) can ask this agent for the current state of some apps, as in
+ * `{ ask: 7, apps: ["shop"] }`. This file delivers each requested app in one of three ways:
  *
- * - If it already subscribes to the app, any update in its send queue (`outbox`) goes out ahead of the response.
- * - Otherwise, the app's state is embedded in the response.
- * - If the state is too large, not ready, or still being sent in pieces, the response lists the app as `owed`. The app
- *   then has to arrive through a subscription.
+ * - Sent ahead: the app is already subscribed, so any queued update goes out just before the response.
+ * - Embedded: the app is not subscribed, so the response contains its state.
+ * - Owed: the state is too large, not ready, or still being sent in pieces. The response only names the app, and the
+ *   subscriber has to get the state through a subscription.
  */
 import { messageOf } from "@patina/base";
 import { machineCount } from "../wire/parts.js";
@@ -18,10 +18,10 @@ import { inFormat } from "./topic-messages.js";
  * `machines` and `appChars` apply to each app, and `chars` to all apps together.
  */
 const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
-/** A subscriber that runs Patina 0.2.0 does not know `owed`, so it has higher limits, and beyond them gets an error. */
+/** The limits for a subscriber of 0.2.0. They are higher, because that release gets an error instead of `owed`. */
 const LEGACY_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
 
-/** Sends the apps' queued updates. Returns the JSON of each app to embed (`replies`), and the names of those owed. */
+/** Sends queued updates ahead. Returns the JSON of the embedded apps (`replies`), and the names of the owed apps. */
 export function gatherReplies(
   apps: readonly string[],
   format: AppFormat,
@@ -33,7 +33,7 @@ export function gatherReplies(
   const owed: string[] = [];
   let serialisedChars = 0; // Includes apps that then turn out to be too long to embed.
   for (const app of apps) {
-    // For a subscribed app, the result is `sent` or `in-transfer`. Any other app is `unfollowed`.
+    // `flush` sends a subscribed app's queued update. `unfollowed` means that the app is not subscribed.
     const delivery: "sent" | "in-transfer" | "unfollowed" = outbox.flush(app);
     if (delivery === "sent") continue;
     const isBeingSentInPieces = delivery !== "unfollowed";

@@ -54,7 +54,9 @@ export class FeedReader {
     this.#formats.apply(request);
   }
 
-  /** Answers a request. If `wait` names a write, it first waits for that write to reach this agent. */
+  /**
+   * Answers a query. If the query names a write in `wait`, the answer waits until that write has reached this agent.
+   */
   #waitAndAnswer(question: Question): void {
     const { wait, wait_ms: withinMs = 0 } = question;
     const waiting = wait === undefined ? undefined : this.#context.options.source.wait?.(wait, withinMs);
@@ -66,19 +68,24 @@ export class FeedReader {
   }
 
   #answer(question: Question, waitOutcome: WaitOutcome): void {
-    // A subscriber that sends requests but does not read would fill this agent's memory. It gets no response, and
-    // switches to another agent.
+    // If a subscriber keeps asking but does not read, the unsent answers would fill this agent's memory. So a full
+    // connection gets no answer, which makes the subscriber switch to another agent.
     if (this.#isClosed || this.#context.output.isFull()) return;
     this.#responder.respond(question, waitOutcome);
   }
 
-  /** An acknowledgement makes room in the send window, so the outbox may be able to continue. */
+  /**
+   * Records an acknowledgement. The `window` limits unacknowledged data, so the outbox may now be able to send more.
+   */
   #acknowledge(position: number): void {
     this.#outbox.pacedOutput.window?.acknowledge(position);
     this.#outbox.wake();
   }
 
-  /** Flow control starts here, because a subscriber of 0.2.0 sends neither this request nor acknowledgements. */
+  /**
+   * Stores the subscriber's columns, and turns on flow control. Flow control cannot be on from the start, because a
+   * subscriber of 0.2.0 never acknowledges data. Only later releases send this handshake.
+   */
   #handshake(columns: readonly string[]): void {
     const { pacedOutput } = this.#outbox;
     const isRepeated = pacedOutput.window !== undefined;
@@ -88,8 +95,8 @@ export class FeedReader {
   }
 
   /**
-   * Called when any app may have changed, as when this agent has caught up with its region. A subscriber to all apps
-   * may now hold some that are gone. Only a full reload reveals which, so it is disconnected.
+   * Handles a change that may affect any app, as when this agent has caught up with its region. A subscriber to all
+   * apps may now hold deleted apps, and only a full reload reveals which. Disconnecting forces that reload.
    */
   changedAll(): void {
     const subscribesToAllApps = this.#outbox.subscriptions.isListing;

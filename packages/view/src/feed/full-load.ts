@@ -1,10 +1,10 @@
 /**
- * Sends every app once to a subscriber that has asked a feed for all apps. The subscriber's `Outbox` calls `advance`
- * whenever it has nothing more urgent to send. A load has three phases:
+ * Sends every app once to an agent that has just subscribed to all apps. A small app fits in one message. A large app
+ * is sent in pieces, as a "transfer", which stays in memory until its last piece is sent. A load has three phases:
  *
- * 1. Send each app. A large app needs a long message (a "transfer"), and is deferred if too many are in memory.
+ * 1. Send each app, but defer a large app if too many transfers are running.
  * 2. Send the deferred apps as the transfers finish.
- * 3. Once every app has been delivered, tell the subscriber so with `{"whole":true}`.
+ * 3. Once every app has been delivered, send `{"whole":true}`.
  */
 import type { PacedOutput } from "./paced-output.js";
 import type { Subscriptions } from "./subscriptions.js";
@@ -15,7 +15,7 @@ const LOADING_TRANSFERS_MAX = 4;
 export class FullLoad {
   readonly #output: PacedOutput;
   readonly #subscriptions: Subscriptions;
-  /** The unfinished transfers to this subscriber, by app. Some may carry later updates, and not belong to the load. */
+  /** All running transfers to this subscriber, by app. They include ordinary updates that are not part of the load. */
   readonly #transfers: Transfers["byApp"];
   readonly #sendApp: (app: string) => void;
   /** The apps that are left in the first phase. Undefined while no load is running. */
@@ -38,15 +38,16 @@ export class FullLoad {
     this.#deferred.clear();
   }
 
+  /** Whether `advance` has something to do now. */
   get canAdvance(): boolean {
     if (this.#remaining === undefined || !this.#output.hasRoomForLoad) return false;
     if (this.#remaining.size > 0) return true; // Phase 1.
     if (this.#deferred.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX; // Phase 2.
-    // Phase 3 waits for the load's own transfers, which `#sendOrDefer` has marked with `mustSend`.
+    // Phase 3 waits for the load's transfers, but not for ordinary updates. The load's apps still have `mustSend` set.
     return [...this.#transfers.keys()].every((app) => this.#subscriptions.get(app)?.mustSend !== true);
   }
 
-  /** Sends or defers one app. Returns false if the load has to wait, or is over. */
+  /** Sends or defers one app, or finishes the load. Returns false if the load has to wait, or is over. */
   advance(): boolean {
     if (this.#remaining === undefined || !this.canAdvance) return false;
     const queue = this.#remaining.size > 0 ? this.#remaining : this.#deferred;
@@ -64,10 +65,10 @@ export class FullLoad {
 
   #sendOrDefer(app: string): void {
     const subscription = this.#subscriptions.getOrAdd(app);
-    subscription.mustSend = true; // The app's delivery clears this.
+    subscription.mustSend = true; // Sends the app even if it is unchanged. The flag stays set until the delivery.
     const hasRoomForTransfer = this.#transfers.size < LOADING_TRANSFERS_MAX || this.#transfers.has(app);
     if (hasRoomForTransfer) return this.#sendApp(app);
-    // Only a small app can be sent now. To learn its size, get the state that all the app's subscribers share.
+    // Only a small app can be sent now. `joinTopic` returns the app's state, which shows whether the app is large.
     const sharedAppState = this.#subscriptions.joinTopic(app, subscription);
     if (sharedAppState?.isLarge() === true) this.#deferred.add(app);
     else this.#sendApp(app);

@@ -1,9 +1,10 @@
 /**
- * Computes the lag that a feed reports to one subscriber, which is the age of the oldest change that has not been sent.
- * A change waits twice: until it reaches the feed's source, and then in the feed's queues. The two delays are added.
+ * Computes the lag that this agent reports to a subscriber: the age of the oldest change that has not been sent yet.
+ * The lag is the sum of two delays. A change first has to reach this agent's data (the source), and then waits in this
+ * agent's send queues.
  *
- * Slow apps are reported separately, so that they do not increase the age of the others. If the source lags by 20 ms,
- * the queues by 5 ms, and `shop` has been queued for 900 ms, the report is `{ lag_ms: 25, late: [["shop", 920]] }`.
+ * Slow apps are listed separately in `late`, so that they do not make the other apps look old. If the source lags by 20
+ * ms, the queues by 5 ms, and `shop` has been queued for 900 ms, the report is `{ lag_ms: 25, late: [["shop", 920]] }`.
  */
 import type { AgentStatus } from "../wire/messages.js";
 import type { Outbox } from "./outbox.js";
@@ -11,7 +12,10 @@ import type { Topics } from "./topics.js";
 
 type LagReport = Pick<AgentStatus, "lag_ms" | "late">;
 
-/** `topics` has the queue that all subscribers share. At most `lateMax` apps are reported separately. */
+/**
+ * Takes the source's lag report, and returns it with the queue delays added. `topics` has the queue that all
+ * subscribers share, and `outbox` has this subscriber's own queue. The result lists at most `lateMax` slow apps.
+ */
 export function addQueueLag(
   { lag_ms: sourceMs, late: lateAtSource = [] }: { lag_ms: number; late: LagReport["late"] },
   topics: Topics,
@@ -25,20 +29,20 @@ export function addQueueLag(
   const slowApps = new Set([...slowAtSource.keys(), ...slowInQueue.keys()]);
 
   const totalLags = [...slowApps].map((app) => {
-    // An app that is slow in only one of the two places still has the usual delay in the other.
+    // An app that is slow only at the source still has the usual queue delay, and vice versa.
     const appSourceMs = Math.max(sourceMs, slowAtSource.get(app) ?? 0);
     const appQueueMs = Math.max(usualQueueMs, slowInQueue.get(app) ?? usualQueueMs);
     return [app, Math.ceil(appSourceMs + appQueueMs)] as const;
   });
   const slowestFirst = totalLags.sort(([, aMs], [, bMs]) => bMs - aMs);
   const late = slowestFirst.slice(0, lateMax);
-  // `lag_ms` applies to every app that `late` does not list, so it must cover the slowest of those.
+  // `lag_ms` applies to every app that is not in `late`. If some slow apps did not fit, `lag_ms` must cover them too.
   const slowestUnlistedMs = slowestFirst[late.length]?.[1];
   const lagMs = slowestUnlistedMs ?? Math.ceil(sourceMs + usualQueueMs);
   return late.length > 0 ? { lag_ms: lagMs, late } : { lag_ms: lagMs };
 }
 
-/** How long each slow app has been waiting in the subscriber's own queues. */
+/** Returns each slow app's longest wait. An app can have changes waiting in several queues. */
 function longestWaitByApp(outbox: Outbox, nowMs: number): Map<string, number> {
   const waits = new Map<string, number>();
   for (const [app, sinceMs] of outbox.lateApps()) {

@@ -16,7 +16,7 @@ import { Transfers } from "./transfers.js";
 import type { TurnKind, Turns, TurnTaker } from "./turns.js";
 import { UpdateQueue } from "./update-queue.js";
 
-/** Inherits `topics`, which announces each app's changes to all outboxes, and may delay them to throttle the app. */
+/** The inherited field `topics` reports app changes to all outboxes. It delays (throttles) changes of costly apps. */
 export interface OutboxContext extends SubscriptionContext {
   /** The scheduler. After `turns.ask`, it calls this outbox's `takeTurn`. */
   readonly turns: Turns;
@@ -34,13 +34,13 @@ const FULL_RETRY_MS = 10;
 export class Outbox implements TopicReader, TurnTaker {
   /** Wraps the connection, and limits the data that the subscriber has not acknowledged yet. */
   readonly pacedOutput: PacedOutput;
-  /** The subscriber asks for apps by name (`isNamed`), or for all apps (`isListing`). */
+  /** The apps that the subscriber wants: single apps by name (`isNamed`), or all apps (`isListing`). */
   readonly subscriptions: Subscriptions;
   readonly #context: OutboxContext;
   readonly #queue = new UpdateQueue();
   readonly #transfers: Transfers;
   readonly #sender: AppSender;
-  /** Goes through every app once, for a subscriber that wants all apps. */
+  /** Sends every app once, when the subscriber subscribes to all apps. */
   readonly #fullLoad: FullLoad;
   #isWakeScheduled = false;
 
@@ -75,7 +75,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#context.turns.ask(this, "urgent");
   }
 
-  /** Queues the initial state of a newly subscribed app. It counts as urgent if only a few are waiting. */
+  /** Queues the initial state of a newly subscribed app. A few initial states are urgent, but many count as bulk. */
   mayBegin(app: string): void {
     this.#queue.addInitialState(app);
     this.#context.turns.ask(this, this.#queue.hasUrgentInitialStates ? "urgent" : "bulk");
@@ -123,14 +123,14 @@ export class Outbox implements TopicReader, TurnTaker {
     return this.pacedOutput.hasRoomForUpdate && !this.#context.output.isFull();
   }
 
-  /** Requests turns to send, if anything is waiting and there is room for it. */
+  /** Asks the scheduler for turns, if data is waiting and the connection has room. */
   wake(): void {
     const { output, turns } = this.#context;
     const hasUrgent = this.#queue.hasUrgentApps;
     const canSendPiece = this.#transfers.byApp.size > 0 && this.pacedOutput.hasRoomForPiece;
     const hasBulk = this.#queue.hasInitialStates || this.#fullLoad.canAdvance || canSendPiece;
     if (!hasUrgent && !hasBulk) return;
-    if (!this.pacedOutput.hasRoomForUpdate) return; // The next acknowledgement calls this again.
+    if (!this.pacedOutput.hasRoomForUpdate) return; // The subscriber's next acknowledgement calls `wake` again.
     if (output.isFull()) return this.#wakeLater();
     if (hasUrgent) turns.ask(this, "urgent");
     if (hasBulk) turns.ask(this, "bulk");
@@ -145,13 +145,16 @@ export class Outbox implements TopicReader, TurnTaker {
     });
   }
 
-  /** Sends an app's pending update without waiting for a turn, because the subscriber asks for its current state. */
+  /**
+   * Sends an app's pending update without waiting for a turn, because the subscriber has asked for its current state.
+   * Returns `unfollowed` if the app is not subscribed by name, and `in-transfer` if pieces remain to be sent.
+   */
   flush(app: string): "sent" | "in-transfer" | "unfollowed" {
     if (!this.subscriptions.isNamed(app)) return "unfollowed";
-    // If a change of this app is being throttled, have it queued now.
+    // If `topics` is delaying a change of this app, it now calls `changed`, which queues the change.
     this.#context.topics.flush(app);
     if (this.#queue.has(app)) this.#sender.sendApp(app);
-    if (this.subscriptions.get(app) === undefined) return "unfollowed"; // It was rejected just now.
+    if (this.subscriptions.get(app) === undefined) return "unfollowed"; // `sendApp` has rejected the subscription.
     return this.#transfers.byApp.has(app) ? "in-transfer" : "sent";
   }
 
@@ -159,14 +162,16 @@ export class Outbox implements TopicReader, TurnTaker {
     return this.subscriptions.isListing || this.subscriptions.get(app) !== undefined;
   }
 
-  /** How long the oldest change has waited here, apart from those of `lateApps`. */
+  /** Returns the age of the oldest queued change. Changes that `lateApps` reports do not count. */
   lagMs(nowMs: number): number {
     return this.#queue.lagMs(nowMs);
   }
 
   /**
-   * The delayed apps, each with the time of its oldest unsent change: those that were queued after throttling, those in
-   * a transfer, and those that are still being throttled. An app may appear several times.
+   * Yields the delayed apps, each with the time of its oldest unsent change. An app appears once for each cause:
+   * - Its change was throttled, and is now queued.
+   * - Its transfer is still running.
+   * - Its change is still waiting in `topics`.
    */
   *lateApps(): Iterable<readonly [string, number]> {
     yield* this.#queue.lateChanges;

@@ -13,12 +13,12 @@ import type { SubscriberFormats } from "./subscriber-formats.js";
 
 type ResponderContext = Pick<OutboxContext, "options" | "topics"> & { readonly recent: RecentChanges };
 
-/** A request may name a write that this agent must have before it responds. This says how that wait has ended. */
+/** The result of waiting for a write. A request can ask this agent to respond only after that write has arrived. */
 export type WaitOutcome = Pick<Answer<never>, "waited" | "failure">;
 
 /**
- * Unusually late apps are listed with their own lag, as in `late: [["shop", 920]]`, so that the others do not look old.
- * If there are more than this many, `lag_ms` is raised to cover the rest.
+ * The most apps that a response lists with their own lag, as in `late: [["shop", 920]]`. Listing a late app keeps it
+ * from raising `lag_ms`, which applies to all unlisted apps.
  */
 const LATE_MAX = 32;
 
@@ -26,8 +26,9 @@ export class Responder {
   readonly #context: ResponderContext;
   readonly #outbox: Outbox;
   readonly #formats: SubscriberFormats;
-  // The known regions, and the drained or removed workers. Each list is sent again only when it changes.
+  /** The list of regions that the subscriber has. It is sent again only when it changes. */
   #lastSentRegions: readonly KnownPlace[] | undefined;
+  /** The list of drained or removed workers that the subscriber has. It is sent again only when it changes. */
   #lastSentExcluded: readonly string[] | undefined;
 
   constructor(context: ResponderContext, outbox: Outbox, formats: SubscriberFormats) {
@@ -46,11 +47,11 @@ export class Responder {
     const { lag_ms: lagMs, late: lateApps, excluded, ...status } = source.status(allColumnsFormat);
     const regions = source.regions?.();
 
-    // The lag has two parts: the time that a change takes to reach this agent, and its wait in the queues here.
-    // A legacy subscriber (0.2.0) reads only `lag_ms`, so all other delays are folded into it, and no app is listed.
+    // Start with the time that a change takes to reach this agent. A legacy subscriber (0.2.0) reads only `lag_ms`, so
+    // that number must also cover the delays that newer subscribers read from `stale_ms`, `slow` and `late`.
     const incomingLag = { lag_ms: isLegacy ? lagMs + replicaOrRegionDelayMs(status) : lagMs, late: lateApps };
     const lateAppsMax = isLegacy ? 0 : LATE_MAX;
-    // There is one queue for all subscribers (`topics`), and then this subscriber's own outbox.
+    // Add the time that a change waits in the shared queue (`topics`), and in this subscriber's outbox.
     const totalLag = addQueueLag(incomingLag, this.#context.topics, this.#outbox, lateAppsMax, clock.monotonicMs());
 
     const responseJson = JSON.stringify({
@@ -69,14 +70,14 @@ export class Responder {
   }
 }
 
-/** Besides its lag, an agent reports whether its own replica is stale, and which regions are slow to reach it. */
+/** Returns the longest delay that `lag_ms` leaves out: that of this agent's stale replica, or of a slow region. */
 function replicaOrRegionDelayMs(status: Pick<AgentStatus, "stale_ms" | "slow">): number {
   const staleReplicaMs = status.stale_ms ?? 0;
   const slowRegionsMs = (status.slow ?? []).map(([, delayMs]) => delayMs);
   return Math.max(0, staleReplicaMs, ...slowRegionsMs);
 }
 
-/** The apps are already serialised, so they are spliced in before the closing brace. */
+/** Adds the field `apps` to the response. The apps are already JSON, so they are inserted before the closing brace. */
 function withApps(responseJson: string, appsAsJson: readonly string[]): string {
   return appsAsJson.length === 0 ? responseJson : `${responseJson.slice(0, -1)},"apps":[${appsAsJson.join()}]}`;
 }

@@ -13,7 +13,7 @@ import type { Transfers } from "./transfers.js";
 export interface SubscriberContext {
   readonly options: FeedOptions;
   readonly topics: Topics;
-  /** Queues updates for the subscriber, and represents it in topics. */
+  /** The subscriber's send queue, which topics notify of changes. */
   readonly outbox: TopicReader;
   readonly output: PacedOutput;
   /** The long messages that are being sent in pieces. */
@@ -27,11 +27,11 @@ export class Subscription {
    * - `unnamed`: it gets the app only because it subscribes to all apps.
    */
   kind: "records" | "rows" | "unnamed" = "unnamed";
-  /** Undefined until the app is first sent, because handling a subscription request has to be cheap. */
+  /** The topic that was joined last. Joining waits until the app is first sent, so that subscribing stays cheap. */
   topic: Topic<TopicReader> | undefined;
-  /** If this version `isBase`, the subscriber has kept it, and the next one can be sent as a patch. */
+  /** The version that was sent last. If it has `isBase`, the subscriber has stored it, and can apply a patch to it. */
   deliveredVersion: AppVersion | undefined;
-  /** The subscriber is waiting for a reply, even if nothing has changed. */
+  /** True while the subscriber is waiting for a reply. The app must then be sent even if it is unchanged. */
   mustSend = true;
   readonly #app: string;
   readonly #context: SubscriberContext;
@@ -45,18 +45,17 @@ export class Subscription {
     return this.kind !== "unnamed";
   }
 
-  /** The subscriber holds data on which later messages build: a version to patch, or the first pieces of a message. */
+  /** Whether the subscriber holds a version that can be patched, or the first pieces of a long message. */
   get hasCopyAtSubscriber(): boolean {
     return this.deliveredVersion?.isBase === true || this.#context.transfers.byApp.has(this.#app);
   }
 
-  /** Leaves the present topic, if there is one, for the topic with this format. The app is then sent in full. */
+  /** Leaves the old topic, and joins the topic for this format. The next message then has the app's whole state. */
   switchTopic(format: AppFormat): Topic<TopicReader> {
     const { isNamed } = this;
     this.reset();
     const newTopic = this.#context.topics.join(this.#app, format, this.#context.outbox);
-    // Each topic counts the subscribers that asked by name. `reset` does not clear `this.topic`, so the first call
-    // lowers the old topic's count, and the second raises the new topic's.
+    // Move this subscription from the old topic's count to the new topic's. `this.topic` is still the old topic here.
     if (isNamed) this.adjustTopicNamedCount(-1);
     this.topic = newTopic;
     if (isNamed) this.adjustTopicNamedCount(1);
@@ -64,7 +63,10 @@ export class Subscription {
     return newTopic;
   }
 
-  /** A topic uses patches only for apps above a certain size. That size is lower if any subscriber asked by name. */
+  /**
+   * Updates the topic's count of subscribers that asked for the app by name (`followers`). A topic with such
+   * subscribers sends patches even for a fairly small app.
+   */
   adjustTopicNamedCount(by: 1 | -1): void {
     if (this.topic !== undefined) this.topic.followers += by;
   }
@@ -84,7 +86,7 @@ export class Subscription {
     if (topic === undefined) return;
     const { topics, options, outbox } = this.#context;
     topics.leave(topic, outbox);
-    // If this agent is a router, it has been fetching the app for this subscriber, and can now stop.
+    // If this agent is a router, it has been fetching the app from the regions for this subscriber, and can now stop.
     options.source.release?.(topic.app, topic.format, outbox);
   }
 }

@@ -18,12 +18,12 @@ export interface SubscriptionContext {
   readonly formatOf: (wantsRows: boolean) => AppFormat;
 }
 
-/** An app with this many machines keeps its topic after a delivery, so that updates can be measured and throttled. */
+/** An app of this size keeps its topic between updates. The topic measures their cost, which throttling needs. */
 const KEPT_MACHINES_MIN = 200;
 
 export class Subscriptions {
   readonly #context: SubscriptionContext;
-  /** Its `output` writes to the connection. Its `outbox` queues app updates, and identifies it in topics. */
+  /** The ways to reach the subscriber: `output` sends a message at once, and `outbox` queues an app for sending. */
   readonly #subscriber: SubscriberContext;
   readonly #byApp = new Map<string, Subscription>();
   /** The number of apps that the subscriber has named. */
@@ -34,6 +34,7 @@ export class Subscriptions {
     this.#subscriber = { options: context.options, topics: context.topics, outbox, output, transfers };
   }
 
+  /** Whether the subscriber subscribes to all apps. */
   get isListing(): boolean {
     return this.#context.topics.listers.has(this.#subscriber.outbox);
   }
@@ -46,7 +47,7 @@ export class Subscriptions {
     return this.#byApp.get(app);
   }
 
-  /** A new subscription has the kind `unnamed`, which is for an app that the subscriber gets only through listing. */
+  /** Returns the app's subscription. A new subscription starts as `unnamed`: the app was not requested by name. */
   getOrAdd(app: string): Subscription {
     const existing = this.#byApp.get(app);
     if (existing !== undefined) return existing;
@@ -68,13 +69,13 @@ export class Subscriptions {
     this.#subscriber.outbox.mayBegin(app); // Queues the app's initial state for sending.
   }
 
-  /** Reverses `follow`. */
+  /** Ends the subscription by name. */
   drop(app: string): void {
     const subscription = this.#byApp.get(app);
     if (subscription?.isNamed !== true) return;
     this.#adjustNamedCounts(subscription, -1);
     subscription.kind = "unnamed";
-    // A subscriber to all apps still gets the app, so what it has already received may remain useful.
+    // A listing subscriber still gets this app. If it holds a copy, keep the subscription, so that patches continue.
     if (this.isListing && subscription.hasCopyAtSubscriber) return;
     this.#remove(app, subscription);
   }
@@ -86,13 +87,17 @@ export class Subscriptions {
     if (isListing) listers.add(this.#subscriber.outbox);
     else listers.delete(this.#subscriber.outbox);
     for (const [app, subscription] of this.#byApp) {
-      // While listing, a subscriber gets whole rows even if it asked for records. Resend such apps in their new format.
+      // A `records` subscription gets whole rows while the subscriber is listing. Its format has therefore just
+      // changed, and the app must be sent again.
       if (subscription.kind === "records") this.#subscriber.outbox.mayBegin(app);
       if (!subscription.isNamed) this.#remove(app, subscription);
     }
   }
 
-  /** Returns the app's topic. If this agent cannot supply the app, it tells the subscriber, and returns undefined. */
+  /**
+   * Joins and returns the app's topic for the format that the subscriber now needs. If this agent cannot supply the
+   * app, it sends the subscriber a failure, and returns undefined.
+   */
   joinTopic(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
     const { options, formatOf } = this.#context;
     const { kind, topic } = subscription;
@@ -100,7 +105,7 @@ export class Subscriptions {
     const format = formatOf(wantsRows);
     if (topic?.format.key === format.key) return topic;
     try {
-      // A router has to subscribe to the app itself on this subscriber's behalf, which can throw `too-many`.
+      // If this agent is a router, `hold` subscribes to the app in its regions. That can throw `too-many`.
       options.source.hold?.(app, format, this.#subscriber.outbox);
       return subscription.switchTopic(format);
     } catch (thrown) {
@@ -111,8 +116,9 @@ export class Subscriptions {
   }
 
   /**
-   * Records that the subscriber has this version. A subscription to all apps must not keep every app in memory, so a
-   * small app that the subscriber has not named is then forgotten. Its next change adds it again, and sends it whole.
+   * Records that the subscriber has this version. For a small, unnamed app, it then removes the subscription, or
+   * listing would keep every app in memory. The app's next change creates a new subscription, and sends the whole
+   * state.
    */
   noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
     subscription.deliveredVersion = version;

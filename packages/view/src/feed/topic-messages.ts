@@ -1,6 +1,6 @@
 /**
- * Many agents may subscribe to the same app in the same format (a "topic"). This class serialises each message once for
- * all of them. A message has either the app's whole state, in the field `part`, or a `patch` from an earlier version.
+ * Serialises the messages about one app in one format (a "topic"), and caches them for the topic's other subscribers. A
+ * message has either the app's whole state, in the field `part`, or a `patch` from an earlier version.
  */
 import type { Clock } from "../clock.js";
 import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
@@ -9,10 +9,10 @@ import { patchOf } from "../wire/patch.js";
 import type { AppFormat } from "./source.js";
 import { type Text, WholeStateCache } from "./whole-state-cache.js";
 
-/** One version of the app's state, which differs from the previous version. */
+/** One version of the app's state. Each change that subscribers can see creates a new object. */
 export interface AppVersion {
   reply: AppReply<AnyPart>;
-  /** The subscriber keeps this version, so the next one can be sent as a patch. */
+  /** True if subscribers store this version, so that the next version can be sent as a patch. */
   readonly isBase: boolean;
 }
 
@@ -20,7 +20,7 @@ export interface OutgoingUpdate {
   readonly text: Text;
   /** The version that the subscriber has after this message. */
   readonly version: AppVersion;
-  /** The message holds an earlier version, so a patch has to follow. */
+  /** True if `version` is older than the app's present version, so that a patch has to follow. */
   readonly isEarlier: boolean;
 }
 
@@ -40,13 +40,13 @@ export class TopicMessages {
     this.#wholeStateCache = new WholeStateCache(clock);
   }
 
-  /** Call it when the app has a new version. */
+  /** Marks the cached messages as outdated. Call it when the app has a new version. */
   invalidate(): void {
     this.#wholeStateCache.invalidate();
     this.#cachedPatches = undefined;
   }
 
-  /** Stores the patch from the previous version, which the topic has already computed to detect the change. */
+  /** Caches the patch from the previous version to the present version. The caller has already computed the patch. */
   storePatch(from: AppVersion, patch: PartPatch | undefined): void {
     this.#cachedPatches = new WeakMap([[from, this.#serialise({ patch })]]);
   }
@@ -66,7 +66,8 @@ export class TopicMessages {
   /** Returns the message with the whole state, and caches it if there are other subscribers. */
   wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
     const cached = this.#wholeStateCache.find(present);
-    // For a large app, the cache may offer an earlier version, which a patch then brings up to date.
+    // For a large app, the cache may return the text of version 7 when the app is at version 8. `isEarlier` then tells
+    // the caller to send the patch from 7 to 8 afterwards.
     if (cached !== undefined) return { ...cached, isEarlier: cached.version !== present };
     const text = this.#serialiseWholeState(present);
     if (subscriberCount > 1) this.#wholeStateCache.store(present, text);
@@ -79,12 +80,13 @@ export class TopicMessages {
     return this.#serialise(fields);
   }
 
-  /** Equal states give an empty patch, because the subscriber still expects a reply. */
+  /** Serialises the difference of two states. Equal states give an empty patch, as the subscriber expects a reply. */
   #serialisePatch(before: AnyPart | undefined, after: AnyPart | undefined): Text {
     const patch = before && after ? patchOf(before, after, this.#format.columns) : undefined;
     return this.#serialise({ patch: patch ?? {} });
   }
 
+  /** Returns one line of JSON, or an array of pieces if the line is long. Subscribers of 0.2.0 always get one line. */
   #serialise(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
     const line = JSON.stringify({ app: this.#app, ...fields });
     if (line.length <= PIECE_CHARS || this.#format.isLegacy) return line;

@@ -1,10 +1,10 @@
 /**
- * An agent's feed pushes apps to subscribing agents ("readers"). If 1,000 workers subscribe to the endpoints of `shop`,
- * each change should still be read and serialised only once. They therefore share a topic: one app in one format.
+ * A topic is one app in one format, shared by all agents that subscribe to it (`readers`). If 1,000 workers subscribe
+ * to the endpoints of `shop`, the topic reads and serialises each change only once:
  *
- * 1. After a change, the feed calls `read`. The source replies with the app's state (`part`) or with a `failure`.
+ * 1. After a change, `read` asks this agent's data source for the app. The reply has a state (`part`) or a `failure`.
  * 2. If subscribers would see a difference, the reply becomes the topic's present version.
- * 3. Each subscriber's outbox calls `next` with the version that it has delivered. It gets a patch or the whole state.
+ * 3. For each subscriber, `next` takes the version that was delivered last, and returns a patch or the whole state.
  */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply } from "../wire/messages.js";
@@ -15,9 +15,9 @@ import { type AppVersion, type OutgoingUpdate, TopicMessages } from "./topic-mes
 
 const LARGE_MACHINES_MIN = 33;
 /**
- * Patches pay off only for larger apps. A version with at least this many machines is marked `isBase`, which tells
- * subscribers to store it for later patches. The limit is higher if only subscribers to all apps want the app, because
- * patches would require the feed to keep every app in memory.
+ * The number of machines from which patches pay off. A version of this size is marked `isBase`: subscribers store it,
+ * and apply the next patch to it. This agent must store the version too. The limit is therefore higher if nobody has
+ * asked for the app by name, or one subscriber to all apps would keep nearly every app in memory.
  */
 const BASE_MACHINES_MIN = { subscribedByName: 3, subscribedToAll: LARGE_MACHINES_MIN };
 
@@ -29,13 +29,13 @@ export class Topic<Reader> {
   followers = 0;
   /** The time spent reading and serialising since `Topics` last reset it. It determines the app's rate limit. */
   workedMs = 0;
-  /** The last read gave nothing, because this agent was itself waiting for the app, as a router waits for a region. */
+  /** True if the source had no reply at the last read, as when this agent is still waiting for the app's region. */
   isWithheld = false;
   readonly #options: FeedOptions;
-  /** Versions have no numbers. Each is a new object, so a subscriber is up to date if it was sent this very object. */
+  /** The present version. Versions are compared by identity: a subscriber is up to date if it was sent this object. */
   #present: AppVersion | undefined;
   #lastReadAtMs = -Infinity;
-  /** Serialises patches and whole states, and caches the text if several readers need it. */
+  /** Serialises patches and whole states, and caches the text if several subscribers need it. */
   readonly #messages: TopicMessages;
 
   constructor(app: string, format: AppFormat, options: FeedOptions) {
@@ -73,7 +73,7 @@ export class Topic<Reader> {
     return this.machines >= LARGE_MACHINES_MIN;
   }
 
-  /** Returns undefined if there is nothing new. `evenIfUnchanged` is for a subscriber that is waiting for a reply. */
+  /** Returns the present version, unless it has been delivered. `evenIfUnchanged` returns a delivered version too. */
   versionToSend(delivered: AppVersion | undefined, evenIfUnchanged: boolean): AppVersion | undefined {
     this.#readIfNeeded();
     return this.#present === delivered && !evenIfUnchanged ? undefined : this.#present;
@@ -91,7 +91,7 @@ export class Topic<Reader> {
         return this.#messages.patch(delivered, present, this.readers.size);
       return this.#messages.wholeState(present, this.readers.size);
     } catch (thrown) {
-      // Send the error instead. It becomes the present version, so the message is not of an earlier one (`isEarlier`).
+      // Serialising has failed. Make the failure the present version, and send that instead.
       const failed = this.#startFailedVersion(thrown);
       return { text: JSON.stringify(failed.reply), version: failed, isEarlier: false };
     } finally {
@@ -102,7 +102,7 @@ export class Topic<Reader> {
   #readIfNeeded(): void {
     if (this.#present === undefined) return this.read();
     const { part } = this.#present.reply;
-    // A failure, or a state that says "this data is 500 ms old", is true only at the moment when it is read.
+    // A failure may have ended, and "this data is 500 ms old" is wrong a moment later. Such replies are read again.
     const isMomentary = part === undefined || hasAge(part);
     if (isMomentary && this.#options.clock.monotonicMs() > this.#lastReadAtMs) this.read();
   }
@@ -118,7 +118,7 @@ export class Topic<Reader> {
   #onFailureReply(reply: AppReply<AnyPart>): void {
     const previous = this.#present;
     const isRepeated = previous !== undefined && previous.reply.failure === reply.failure;
-    // A repeated failure keeps its version, so that subscribers are not sent it again.
+    // A repeated failure creates no new version, so subscribers get the failure only once.
     if (isRepeated) previous.reply = reply;
     else this.#startVersion({ reply, isBase: false });
   }

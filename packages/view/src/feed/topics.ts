@@ -1,8 +1,9 @@
 /**
- * Decides when an agent tells its subscribers ("readers") that an app has changed. Subscribers that want the same app
- * in the same format share a topic, which loads the app's state from the agent's data source once for all of them.
+ * Holds an agent's topics, and decides when their subscribers (`readers`) hear of a change. A topic is one app in one
+ * format. It reads the app from the agent's data source once for all its subscribers.
  *
- * `changed` puts an app in one of two queues. When its turn comes, `#passOnChange` loads it and tells the subscribers.
+ * A changed app normally waits in the backlog. If its last update was costly, the app waits for a cooldown instead.
+ * After either wait, `#passOnChange` reads the app and notifies the subscribers.
  */
 import { Backlog } from "../backlog.js";
 import { Cooldowns } from "./cooldowns.js";
@@ -10,9 +11,9 @@ import type { FeedOptions, AppFormat } from "./source.js";
 import { Topic } from "./topic.js";
 
 export interface TopicReader {
-  /** The app changed at `sinceMs`. `isLate` is true if the change was held back for longer than those of other apps. */
+  /** Reports that the app changed at `sinceMs`. `isLate` means that this app's delay is not typical of other apps. */
   changed(app: string, sinceMs: number, isLate: boolean): void;
-  /** The source may have the app's first state now. */
+  /** Reports that the app's initial state may now be available. */
   mayBegin(app: string): void;
 }
 
@@ -20,7 +21,7 @@ export interface TopicReader {
 const READER_MS = 0.04;
 
 export class Topics {
-  /** The subscribers that list all apps. They are told of every app's changes, even without joining its topic. */
+  /** The subscribers to all apps. They hear of every app's changes, even without joining the app's topic. */
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
@@ -29,8 +30,8 @@ export class Topics {
   /** A rate limit for each app. After a costly update, the app's next change waits here instead of in the backlog. */
   readonly #cooldowns: Cooldowns;
   /**
-   * Since when each app has been out of date because the source cannot give its new state, as when a router still waits
-   * for a region. The app's topic is then marked `isWithheld`. This map is used only to report the delay.
+   * The "withheld" apps, each with the time of its change. An app is withheld if it has changed, but the source cannot
+   * supply the new state yet, as when a router is waiting for a region. This map only serves to report that delay.
    */
   readonly #withheldSinceMs = new Map<string, number>();
 
@@ -78,7 +79,8 @@ export class Topics {
   /** Queues a change. It does not read the app, because the change may be only half applied. */
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
-    // On a router, an app's first state also arrives as a change. Subscribers that are waiting for it skip the queues.
+    // When a router receives an app's initial state from a region, that is reported as a change too. Subscribers that
+    // are waiting for the initial state are notified at once.
     for (const topic of topics) {
       if (!hasInitialState(topic)) for (const reader of topic.readers) reader.mayBegin(app);
     }
@@ -120,7 +122,7 @@ export class Topics {
     this.#cooldowns.noteUpdate(app, workMs, topics); // Starts a cooldown if the update was costly.
   }
 
-  /** Keeps the time of the first change that could not be read, until a read succeeds. */
+  /** Records when the app became withheld, and deletes the record once the app can be read again. */
   #trackWithheld(app: string, topics: readonly Topic<TopicReader>[], sinceMs: number): void {
     const isOutOfDate = topics.some((topic) => hasInitialState(topic) && topic.isWithheld);
     if (!isOutOfDate) this.#withheldSinceMs.delete(app);

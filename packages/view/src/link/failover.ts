@@ -1,7 +1,6 @@
 /**
  * Moves a link's subscriptions from one agent to another. A link connects to several interchangeable agents (peers),
- * such as those of `iad`, and one of them, the primary, streams the subscribed apps. `ReplyHandler` decides when to
- * switch. `Part` is the type of one app's state.
+ * such as those of `iad`. One peer, the primary, streams the subscribed apps. `Part` is the type of one app's state.
  */
 import type { LinkRequest } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";
@@ -12,7 +11,7 @@ import type { Pinger } from "./pinger.js";
 import type { Rounds } from "./rounds.js";
 
 interface LinkComponents<Part> extends Pick<LinkOptions<Part>, "clock"> {
-  /** The cache of the subscribed apps. When it is attached to a peer, it subscribes to them there. */
+  /** The cache of the subscribed apps. `attach` makes it request those apps from a peer. */
   readonly mirror: Mirror<Part>;
   readonly peers: Peers<Part>;
   /** The lookups that are waiting for a peer's response. */
@@ -26,8 +25,8 @@ const REPLACED = "a healthier agent has replaced it";
 export class Failover<Part> {
   readonly #link: LinkComponents<Part>;
   /**
-   * The previous primary, which stopped responding. It may only have paused, so it stays connected until its successor
-   * has sent every app.
+   * A primary that was replaced because it stopped responding. It may only have paused, so it stays connected until the
+   * new primary has sent every app.
    */
   #formerPrimary: Peer<Part> | undefined;
 
@@ -35,30 +34,32 @@ export class Failover<Part> {
     this.#link = link;
   }
 
+  /** Makes `peer` the primary. */
   switchTo(peer: Peer<Part>): void {
     const { peers, mirror, pinger } = this.#link;
     const outgoing = peers.primary;
-    // This flag marks a primary that its cluster has stopped listing. A new primary starts without it.
+    // `isUnlisted` marks a primary that its cluster no longer lists. A peer that was primary before may still have it.
     peer.isUnlisted = false;
     const isSwitchingBack = peer === this.#formerPrimary;
     if (isSwitchingBack) this.#formerPrimary = undefined;
     this.#setPrimary(peer);
     if (outgoing !== undefined) this.#disconnectOrKeep(outgoing);
-    // The apps are requested from the new primary in batches. A ping asks which have changed lately, so those go first.
+    // The mirror requests its apps from the new primary in batches. The reply to a ping names the recently changed
+    // apps, so an early ping lets the mirror request those apps first.
     const hasAppsLeftToRequest = mirror.isResuming;
     if (hasAppsLeftToRequest) pinger.pingSoon();
   }
 
-  /** Disconnects the outgoing primary, unless its only fault was that it stopped responding. */
+  /** Keeps the outgoing primary as `#formerPrimary` if it has merely stopped responding. Otherwise, disconnects it. */
   #disconnectOrKeep(outgoing: Peer<Part>): void {
     if (outgoing.isBehind) return this.failPeer(outgoing, "it has not caught up");
     // An agent that has caught up can still have flaws, such as a lagging replica, or a region that it cannot reach.
     if (outgoing.flaws !== 0) return this.failPeer(outgoing, REPLACED);
-    // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
-    // be mistaken for the end of the next one.
+    // `isLoading` means that the peer is still answering a request for all apps. If the link switched back, it would
+    // repeat that request, and would mistake the end of the first answer for the end of the second.
     if (outgoing.isLoading) return this.failPeer(outgoing, REPLACED);
 
-    this.dropFormerPrimary(); // At most one is kept.
+    this.dropFormerPrimary(); // Only one former primary is kept.
     this.#formerPrimary = outgoing;
     outgoing.failedMs = this.#link.clock.monotonicMs(); // The peer that failed most recently is tried last.
   }

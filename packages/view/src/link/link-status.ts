@@ -1,6 +1,6 @@
 /**
- * The read-only half of `Link`, which reports its health. A link connects a router to a region's agents, or a worker to
- * the routers. One of these peers, the primary, sends the subscribed apps. `Part` is the type of one app's state.
+ * Reports the health of a link, as the base class of `Link`. A link connects a router to a region's agents, or a worker
+ * to the routers. One agent at the other end, the primary, sends the subscribed apps. `Part` is one app's state.
  */
 import type { Contact } from "@patina/endpoints";
 import type { MirrorEntry } from "./mirror.js";
@@ -16,19 +16,17 @@ export abstract class LinkStatus<Part> {
   protected abstract readonly peers: Peers<Part>;
   protected abstract readonly outages: Outages<Part>;
 
-  /** Why no agent is responding. Undefined while one is, and before the first request. */
+  /** The reason for the current outage, in which no agent responds. Undefined if there is no outage. */
   get failure(): string | undefined {
     return this.outages.current?.reason;
   }
 
-  /**
-   * The link has failed through timeouts rather than refused connections, so a request would take its whole deadline.
-   */
+  /** Whether the agents are timing out, rather than refusing connections. A request would then fail only slowly. */
   get isSilent(): boolean {
     return this.outages.current?.kind === "timed-out";
   }
 
-  /** `lost` after a long outage, `returning` for a while after that, and undefined while the region counts as live. */
+  /** The region's reachability: `lost` in a long outage, `returning` just after such an outage, or else undefined. */
   get contact(): Contact | undefined {
     return this.outages.contactWatch?.verdict;
   }
@@ -38,32 +36,30 @@ export abstract class LinkStatus<Part> {
     return this.outages.contactWatch?.heardForMs(this.options.clock.monotonicMs()) ?? 0;
   }
 
-  /** The region is live, but only a minority of its agents is left. */
+  /** Whether the region responds, but the responding agent reaches less than half of the region's agents. */
   get isMinority(): boolean {
     return this.outages.contactWatch?.isMinority === true;
   }
 
-  /**
-   * Worse than stale: the primary has not caught up with its cluster, so it may lack even old rows. A link uses such an
-   * agent only while no other responds.
-   */
+  /** Whether the primary is still catching up with its cluster. Unlike a stale primary, it may lack even old rows. */
   get isBehind(): boolean {
     return this.peers.primary?.isBehind === true;
   }
 
-  /** The routers' index of this region's apps may be outdated, even if the region's heartbeats are fresh. */
+  /** Whether the routers' index may lack some of this region's apps, because the region is silent or lagging. */
   get isIndexUnreliable(): boolean {
     const isPrimaryStale = this.staleness.sinceMs !== undefined;
     const reportsLaggingMember = this.peers.primary?.isUneven === true;
     return this.isSilent || isPrimaryStale || reportsLaggingMember;
   }
 
-  /** The primary is responding, and reports that it lacks nothing. */
+  /** Whether the primary is responding, has current data, and is not cut off from other agents. */
   get isCurrent(): boolean {
     const primary = this.peers.primary;
     if (this.outages.current !== undefined || primary === undefined) return false;
     const hasCurrentReplica = !primary.isBehind && !primary.isStale;
-    // A router must reach every region, and a worker at least half of its own region.
+    // `unreached` is 0 for a router that reaches every region, and for a worker that reaches half of its region or
+    // more.
     const isWellConnected = primary.unreached === 0;
     return hasCurrentReplica && isWellConnected;
   }
@@ -73,7 +69,7 @@ export abstract class LinkStatus<Part> {
     return this.peers.primary?.excluded;
   }
 
-  /** Undefined before the first answer. */
+  /** The shortest measured round-trip time, or undefined if there is no measurement yet. */
   get rttMs(): number | undefined {
     return this.peers.latency.shortestMs;
   }
@@ -82,11 +78,12 @@ export abstract class LinkStatus<Part> {
   isAwaited({ part, failure, atMs: requestedAtMs }: Readonly<MirrorEntry<Part>>): boolean {
     if (part !== undefined || failure !== undefined) return false;
     if (this.outages.current === undefined) return true;
-    // If the agents have refused connections, each newly requested app triggers another attempt, which may succeed.
+    // While agents refuse connections, each newly requested app triggers another attempt to connect. If this app was
+    // requested after the last refusal, its attempt is still running, and may succeed.
     return this.outages.current.kind === "refused" && requestedAtMs > this.outages.current.atMs;
   }
 
-  /** Why the app's changes are not arriving. Undefined while they are, and during a short switch to another agent. */
+  /** Returns why the app's changes have stopped arriving, or undefined. A failover gets `failAfterMs` to finish. */
   whyStale({ failure, staleSinceMs }: Readonly<MirrorEntry<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.options.config.failAfterMs;
     return this.failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);

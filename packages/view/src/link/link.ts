@@ -29,17 +29,20 @@ export class Link<Part> extends LinkStatus<Part> {
   protected readonly outages: Outages<Part>;
   /** The requests in progress. A "round" is one request, tried at one peer after another. */
   readonly #rounds: Rounds<Part>;
+  /** Sends regular pings, which confirm that the cache is current, or reveal a failed agent. */
   readonly #pinger: Pinger<Part>;
   readonly #failover: Failover<Part>;
   /** Stores what the peers send, and decides when to fail over. */
   readonly #replies: ReplyHandler<Part>;
   readonly #listeners = new Set<() => void>();
+  /** Remembers when this link first saw that the region had been restored from a backup. */
   readonly #handover = new Handover();
 
   constructor(options: LinkOptions<Part>) {
     super();
     this.options = options;
-    // During a failover, the mirror's requests to unsubscribe go to both the former primary and the new one.
+    // During a failover, the former primary still sends apps too, so a request to unsubscribe must go to both
+    // primaries.
     const tellAll = (request: LinkRequest): void => this.#failover.sendToBothPrimaries(request);
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
 
@@ -74,7 +77,7 @@ export class Link<Part> extends LinkStatus<Part> {
     this.#listeners.add(listener);
   }
 
-  /** The agents, the most promising first. */
+  /** Returns the agents' addresses, in the order in which they would be asked. */
   agents(): string[] {
     return this.peers.inOrder().map(({ api }) => api);
   }
@@ -84,15 +87,16 @@ export class Link<Part> extends LinkStatus<Part> {
     if (this.mirror.follows(app, wantsAllColumns)) return;
     this.mirror.follow(app, wantsAllColumns, this.options.clock.monotonicMs(), saved);
     this.wake();
-    // If there is nothing to serve and the agents have been refusing connections, ping them now: they may be back, and
-    // another refusal takes no time. Whatever the result, tell the cache's listeners to look at the app again.
+    // Without a saved state, the caller has nothing to serve. If the agents have been refusing connections, ping them
+    // now: they may be back, and another refusal takes no time. After the ping, notify the app's listeners, so that
+    // they stop waiting if the ping has failed.
     if (saved === undefined && this.outages.current?.kind === "refused")
       this.ask(undefined, () => this.mirror.notify(app));
   }
 
   /**
-   * A region's `generation` is a number that rises when the region is restored from a backup. Returns the time until
-   * which data from before the restore may still be served. The first call with a new generation starts this period.
+   * Returns the time until which data from before a region's restore may still be served. `generation` is the number of
+   * the restore. The period starts with the first call for that generation.
    */
   handoverEndMs(generation: number): number {
     const { clock, config } = this.options;
@@ -104,7 +108,7 @@ export class Link<Part> extends LinkStatus<Part> {
     this.wake();
   }
 
-  /** Connects an idle link, or checks its agent. */
+  /** If the link is idle, pings an agent now, and connects first if necessary. */
   wake(): void {
     this.#pinger.wake();
   }

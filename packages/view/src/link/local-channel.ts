@@ -1,7 +1,6 @@
 /**
- * Connects a link (the subscribing end) to a feed (the sending end) in the same process, without a socket. An agent can
- * thus read its own apps through the same code that reads a remote region. States are passed as objects, so both ends
- * share the rows.
+ * Connects a subscriber to a feed of app updates in the same process, without a socket. An agent can thus read its own
+ * apps with the same code that reads a remote region. App states are passed as objects, so no rows are copied.
  */
 import type { Clock } from "../clock.js";
 import type { Feed } from "../feed/feed.js";
@@ -14,7 +13,7 @@ export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
     const deliverQueued = (): void => {
       for (const deliver of queue.splice(0)) if (isOpen) deliver();
     };
-    // Messages are delivered later, because neither end expects to be called back in the middle of its own work.
+    // Messages in both directions wait for a timer, because neither end expects to be called while it is sending.
     const enqueue = (deliver: () => void): void => {
       queue.push(deliver);
       if (queue.length === 1) clock.after(0, deliverQueued);
@@ -31,7 +30,8 @@ export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
     // From the subscriber to the feed.
     return {
       send: (request) => {
-        // Patches, which carry only a state's changes, are useless when states are passed as objects.
+        // Drop the `columns` handshake, which asks the feed to send patches instead of whole states. Passing a whole
+        // state as an object costs nothing, so patches would save nothing.
         const enablesPatches = "columns" in request;
         if (!enablesPatches) enqueue(() => feedEnd.handle(request));
       },

@@ -1,8 +1,12 @@
 /**
  * Computes how far out of date the apps in an agent's cache may be. The cache, `Mirror`, extends this class.
  *
- * Another agent (the primary) pushes the apps' changes, and responds to each ping with a status such as: "You have all
- * changes up to 20 ms ago, except that the app `shop` is 300 ms `late`, and the `slow` region syd lags by 50 ms more."
+ * Another agent (the primary) pushes the apps' changes, and reports its lag in response to each ping. Say that a ping
+ * was sent at time 1000. The response can report three kinds of lag:
+ *
+ *   lag_ms: 20              the cache is current up to 980,
+ *   late: [["shop", 300]]   but the app `shop` only up to 1000 - 300 = 700,
+ *   slow: [["syd", 50]]     and data from the region syd only up to 980 - 50 = 930.
  */
 import type { AgentStatus } from "../wire/messages.js";
 import { ReportedLags } from "./reported-lags.js";
@@ -11,9 +15,9 @@ import type { Resumption } from "./resumption.js";
 export interface EntryAge {
   /** The app's cached state. Undefined until it first arrives. */
   readonly part: unknown;
-  /** Set if the app's updates have stopped altogether: the time up to which it is current. */
+  /** The time up to which the app is current, if its updates have stopped. */
   staleSinceMs: number | undefined;
-  /** Set if the app's updates still arrive, but are reported as late: the time up to which it is current. */
+  /** The time up to which the app is current, if its updates still arrive but are `late`. */
   lateSinceMs: number | undefined;
 }
 
@@ -21,23 +25,23 @@ export abstract class MirrorAges {
   /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
   protected abstract readonly entries: ReadonlyMap<string, EntryAge>;
-  /** If the primary is lost, all apps are requested again from a new one. This tracks their arrival. */
+  /** Tracks a failover, in which every app is requested again from a new primary. */
   protected abstract readonly resumption: Resumption;
   /** The late apps and slow regions in the last response. */
   readonly #lags = new ReportedLags();
 
-  /** Handles a ping's response. If a ping sent at 1000 ms reports a lag of 20 ms, the cache is current up to 980 ms. */
+  /** Records the lags from the response to a ping that was sent at `sentMs`. */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
-    // syd is current up to 930, which is stored as "50 ms before `currentAtMs`". The second argument is normally 0. If
-    // an earlier ping has already raised `currentAtMs` to 990, it adds 10 ms to the 50, so that syd stays at 930.
+    // A slow region's lag is stored relative to `currentAtMs`, which never goes back. If an earlier ping has already
+    // confirmed 990, syd's 930 is 60 behind instead of 50. The second argument is that difference of 10.
     this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
-    // This updates the entries: an app that is 300 ms late gets `lateSinceMs` 700, and one that has caught up loses it.
+    // Set `lateSinceMs` in the entries of late apps, and clear it for the apps that have caught up.
     this.#lags.replaceLateApps(late, sentMs, this.entries);
   }
 
-  /** Call it when an app's updates stop. Later pings then no longer confirm its cached state. */
+  /** Records that an app's updates have stopped. The app then keeps ageing, whatever later pings report. */
   protected markStale(entry: EntryAge): void {
     if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
   }
@@ -52,17 +56,17 @@ export abstract class MirrorAges {
     return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
   }
 
-  /** What to add to `ageMs` for a region whose changes the primary reports as slower than the rest. */
+  /** Returns a slow region's extra lag, which callers add to `ageMs`. It is 0 for other regions. */
   slowerMs(region: string): number {
     return this.#lags.extraMsByRegion?.get(region) ?? 0;
   }
 
   /** The time up to which all apps except `lateApps` are current. */
   get allCurrentAtMs(): number {
-    // After a change of primary, the apps arrive again one by one. Once at most a few "stragglers" are outstanding,
-    // which is also the normal state, `lateApps` lists them, and the rest of the cache is current.
+    // Normally, no app is outstanding. Near the end of a failover, a few apps ("stragglers") still are, but `lateApps`
+    // reports those. In both cases, the rest of the cache is current.
     if (this.resumption.hasOnlyStragglers) return this.currentAtMs;
-    // Until then, the whole cache counts as current only up to the last time that the lost primary confirmed.
+    // Earlier in a failover, the cache is current only up to the last time that the old primary confirmed.
     return this.resumption.interruptedAtMs ?? this.currentAtMs;
   }
 

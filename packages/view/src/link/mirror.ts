@@ -1,8 +1,8 @@
 /**
- * Caches the apps that another agent (the primary) pushes to this one. One app's state is called a "part". `Link` owns
- * the connection, and calls this class to subscribe to apps, to store replies, and to fail over to a new primary.
+ * Caches the apps that another agent (the primary) pushes to this agent. One app's state is called a "part". The class
+ * has three jobs: subscribing to apps, storing the primary's replies, and subscribing again after a failover.
  *
- * The base class tracks ages. When an app's updates stop, its `markStale` sets the entry's `staleSinceMs`.
+ * An entry is "stale" while its updates have stopped. The inherited `markStale` records that in `staleSinceMs`.
  */
 import type { AppReply, LinkRequest } from "../wire/messages.js";
 import { AppRetries } from "./app-retries.js";
@@ -12,7 +12,7 @@ import { Resumption } from "./resumption.js";
 export interface MirrorEntry<Part> extends EntryAge {
   /** Undefined until the app's initial state arrives. */
   part: Part | undefined;
-  /** Why the agent cannot send the app's state. `part` is then an earlier state. */
+  /** Why the primary cannot send the app. `part` then keeps the last state that arrived. */
   failure: string | undefined;
   /** When the app was requested, or when its last part arrived. */
   atMs: number;
@@ -31,6 +31,7 @@ export interface PreviousPart<Part> {
   readonly ageMs: number;
   /** The time since the part arrived. */
   readonly heldMs: number;
+  /** Whether the same primary has sent both this part and the new part. */
   readonly isOfSameAgent: boolean;
 }
 
@@ -38,7 +39,9 @@ export interface MirrorOptions<Part> {
   readonly resumingMax: number;
   /** Sends a request to the primary, and to a former primary that is still connected. */
   readonly tellAll: (request: LinkRequest) => void;
-  /** The number of machines in a part, or undefined if a subscription to all apps need not keep the part. */
+  /**
+   * Returns the number of machines in a part. Undefined if the part only says, for example, that there is no such app.
+   */
   readonly sizeOf: (part: Part) => number | undefined;
   /** Combines a new part with the previous one. By default, the new part replaces it. */
   readonly merge?: (next: Part, before: PreviousPart<Part>) => Part;
@@ -56,7 +59,7 @@ export class Mirror<Part> extends MirrorAges {
   #followsAllApps = false;
   /** The number of machines in all cached parts. */
   machines = 0;
-  /** The subscription to all apps has delivered every app at least once. */
+  /** True once the subscription to all apps has delivered every app. */
   isWhole = false;
 
   constructor(options: MirrorOptions<Part>) {
@@ -102,7 +105,7 @@ export class Mirror<Part> extends MirrorAges {
     const entry = this.entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
     entry.rowsSinceMs = wantsAllColumns ? nowMs : undefined;
-    // Start from what an earlier process saved. Its part is set separately, so that its machines are counted.
+    // Copy the saved fields. The part goes through `#setPartAndCount`, which keeps `machines` correct.
     if (saved !== undefined) {
       Object.assign(entry, { ...saved, part: undefined });
       this.#setPartAndCount(entry, saved.part);
@@ -146,7 +149,7 @@ export class Mirror<Part> extends MirrorAges {
 
   #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
     if (entry.isFollowed) return;
-    // A part without a size, such as one which says that the app does not exist, is not worth keeping.
+    // The subscription to all apps does not keep a part that has no size, such as the part of a deleted app.
     const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
     if (belongsInListOfAllApps) return;
     this.#setPartAndCount(entry, undefined);
@@ -164,7 +167,7 @@ export class Mirror<Part> extends MirrorAges {
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
     this.resumption.finish(app);
     const entry = this.entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
-    if (entry === undefined) return; // It was dropped meanwhile.
+    if (entry === undefined) return; // The app was unsubscribed while this reply was on its way.
     if (part === undefined) {
       entry.failure = failure ?? "its agent sent no state";
       this.markStale(entry);
@@ -209,7 +212,7 @@ export class Mirror<Part> extends MirrorAges {
 
   // 3. Failing over to a new primary.
 
-  /** Call it when the link loses its primary. All parts are kept, and start to age. */
+  /** Handles the loss of the primary. All parts are kept, but become stale. */
   detach(): void {
     this.resumption.interrupt(this.currentAtMs); // The lost primary had sent every change up to this time.
     this.#sendToPrimary = undefined;
@@ -223,7 +226,7 @@ export class Mirror<Part> extends MirrorAges {
     if (this.#followsAllApps) send({ all: true });
   }
 
-  /** Requests these apps ahead of their turn, if they have not arrived from the primary. */
+  /** Requests these apps ahead of their turn, unless the new primary has already sent them. */
   prioritize(apps: readonly string[]): void {
     for (const app of apps) {
       const entry = this.entries.get(app);
@@ -232,20 +235,17 @@ export class Mirror<Part> extends MirrorAges {
     }
   }
 
-  /** Some apps still wait to be requested from the primary. */
+  /** Whether some apps have not been requested from the new primary yet. */
   get isResuming(): boolean {
     return this.resumption.hasQueuedApps;
   }
 
-  /** The primary has sent every subscribed app. */
+  /** Whether every subscribed app has arrived from the new primary. */
   get hasResumed(): boolean {
     return this.resumption.interruptedAtMs === undefined;
   }
 
-  /**
-   * Accepts an update from the former primary, as long as the new one has not sent the app. The app's age keeps
-   * growing.
-   */
+  /** Stores an update from the former primary, unless the new primary has sent the app. The entry stays stale. */
   takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
     const entry = this.entries.get(app);
     if (part === undefined || entry?.isFollowed !== true) return;
@@ -255,7 +255,10 @@ export class Mirror<Part> extends MirrorAges {
     this.notify(app);
   }
 
-  /** Call it when the primary reports that it has sent all its apps. A cached app that it has not sent is gone. */
+  /**
+   * Handles the primary's message that it has sent all its apps. An app that only the former primary sent no longer
+   * exists, so its entry is deleted, unless the app is subscribed by name.
+   */
   takeWhole(): void {
     if (!this.#followsAllApps) return;
     this.isWhole = true;
@@ -268,7 +271,7 @@ export class Mirror<Part> extends MirrorAges {
   }
 }
 
-/** `detach` marks every cached part as stale. The new primary's reply either clears that mark or sets a failure. */
+/** Whether the new primary has yet to reply about this app. A reply would clear `staleSinceMs` or set `failure`. */
 function isAwaitingNewPrimary({ staleSinceMs, failure }: MirrorEntry<unknown>): boolean {
   return staleSinceMs !== undefined && failure === undefined;
 }

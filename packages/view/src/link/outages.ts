@@ -1,7 +1,9 @@
 /**
- * A link connects a router to a region, or a worker to the routers. It uses one of the agents (peers) at the other end,
- * its primary. This class records when none of them responds, so that later requests need not run into the same outage.
- * On a router, it also informs `ContactWatch`, which declares the region lost if that goes on for long.
+ * Records a link's outages. A link connects a router to a region, or a worker to the routers. It reads from one of the
+ * agents (peers) at the other end, the primary. An outage is a period in which no peer responds.
+ *
+ * On a router, this class also reports each success and failure to a `ContactWatch`, which declares the region lost
+ * after a long time without contact.
  */
 import { ContactWatch } from "./contact.js";
 import type { LinkOptions } from "./options.js";
@@ -17,7 +19,7 @@ interface Failure {
 export class Outages<Part> {
   /** The last failed request of the present outage, or undefined if there is no outage. */
   current: Failure | undefined;
-  /** Undefined on a worker, whose link is created without the option `isRegionSilent`. */
+  /** Decides whether the region is lost. Only a router's links have a watch, and the option `isRegionSilent`. */
   readonly contactWatch: ContactWatch | undefined;
   readonly #options: LinkOptions<Part>;
   readonly #peers: Peers<Part>;
@@ -28,16 +30,19 @@ export class Outages<Part> {
     this.contactWatch = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
   }
 
-  /** Classifies a failed request by the peers that it has `tried`, and those whose response is still `awaited`. */
+  /** Returns how a request has failed. It has timed out if any peer's response is still `awaited`. */
   failureKindOf({ awaited, tried }: Round<Part>): Failure["kind"] {
     if (awaited.size > 0) return "timed-out";
-    // Every connection was closed, which normally means a refusal. But the link itself closes connections that stay
-    // `SILENT`, and in that case an earlier timeout is simply continuing.
+    // All connections that were tried have closed, which normally means that the peers refused. But during a long
+    // timeout, the link closes the connections itself, with the reason `SILENT`. That still counts as a timeout.
     const continuesTimeout = this.current?.kind === "timed-out" && [...tried].every((it) => it.failure === SILENT);
     return continuesTimeout ? "timed-out" : "refused";
   }
 
-  /** A failed request starts an outage only if the primary is unresponsive too. Returns whether the status changed. */
+  /**
+   * Records a failed request, which counts as an outage only if the primary is unresponsive too. Returns true if an
+   * outage has begun, or if the watch's verdict has changed.
+   */
   noteFailure(failure: Failure): boolean {
     const wasWorking = this.current === undefined;
     if (!this.#peers.isPrimaryResponsive(failure.atMs, this.#options.config.failAfterMs)) this.current = failure;
@@ -46,7 +51,7 @@ export class Outages<Part> {
     return hasContactChanged || wasWorking;
   }
 
-  /** A response of the primary ends any outage. Returns whether the status changed. */
+  /** Records a response from the primary. Returns true if that ends an outage, or changes the watch's verdict. */
   noteResponse(): boolean {
     const endsOutage = this.current !== undefined;
     this.current = undefined;
@@ -54,7 +59,7 @@ export class Outages<Part> {
     return endsOutage || hasContactChanged;
   }
 
-  /** Informs `contactWatch`, and returns whether its opinion of the region has changed. */
+  /** Tells the watch whether there is contact with the region. Returns whether its verdict has changed. */
   #updateContact(): boolean {
     const watch = this.contactWatch;
     if (watch === undefined) return false;
@@ -63,7 +68,8 @@ export class Outages<Part> {
     // A response counts as contact only if the agent can speak for its region: it has the region's rows, and knows
     // which members are running.
     if (this.current === undefined && primary?.speaksForRegion === true) {
-      // An agent gets a roll call, the routers' list of running hosts, only if it reaches less than half of its region.
+      // `hasRollCall` means that the primary learns from the routers which members are running. An agent does that only
+      // while it reaches less than half of its region.
       const reachesOnlyMinority = primary.hasRollCall;
       watch.noteContact(this.#options.clock.monotonicMs(), reachesOnlyMinority);
     } else {
@@ -72,12 +78,13 @@ export class Outages<Part> {
     return watch.verdict !== verdictBefore || watch.isMinority !== wasMinority;
   }
 
-  /** Handles two cases: there is an outage, or an agent responds but cannot speak for its region. */
+  /** Reports a lack of contact: either no peer responds, or the primary responds but cannot speak for its region. */
   #noteNoContact(watch: ContactWatch): void {
     const { clock, config } = this.#options;
     // A refused connection is noticed at once, whereas a timeout means that the outage began earlier.
     const noticedAfterMs = this.current?.kind === "timed-out" ? config.failAfterMs : 0;
-    // An outage could be due to this router's own network, so it is blamed on the region only if no router hears it.
+    // If the primary responds, the network works, so the fault is the region's. An outage, however, could be a fault in
+    // this router's own network. It counts against the region only if no other router hears from the region either.
     const isRegionAtFault = (): boolean => this.current === undefined || this.#options.isRegionSilent?.() === true;
     watch.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
   }

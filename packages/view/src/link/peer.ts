@@ -25,32 +25,32 @@ export class Peer<Part> {
   /** When each unanswered request was sent, with the oldest first. */
   readonly #sentMsByRequest = new Map<number, number>();
   #channel: Channel | undefined;
-  /** A connection's first response includes the handshakes, so its round-trip time is not typical. */
+  /** Whether the agent has answered a request on the current connection. */
   #hasAnswered = false;
   #failuresInARow = 0;
   #closedMs = -Infinity;
   /** When the last byte arrived from the agent. */
   heardMs = -Infinity;
-  /** When it last failed, was late or reported a problem. The agent whose trouble is longest ago is tried first. */
+  /** When the agent last failed, was late or reported a problem. The agent with the earliest time is tried first. */
   failedMs = -Infinity;
   failure = "not asked yet";
 
   // The agent's condition. Most of it is copied from its last response by `noteStatus`.
 
-  /** The agent's data is incomplete: it has not caught up with its cluster, so it may lack even old rows. */
+  /** True if the agent is still catching up with its cluster, so that it may lack even old rows. */
   isBehind = false;
   /** The agent was asked for all apps, and has not finished sending them. */
   isLoading = false;
   /**
-   * The number of regions from which the agent is cut off. A router counts those from which it has no current data.
-   * A worker counts only its own region, if it reaches less than half of it.
+   * The number of regions from which the agent is cut off. If the agent is a router, these are the regions for which it
+   * has no current data. If the agent is a worker, the value is 1 while it reaches less than half of its own region.
    */
   unreached = 0;
-  /** The worker is cut off, but the routers tell it which of its region's hosts are running. */
+  /** True if the agent is cut off from its region, but learns from the routers which members are running. */
   hasRollCall = false;
-  /** The agent's data is complete but outdated: unlike with `isBehind`, only recent changes may be missing. */
+  /** True if the agent has caught up before, but may now lack recent changes. */
   isStale = false;
-  /** Some member of the agent's region lags. If that member reports to the routers, their index may be outdated. */
+  /** True if the agent reports that some member of its region is lagging. */
   isUneven = false;
   /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;
@@ -94,7 +94,10 @@ export class Peer<Part> {
     return this.unansweredForMs(nowMs) > limitMs && nowMs - this.heardMs > limitMs;
   }
 
-  /** Whether the agent is connected, or may be dialled again. `isUrgent` means that a client is waiting. */
+  /**
+   * Whether the agent is connected, or the pause before reconnecting is over. The pause doubles with each failure, but
+   * only the shortest pause applies if a client is waiting (`isUrgent`).
+   */
   mayBeAsked(nowMs: number, isUrgent: boolean, { redialMinMs, redialMaxMs }: LinkConfig): boolean {
     const pauseMs = isUrgent ? redialMinMs : Math.min(redialMaxMs, redialMinMs * 2 ** this.#failuresInARow);
     return this.isOpen || nowMs - this.#closedMs >= pauseMs;
@@ -138,8 +141,8 @@ export class Peer<Part> {
   }
 
   /**
-   * Notes that a request was answered. Returns undefined if no such request is outstanding. `isTypical` says
-   * whether its duration is a usable sample of the round-trip time.
+   * Removes an answered request, and returns when it was sent, or undefined for an unknown id. `isTypical` is false for
+   * a connection's first response, whose round-trip time includes the handshakes.
    */
   takeAnswered(requestId: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
     const sentMs = this.#sentMsByRequest.get(requestId);

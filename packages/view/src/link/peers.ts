@@ -31,7 +31,7 @@ export class Peers<Part> {
     this.#events = events;
   }
 
-  /** The primary first, and then the agents whose last failure was longest ago. */
+  /** Returns the peers in the order to ask them: the primary, and then the peers whose last failure is longest ago. */
   inOrder(): Peer<Part>[] {
     const peers = this.candidates().map((api) => {
       const peer = this.#byAddress.get(api) ?? new Peer<Part>(api);
@@ -48,14 +48,15 @@ export class Peers<Part> {
   }
 
   /**
-   * Returns the addresses that may be asked, which are those that the cluster lists, and updates `primary.isUnlisted`.
+   * Returns the addresses that may be asked: those that the cluster lists, and on a link to a region, also the
+   * primary's. Sets `primary.isUnlisted` if the region does not list the primary.
    *
-   * A link to a region also keeps an unlisted primary, until a better agent responds. In a network partition, the two
-   * halves of the region take turns at listing only their own agents, and the link would otherwise flip between them.
+   * In a network partition, each half of a region publishes a list of only its own agents, and the two lists keep
+   * replacing each other. If the link dropped an unlisted primary, it would fail over with every new list.
    */
   candidates(): readonly string[] {
     const listed = this.#options.agents();
-    // A worker's link to the routers has no `isRegionSilent` callback, which tells the two kinds of link apart.
+    // Only links to a region have the option `isRegionSilent`.
     const isLinkToRegion = this.#options.isRegionSilent !== undefined;
     if (this.primary === undefined || !isLinkToRegion) return listed;
     this.primary.isUnlisted = !listed.includes(this.primary.api);
@@ -66,11 +67,11 @@ export class Peers<Part> {
     peer.open(this.#connect, this.#events);
   }
 
-  /** Whether this agent, which has just answered, should become the primary. */
+  /** Whether this peer, which has just answered, should become the primary. */
   shouldReplacePrimary(peer: Peer<Part>, nowMs: number): boolean {
     const { primary } = this;
     const { leaveAfterMs, compareEveryMs } = this.#options.config;
-    if (peer.isBehind) return false; // It has not caught up with its cluster.
+    if (peer.isBehind) return false; // The peer has not caught up with its cluster.
     if (primary === undefined || primary.isBehind) return true;
     if (!this.isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
     // `flaws` counts an agent's problems, such as a stale replica or unreachable regions.
@@ -78,20 +79,20 @@ export class Peers<Part> {
     return peer.flaws < primary.flaws && hasPrimaryHadTimeToRecover;
   }
 
-  /** Whether there is a primary, and it has kept this link waiting for at most `withinMs` plus a round trip. */
+  /** Whether there is a primary, and it has been silent for at most `withinMs` plus a round trip. */
   isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
     const { primary } = this;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
     const sinceLastByteMs = nowMs - primary.heardMs;
     if (sinceLastByteMs <= patienceMs) return true;
-    // An idle link pings rarely, so the primary may be silent only because nobody has asked it anything. Count just the
-    // silence that a busy link would have seen: one ping interval, plus the wait for the oldest unanswered request.
+    // An idle link pings rarely, so the primary may be silent only because it was not asked. Silence before the oldest
+    // unanswered request therefore counts as just `pingEveryMs`, the gap between two pings on a busy link.
     const silenceOnBusyLinkMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
     return silenceOnBusyLinkMs <= patienceMs;
   }
 
-  /** Drops the agents that are no longer among the `candidates`, because they may be isolated from their cluster. */
+  /** Drops the peers that are no longer `candidates`. A peer that its cluster does not list may be cut off from it. */
   dropUnlisted(): void {
     const addressesToKeep = this.candidates();
     for (const [api, peer] of this.#byAddress) {

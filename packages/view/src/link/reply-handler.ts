@@ -19,7 +19,7 @@ interface LinkComponents<Part> {
   /** The cache of the subscribed apps. */
   readonly mirror: Mirror<Part>;
   readonly peers: Peers<Part>;
-  /** A "round" serves one caller, by sending a request to one peer after another until a response is good enough. */
+  /** The lookups in progress. Each lookup (a "round") asks one peer after another, until it gets a good response. */
   readonly rounds: Rounds<Part>;
   /** Switches from one primary to another. */
   readonly failover: Failover<Part>;
@@ -39,7 +39,12 @@ export class ReplyHandler<Part> {
     this.#link = link;
   }
 
-  /** A reply is a response to a request (`answered`), an app's state (`app`), or the end of all apps (`whole`). */
+  /**
+   * Handles one message, which is of one of three kinds:
+   * - `answered`: the response to a request.
+   * - `app`: the pushed state of a subscribed app.
+   * - `whole`: the notice that all apps have been pushed.
+   */
   onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {
     const { failover, mirror, peers, onStatusChange } = this.#link;
     const nowMs = peer.heardMs; // When this reply arrived.
@@ -51,7 +56,7 @@ export class ReplyHandler<Part> {
       this.#options.onUpdate?.();
       mirror.take(reply, nowMs); // Stores the app's state in the cache.
     } else if ("whole" in reply) {
-      mirror.takeWhole(); // The primary has sent all its apps, so any others in the cache no longer exist.
+      mirror.takeWhole(); // Deletes the cached apps that the primary has not sent.
       onStatusChange();
     }
   }
@@ -59,20 +64,21 @@ export class ReplyHandler<Part> {
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
     const { failover, peers, rounds } = this.#link;
     const requestId = answer.answered;
-    const request = peer.takeAnswered(requestId); // Removes it from the peer's pending requests.
+    const request = peer.takeAnswered(requestId); // Removes the request from the peer's pending requests.
     if (request === undefined) return;
 
-    // Reject an agent that still has the data from before its region was restored. A restore raises the generation.
+    // Each restore raises a region's generation. A peer with a lower generation still has the old data, so reject it.
     const wanted = this.#options.generation?.() ?? 0;
     if (answer.generation < wanted) {
       const reason = `it answered from generation ${answer.generation}, which ${wanted} has replaced`;
       return failover.failPeer(peer, reason);
     }
 
-    const round = rounds.find(requestId); // Undefined if it has finished, for example because another peer was faster.
-    // A caller can ask the peer to wait for a write. Once the round has finished, there is no telling whether it did.
+    const round = rounds.find(requestId); // Undefined if the round is over, as when another peer was faster.
+    // A request can tell the peer to wait for a write before responding. Only the round records whether this request
+    // did, so without the round, assume a wait.
     const mayHaveWaited = round === undefined || round.question.wait !== undefined;
-    // Measure the latency only from requests that did not wait, and that found the connection open (`isTypical`).
+    // A wait would inflate the measured latency. So would opening the connection, in which case `isTypical` is false.
     if (request.isTypical && !mayHaveWaited) peers.latency.note(nowMs - request.sentMs);
 
     // A response also reports the known regions and the peer's own health, which may make it the better primary.
@@ -81,7 +87,7 @@ export class ReplyHandler<Part> {
     if (peer === peers.primary || peers.shouldReplacePrimary(peer, nowMs))
       this.#acceptAsPrimary(peer, answer, request.sentMs);
 
-    // A good response goes to the caller. After any other, the round tries the next peer.
+    // The round passes a good response to its callers. Otherwise, it tries the next peer.
     if (round !== undefined) rounds.takeAnswer(round, peer, answer, request.sentMs);
   }
 
@@ -107,8 +113,8 @@ export class ReplyHandler<Part> {
       peer.failedMs = nowMs;
       round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);
     }
-    // If a peer responded while still catching up with its cluster, the round kept that response as `secondBest`. It
-    // is better than none, and that peer is also better than a primary that has stopped responding.
+    // `secondBest` is the response of a peer that is still catching up with its cluster. Deliver that response, because
+    // nothing better has arrived. If the primary has stopped responding, also make that peer the primary.
     if (round.secondBest !== undefined) {
       const { peer, answer, sentMs } = round.secondBest;
       if (peer.isOpen && !peers.isPrimaryResponsive(nowMs, config.leaveAfterMs))

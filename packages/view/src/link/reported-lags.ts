@@ -1,6 +1,7 @@
 /**
- * An agent caches apps that another agent pushes to it. In each response to a ping, the sender says up to which time it
- * has pushed all changes, and lists the apps and regions that lag behind that time. This class keeps the latest lists.
+ * Tracks which data in an agent's cache is older than the rest. Another agent pushes apps into the cache, and responds
+ * to each ping with the time up to which the cache is current. The response also lists two kinds of exception: "late"
+ * apps and "slow" regions. This class applies the lists from the latest response.
  */
 import type { AgentStatus } from "../wire/messages.js";
 
@@ -9,19 +10,21 @@ type Entries = ReadonlyMap<string, { lateSinceMs: number | undefined }>;
 
 export class ReportedLags {
   lateApps: readonly string[] = [];
-  /** How far each slow region is behind the rest of the cache. Only a sender that covers many regions reports this. */
+  /** How far each slow region is behind the rest of the cache. Undefined if the response listed no slow regions. */
   extraMsByRegion: ReadonlyMap<string, number> | undefined;
 
   /**
-   * `slow` has pairs of a region and its lag. For example, a response says "current up to 5000, but syd lags by 600",
-   * so syd is current up to 4400. `cacheAheadMs` is normally 0. If an earlier response had already confirmed 5100, it
-   * is 100, and syd is 700 behind the cache.
+   * Stores each slow region's lag, relative to the rest of the cache.
+   *
+   * Say that a response confirms the time 5000, and lists `["syd", 600]`, so syd is current up to 4400. Normally, the
+   * cache is now at 5000 too, and 600 is stored. But if an earlier response has confirmed 5100, the cache stays at
+   * 5100. `cacheAheadMs` is then 100, and 700 is stored.
    */
   replaceSlowRegions(slow: AgentStatus["slow"], cacheAheadMs: number): void {
     this.extraMsByRegion = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + cacheAheadMs)]));
   }
 
-  /** Updates the cache's `entries`. `late` has pairs of an app and its lag, counted back from the time of the ping. */
+  /** Sets `lateSinceMs` in the late apps' entries. For a ping sent at 5000, `["shop", 300]` sets it to 4700. */
   replaceLateApps(late: NonNullable<AgentStatus["late"]>, pingSentMs: number, entries: Entries): void {
     if (this.lateApps.length + late.length === 0) return;
     const lagMsByApp = new Map(late);

@@ -14,12 +14,15 @@ export type AskResult<Part> =
   /** An agent responded. */
   | {
       readonly api: string;
+      /** The app's state, or the reason why the agent cannot supply it. */
       readonly reply: AppReply<Part> | undefined;
-      /** A request may ask the agent to wait for a write. It can do so only for a write in its own region. */
+      /**
+       * Whether the agent has waited for the write that the request named. It waits only for its own region's writes.
+       */
       readonly waited: boolean | undefined;
-      /** There is no `reply`, because the app's latest state is still on its way. */
+      /** True if `reply` is missing because the app's latest state is still on its way. */
       readonly isUnsent: boolean;
-      /** How stale the responding agent's replica is. */
+      /** How far the responding agent's replica lags behind its region. */
       readonly staleMs: number;
       /** When the app's state arrived, if it came through a subscription before this response. */
       readonly arrivedMs?: number | undefined;
@@ -27,7 +30,7 @@ export type AskResult<Part> =
   | { readonly api?: undefined; readonly failure: string };
 
 export interface Caller<Part> {
-  /** Undefined to learn only which agent answers. */
+  /** The app to fetch, or undefined for a mere ping. */
   readonly app: string | undefined;
   readonly done: (result: AskResult<Part>) => void;
 }
@@ -42,7 +45,7 @@ export class Round<Part> {
   readonly reasons: string[] = [];
   /** The response of an agent that has not caught up. It is used if no better one arrives. */
   secondBest: { readonly peer: Peer<Part>; readonly answer: Answer<Part>; readonly sentMs: number } | undefined;
-  /** Cancels the timer that also asks the next agent if the current one is slow. */
+  /** Cancels the hedge timer, which asks a further agent if the response is slow. */
   cancelHedge: Cancel | undefined;
   cancelDeadline: Cancel | undefined;
 
@@ -66,10 +69,10 @@ export class Round<Part> {
 }
 
 /**
- * Returns a function that gives each caller its result.
+ * Returns a function that extracts one app's result from a response.
  *
- * One of the agents continuously sends us the apps that we subscribe to, and `mirror` caches them. That agent omits
- * those apps from its responses, so they are read from the mirror. For any other agent, `mirror` is undefined.
+ * One agent, the primary, pushes the subscribed apps into the cache `mirror`. Its responses do not repeat those apps,
+ * so their results come from the cache. If another agent has responded, `mirror` is undefined.
  */
 export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
@@ -77,15 +80,15 @@ export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirro
 
   return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
-    // Take the app from the response, or else from the mirror. If the agent says that it still owes us the app, which
-    // was too large for the response or has an update on its way, neither has the latest state.
+    // An `owed` app has no reply: its latest state is too large for the response, or has not reached the cache yet. Any
+    // other app comes from the response, or else from the cache.
     const reply = owed.includes(app) ? undefined : (embeddedReplies.get(app) ?? cachedReply(mirror, app));
     const arrivedMs = embeddedReplies.has(app) ? undefined : mirror?.get(app)?.atMs;
     return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
   };
 }
 
-/** Presents a cached app like a reply. An entry without a state counts as a failure, even if it has no reason. */
+/** Converts a cache entry to a reply. An entry with neither a state nor a failure gives an empty failure message. */
 function cachedReply<Part>(mirror: Mirror<Part> | undefined, app: string): AppReply<Part> | undefined {
   const cached = mirror?.get(app);
   if (cached === undefined) return undefined;

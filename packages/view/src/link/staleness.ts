@@ -1,18 +1,16 @@
 /**
- * Tracks how stale the agent at the other end of a link says that its replica is, that is, how far it may lag behind
- * its own region. This adds to the age of responses. It is kept separate from the link's own age, which decides when an
- * unreachable region's machines are dropped.
+ * Tracks how far a remote agent's replica lags behind its own region, as that agent reports it. If the agent reports a
+ * lag of 10 s at 12:00:40, its replica may lack the changes since 12:00:30. That time is kept as `sinceMs`.
+ *
+ * This lag is kept apart from the connection's lag, because only the latter decides when a region's machines expire.
  */
 import type { AgentStatus } from "../wire/messages.js";
 
-/**
- * `sinceMs` advances only in steps of at least this size, because each change makes the view rebuild all of the
- * region's apps.
- */
+/** The smallest step by which `sinceMs` advances. Each change is costly, as the region's cached apps are rebuilt. */
 const STEP_MIN_MS = 5000;
 /**
- * `sinceMs` is set this much earlier than reported. A slow request makes the same moment appear slightly earlier, and
- * without the margin, that would count as a change.
+ * The margin by which `sinceMs` is set earlier than reported. The reported time is computed from when the request was
+ * sent, so a slow request can turn 12:00:30 into 12:00:29.8. Without the margin, that would change `sinceMs`.
  */
 const JITTER_MS = 1000;
 
@@ -39,7 +37,7 @@ export class Staleness {
   }
 }
 
-/** For example, a report of 60 s is stored as 59 s. Further reports from 59 s to 65 s then change nothing. */
+/** Whether the stored time can stay. 12:00:30 is stored as 12:00:29, which covers reports from then to 12:00:35. */
 function isCloseEnough(storedMs: number, reportedMs: number): boolean {
   return reportedMs >= storedMs && reportedMs - storedMs <= STEP_MIN_MS + JITTER_MS;
 }

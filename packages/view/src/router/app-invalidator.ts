@@ -20,19 +20,19 @@ export class AppInvalidator {
     this.#subscriptions = subscriptions;
     this.#fallback = fallback;
     links.onChanged((app) => {
-      // Without an app, the notification is about whole regions. If a region's heartbeats stop reaching this router,
-      // the index may lack that region's new apps too.
+      // An undefined app means that the index has become more or less reliable. For example, if fra's heartbeats stop
+      // reaching this router, fra's updates to the index may not be arriving either.
       if (app === undefined) this.#onIndexFreshnessChanged();
     });
   }
 
-  /** The listener gets this class's notifications, and also those of the links. */
+  /** Adds a listener for the apps to rebuild, whether the cause is a change in the index or a change on a link. */
   addListener(listener: (app: string | undefined) => void): void {
     this.#listeners.add(listener);
     this.#links.onChanged(listener);
   }
 
-  /** A change to `Api.Shop` also affects lookups of the related names `api.shop` and `shop`. */
+  /** Invalidates the app and the names whose lookups it affects. For `Api.Shop`, those are `api.shop` and `shop`. */
   invalidateWithRelatedNames(app: string): void {
     this.#invalidate([app, ...relatedNames(app)]);
   }
@@ -41,11 +41,11 @@ export class AppInvalidator {
     const overdue = this.#links.unheard.overdue.join();
     const haveOverdueRegionsChanged = overdue !== this.#overdueRegionsText;
     this.#overdueRegionsText = overdue;
-    // A region that has definitely missed a heartbeat affects the lookups of every app.
+    // A region with an overdue heartbeat may run any app without the index knowing, so all apps are rebuilt.
     if (haveOverdueRegionsChanged) return this.#invalidate([...this.#subscriptions.apps()]);
-    // Other regions are merely suspect, because their next heartbeat is not due yet. In a large fleet, they change with
-    // almost every heartbeat, which is too often to rebuild every app. Only apps without a healthy machine are looked
-    // for in those regions, so only those apps are rebuilt.
+    // Otherwise, the change concerns the "suspect" regions, for which the index may be outdated although no heartbeat
+    // is overdue. In a large fleet, those change too often to rebuild every app. The router searches suspect
+    // regions only for apps without a healthy machine, so rebuilding those apps is enough.
     this.#invalidate(this.#fallback.unhealthyApps());
   }
 

@@ -31,7 +31,7 @@ type CacheEntry = Readonly<MirrorEntry<RegionPart>>;
 const AWAITED = "its first answer is on its way";
 
 export class CollectedRegions {
-  /** For each live or unreachable region: its machines, that it lacks the app, or why it cannot be reached. */
+  /** One answer for each region that is not awaited: the app's machines, "no such app", or "unreachable". */
   readonly answers: RegionAnswer[] = [];
   /** The regions from which the app has only just been requested, and whose reply may still arrive. */
   readonly awaited = new Set<string>();
@@ -50,7 +50,7 @@ export class CollectedRegions {
     this.#options = options;
   }
 
-  /** Adds the region that `ask` names, from what the connection to it has cached. */
+  /** Adds the region `ask.region` as awaited, live or unreachable, depending on what its link has cached. */
   add(ask: Ask, link: RegionLink): void {
     const { clock, viewConfig } = this.#options;
     const entry = link.mirror.get(this.#app);
@@ -68,20 +68,26 @@ export class CollectedRegions {
     }
   }
 
-  /** The region is sending its changes, so the cached state is its answer. */
+  /**
+   * Adds a region that is sending its changes. A change takes two hops: from its writer to the region's sending agent,
+   * and from that agent to this router.
+   */
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
-    // One of the region's agents sends us the data. The answer's age says how far that agent lags behind its region.
+    // The delay of the first hop is stored in the answer.
     const agentDelays = delaysOf(link, entry, nowMs);
     // If the cache lacks some columns or long values, a caller that needs whole rows gets a warning.
     const stateForCaller = flagIncompleteRows(this.#need, appState);
     const machinesWithAge = liveAnswer(region, stateForCaller, agentDelays);
     this.answers.push(machinesWithAge);
-    // This router also lags behind that agent. That lag keeps changing, so it is computed on demand.
+    // The delay of the second hop keeps changing, so it is stored as a function.
     const computeRouterLag = regionAgeOf(link.mirror, entry, region);
     this.liveAges.push(computeRouterLag);
   }
 
-  /** The answer includes the region's last known machines for up to `silentKeepMs`. The snapshot expires with them. */
+  /**
+   * Adds an unreachable region. Its answer includes the last known machines for up to `silentKeepMs`. The snapshot must
+   * expire at the end of that time, so that those machines are removed.
+   */
   #addUnreachable(ask: Ask, link: RegionLink, reason: string, nowMs: number): void {
     const { config } = this.#options;
     const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
@@ -89,7 +95,7 @@ export class CollectedRegions {
     this.answers.push(answer);
     const lastKnownMachines = answer.outcome === "unreachable" ? answer.last : undefined;
     if (lastKnownMachines === undefined) return;
-    const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1; // The first millisecond without them.
+    const machinesExpireAtMs = keptUntilMs(ask, link, retention) + 1; // `keptUntilMs` is inclusive.
     this.expireBy(machinesExpireAtMs);
   }
 
@@ -97,10 +103,7 @@ export class CollectedRegions {
     this.expiresAtMs = Math.min(this.expiresAtMs, atMs);
   }
 
-  /**
-   * A lookup's plan lists the regions to ask, and fallback regions in case those have no healthy machine. This takes
-   * the awaited regions out of both lists, and reports them as missing.
-   */
+  /** Returns the lookup's plan, with the awaited regions moved from its lists of regions to ask into `missing`. */
   withoutAwaited(plan: Plan): Plan {
     const isSettled = ({ region }: Ask): boolean => !this.awaited.has(region);
     const missing = [...plan.missing];

@@ -1,4 +1,7 @@
-/** Creates a router's connection (link) to the agents of one region, whose addresses are in its last heartbeat. */
+/**
+ * Creates a router's connection (link) to the agents of one region, whose addresses come from the region's last
+ * heartbeat. Also decides whether a failure of that link is the region's fault.
+ */
 import { gradeOf, type RouterConfig, type RouterView, type Switches } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
@@ -12,9 +15,9 @@ export interface RegionLinkOptions {
   readonly config: RouterConfig;
   readonly linkConfig: LinkConfig;
   readonly connect: Connect<RegionPart>;
-  /** Each region's last heartbeat. With `isStale`, this router may lack those that other routers have received. */
+  /** Returns each region's last heartbeat. `isStale` means that other routers may have newer heartbeats. */
   readonly map: () => Pick<RouterView, "regions"> & { readonly isStale?: boolean };
-  /** The operator's kill switches. Their `features` are those that are turned off. */
+  /** Returns the operator's kill switches. `features` lists the features that are turned off. */
   readonly switches: () => Switches;
   readonly onUpdate?: () => void;
 }
@@ -34,7 +37,7 @@ export function createRegionLink(
     connect,
     onUpdate,
     columns, // The columns to request for apps whose whole rows are not needed.
-    // When no agent responds, the link asks this to tell a failed region from a fault in this router's own network.
+    // The link calls this when no agent responds, to tell a failed region from a fault in this router's network.
     isRegionSilent: () => isRegionAtFault(region, options, allLinks),
     sizeOf: sizeOfRegionPart,
     agents: () => map().regions.get(region)?.apis ?? [],
@@ -43,12 +46,12 @@ export function createRegionLink(
   });
 }
 
-/** A region is at fault if its heartbeats have stopped, although this router's own connections are working. */
+/** Whether the region's heartbeats have stopped, although this router has a working network and a current index. */
 function isRegionAtFault(region: string, options: RegionLinkOptions, allLinks: LinksByRegion): boolean {
   const { clock, config, linkConfig, map } = options;
   const { regions, isStale: mayHaveMissedHeartbeats = false } = map();
   const { ageMs: heartbeatAgeMs } = gradeOf(regions.get(region), clock.now(), config);
-  // `heardForMs` is how long a link's contact has been unbroken. Steady contact anywhere shows that our network works.
+  // If any link has had unbroken contact (`heardForMs`) for long enough, this router's own network works.
   const hasSteadyLink = [...allLinks.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
   return hasSteadyLink && !mayHaveMissedHeartbeats && heartbeatAgeMs >= linkConfig.lostAfterMs;
 }

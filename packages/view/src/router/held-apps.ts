@@ -1,7 +1,7 @@
 /**
- * Counts the subscriptions that a router holds on behalf of its workers ("readers"), and shares its capacity
- * (`appsMax`) fairly between them. While there is plenty of room, any worker may subscribe to more apps. When room gets
- * short, each worker is limited to a quota, so that one worker's many apps or mistyped names cannot crowd out the rest.
+ * Holds a router's subscriptions on behalf of its workers ("readers"), and keeps one worker from using up the router's
+ * capacity (`appsMax`). Each worker has two quotas, which apply only when room gets short: one for all its
+ * subscriptions, and one for "unknown names", such as typos, which belong to no app.
  */
 import { AppError, must } from "@patina/base";
 import type { ViewConfig } from "../config.js";
@@ -10,7 +10,7 @@ import type { View } from "../view.js";
 export interface HeldAppsOptions {
   readonly view: View;
   readonly config: ViewConfig;
-  /** Whether the name is certain not to be an app, like a typo: the router's index is fully loaded, and lacks it. */
+  /** Whether no app has this name. False until the router's index is fully loaded. */
   readonly isUnknown: (app: string) => boolean;
   readonly onChanged: (app: string) => void;
 }
@@ -22,15 +22,15 @@ interface Subscription {
 
 /** What one worker currently uses. */
 interface Share {
-  /** The number of its subscriptions. */
+  /** The number of the worker's subscriptions. */
   apps: number;
-  /** Its subscribed names that were unknown at the time. Some may have become apps since. */
+  /** The names that were unknown when the worker subscribed. Some may have become apps since. */
   readonly names: Set<string>;
 }
 
-/** Once unknown names take this fraction of `appsMax`, a worker that has `QUOTA.names` of them gets no more. */
+/** `QUOTA.names` applies once the unknown names of all workers take this fraction of `appsMax`. */
 const NAMES_PART = 0.1;
-/** Once all subscriptions take this fraction of `appsMax`, a worker that has `QUOTA.apps` of them gets no more. */
+/** `QUOTA.apps` applies once the subscriptions of all workers take this fraction of `appsMax`. */
 const OPEN_PART = 0.9;
 const QUOTA = { names: 10, apps: 100 };
 
@@ -50,7 +50,7 @@ export class HeldApps {
     this.#sharesByWorker.set(reader, share);
     const isFirstSubscriber = !this.#isSubscribed(app);
     const isUnknownName = isFirstSubscriber && this.#options.isUnknown(app);
-    // The limits apply only to an app that no worker subscribes to yet.
+    // Workers share the router's subscription to an app, so the quotas apply only to the app's first subscriber.
     if (isFirstSubscriber) this.#assertWithinQuota(share, isUnknownName);
     const subscription = this.#subscriptions[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
     this.#subscriptions[need].set(app, subscription);
@@ -87,7 +87,7 @@ export class HeldApps {
     const isNearlyFull = total >= appsMax * OPEN_PART;
     if (isNearlyFull && share.apps >= QUOTA.apps) refuse("apps");
     if (!isUnknownName || this.#unknownNames.size < appsMax * NAMES_PART) return;
-    // The router has too many unknown names, so that quota applies. Names that have since become apps do not count.
+    // Count the worker's unknown names against its quota. On the way, forget the names that have become apps.
     let stillUnknownCount = 0;
     for (const name of share.names) {
       if (!this.#unknownNames.has(name)) share.names.delete(name);
@@ -95,6 +95,7 @@ export class HeldApps {
     }
   }
 
+  /** Subscribes to the app in the router's cache, and returns the function that unsubscribes. */
   #watch(app: string, need: "endpoints" | "rows"): () => void {
     const { view, onChanged } = this.#options;
     const listener = (): void => {

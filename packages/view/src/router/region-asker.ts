@@ -1,8 +1,10 @@
 /**
- * Gets each region's answer when a client asks a router where an app runs (`/placement`). If `shop` runs in iad and
- * fra, and fra is down, the client should get iad's machines without waiting for fra to time out.
+ * Gets each region's answer when a client asks a router where an app runs (`/placement`). For each region, it takes the
+ * first of these options that applies:
  *
- * The router has a connection (link) to each region, which caches that region's machines of each app (its `part`).
+ * 1. Use the app's state (`part`) from the cache of the connection (link) to the region.
+ * 2. Skip the region if it is timing out. If fra is down, the client gets iad's machines without waiting for fra.
+ * 3. Send the region a request.
  */
 import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
 import type { Clock } from "../clock.js";
@@ -19,8 +21,8 @@ export interface RegionAskerOptions {
 }
 
 /**
- * A large app does not fit into a response, and is sent separately. The request is repeated until the app has arrived,
- * for at most this long.
+ * How long to keep repeating a request for a large app. Such an app does not fit into a response, and is sent
+ * separately. Until it has arrived, each response says `isUnsent`.
  */
 const UNSENT_WAIT_MS = 1500;
 const UNSENT_AGAIN_MS = 50;
@@ -57,7 +59,7 @@ export class RegionAsker {
     }
   }
 
-  /** Answers from the cache, or skips a region that is timing out. Returns undefined if the region must be asked. */
+  /** Returns the answer for option 1 or 2, or undefined if the region must be asked. */
   #cachedOrSkippedAnswer(plan: Plan, ask: Ask, canOtherRegionAnswer: boolean): RegionAnswer | undefined {
     const { keptMaxMs: cacheAgeMaxMs } = plan;
     const mayUseCache = cacheAgeMaxMs > 0;
@@ -65,15 +67,15 @@ export class RegionAsker {
     if (cached !== undefined) return cached;
     const { isSilent: isTimingOut, failure = "" } = this.#options.links.to(ask.region);
     if (!isTimingOut) return undefined;
-    // Asking would take the whole deadline. Skip the region if the client gets something anyway: either another
-    // region's answer, or this region's last known machines.
+    // A request would probably time out too. Skip the region if the client still gets something useful: another
+    // region's answer, or this region's last known machines, provided that the client accepts cached data.
     const skipped = this.#unreachableAnswer(plan, ask, `not asked: ${failure}`);
     if (canOtherRegionAnswer) return skipped;
     const hasLastKnown = skipped.outcome === "unreachable" && skipped.last !== undefined;
     return mayUseCache && hasLastKnown ? skipped : undefined;
   }
 
-  /** The region's cached state, if it has whole rows, is still being updated, and is recent enough for the plan. */
+  /** Returns an answer from the cache, if the cached state has whole rows, is still updated, and is recent enough. */
   cachedAnswer({ app, keptMaxMs: cacheAgeMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
     const cache = link.mirror;
@@ -105,12 +107,12 @@ export class RegionAsker {
       onAsked?.(response?.reply?.part === undefined ? "failed" : answer.outcome, nowMs - beganMs);
       onAnswer(answer);
     };
-    // To read its own write, a client names the agent that made it (`origin`) and its sequence number (`version`).
+    // A client can ask the region to wait for a write, identified by its agent (`origin`) and number (`version`).
     const awaitedWrite = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
     links.to(ask.region).ask(plan.app, onResult, awaitedWrite);
   }
 
-  /** Converts the outcome of a request. Anything but a valid state of the app makes the region count as unreachable. */
+  /** Converts a request's result to the region's answer. Without a valid app state, the answer is `unreachable`. */
   #answerFromResponse(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
     if (result.api === undefined) return this.#unreachableAnswer(plan, ask, result.failure);
     const { reply, isUnsent, waited: ownsAwaitedWrite, staleMs: replicaLagMs, arrivedMs = nowMs } = result;
@@ -122,7 +124,7 @@ export class RegionAsker {
     const replacedReason = whyReplaced(ask, reply.part);
     if (replacedReason !== undefined) return this.#unreachableAnswer(plan, ask, replacedReason);
     const ages = {
-      linkMs: 0, // This router's lag behind the agent, which has just responded.
+      linkMs: 0, // The agent has just responded, so this router does not lag behind it.
       heldMs: nowMs - arrivedMs, // How long the state has been in this router's cache.
       staleMs: replicaLagMs, // The agent's lag behind the rest of its region.
     };
@@ -130,7 +132,9 @@ export class RegionAsker {
     return answerOf(ask.region, partFor("rows", reply.part), ages, ownsAwaitedWrite);
   }
 
-  /** Includes the region's last known machines, unless they are older than `silentKeepMs`. */
+  /**
+   * Returns an `unreachable` answer, with the region's last known machines unless they are older than `silentKeepMs`.
+   */
   #unreachableAnswer({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
     const { clock, config, links } = this.#options;
     const link = links.find(ask.region);

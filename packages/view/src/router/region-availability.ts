@@ -9,7 +9,7 @@ import { type RegionLink, rowsAwaitedUntilMs, whyReplaced } from "../sources/reg
 import type { RegionPart } from "../wire/messages.js";
 
 interface CachedApp {
-  /** What the router's index says about the region. It shows whether the region has been restored from a backup. */
+  /** The region's entry in the lookup's plan. Its `generation` reveals a state from before the region was restored. */
   readonly ask: Ask;
   /** The connection to the region. */
   readonly link: RegionLink;
@@ -23,8 +23,8 @@ type Availability =
   | { readonly kind: "unreachable"; readonly reason: string };
 
 /**
- * `need` is `rows` if the lookup wants every column of the app's machines, rather than only their endpoints. A region
- * has `timeoutMs` to reply to a request.
+ * Returns whether the region is awaited, live or unreachable for this app. `need` is `rows` if the lookup wants all
+ * columns of the app's machines. `timeoutMs` is how long to wait for requested data.
  */
 export function availabilityOf(cached: CachedApp, need: Need, timeoutMs: number, nowMs: number): Availability {
   const { ask, link, entry } = cached;
@@ -33,12 +33,12 @@ export function availabilityOf(cached: CachedApp, need: Need, timeoutMs: number,
   const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, appState);
 
   if (link.isAwaited(entry)) {
-    // Wait for the app's first state, which was requested at `atMs`.
+    // The cache has no state yet. Wait for the state, which was requested at `atMs`.
     const untilMs = entry.atMs + timeoutMs;
     if (nowMs < untilMs) return { kind: "awaited", untilMs };
   } else if (need === "rows" && staleReason === undefined) {
-    // The state is current, but may have only the endpoints' columns, so wait for the others. If none are outstanding,
-    // this deadline lies in the past.
+    // The lookup needs all columns, but an earlier lookup may have cached only the endpoint columns. If so, wait for
+    // the whole rows. If the cache already has them, `untilMs` lies in the past.
     const untilMs = rowsAwaitedUntilMs(entry, timeoutMs);
     if (nowMs < untilMs) return { kind: "awaited", untilMs };
   }

@@ -17,8 +17,8 @@ import { type Unheard, UnheardRegions } from "./unheard-regions.js";
 /** The index in memory: each app's regions (`fib`), each region's last heartbeat, and whether all of it is loaded. */
 export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
   /**
-   * This router's replica of the index may lack changes, because it cannot store them or another router's changes are
-   * overdue. Each region publishes to only one router.
+   * True if this router's copy of the index may lack changes. Each region publishes to only one router, so this happens
+   * when another router's changes are overdue. It also happens when this router cannot store changes.
    */
   readonly isStale?: boolean;
 }
@@ -41,13 +41,14 @@ export class RegionLinks {
   readonly #linked = new Map<string, Linked>();
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
-  /** Everything that decides for which regions the index can be trusted, as one string that is easy to compare. */
+  /** The list `reliability` from the last `reconcile`, joined into a string for comparison. */
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
   /**
-   * The regions that respond on their links, but whose heartbeats are not arriving. That happens if fra publishes to a
-   * router that this one cannot reach. `overdue` lists those that have definitely missed a heartbeat. `all` adds those
-   * from which none has arrived since this router's index became stale, even if the next one is not due yet.
+   * The regions that respond on their links, but whose heartbeats are not arriving. For example, fra may publish to a
+   * router that this router cannot reach.
+   * - `overdue` has the regions that have missed a heartbeat.
+   * - `all` also has the suspects: no heartbeat has arrived since the index became stale, but none is overdue yet.
    */
   unheard: Unheard = { all: [], overdue: [] };
   readonly #locations = new RegionLocations();
@@ -71,14 +72,14 @@ export class RegionLinks {
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
       isMinority: (region) => this.#linked.get(region)?.link.isMinority === true,
-      // A suspicion is enough to distrust the index, but only a region with an overdue heartbeat is reported.
+      // A lookup asks a suspect region only as a fallback, but asks an overdue region (`unheard`) at once.
       isIndexUnreliable: (region) =>
         this.#linked.get(region)?.link.isIndexUnreliable === true || this.unheard.all.includes(region),
       unheard: this.unheard.overdue,
     };
   }
 
-  /** The same object until a region comes, goes or moves. */
+  /** Each region's location. The map stays the same object until a region is added, removed or moved. */
   get locations(): ReadonlyMap<string, Location | undefined> {
     return this.#locations.get(this.#options.map().regions);
   }
@@ -92,14 +93,12 @@ export class RegionLinks {
     return (this.#linked.get(region) ?? this.#openLink(region)).link;
   }
 
-  /** Undefined for a region that is not in the index. */
+  /** Like `to`, but returns undefined instead of creating a link to a region that is not in the index. */
   find(region: string): RegionLink | undefined {
     return this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.to(region) : undefined);
   }
 
-  /**
-   * The listener is called with an app that may have changed, or with undefined when the index's reliability changes.
-   */
+  /** Adds a listener for apps that may have changed. It gets undefined when the index's reliability changes. */
   onChanged(listener: (app: string | undefined) => void): void {
     this.#appListeners.add(listener);
   }
@@ -122,8 +121,8 @@ export class RegionLinks {
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#closeLink(region, link);
 
-    // A lookup also asks the regions for which the index may be incomplete, unless an operator has switched that off.
-    // To notice when that set of regions changes, list all that it depends on, and compare with the previous run.
+    // If the index may lack some of fra's apps, lookups also ask fra, unless an operator has switched that off.
+    // `reliability` collects every input of that decision. If any input has changed, cached lookups may be outdated.
     const reliability = [view.complete, switchedOff().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
       const { grade: heartbeatGrade } = gradeOf(view.regions.get(region), now, this.#options.config);
@@ -178,7 +177,7 @@ export class RegionLinks {
   }
 }
 
-/** The index has as many apps as the region's heartbeat counts, and the link sees no silence or lag in the region. */
+/** Whether the index has as many apps as the region's heartbeat counts, and the region is not silent or lagging. */
 function seemsFullyIndexed(view: RouterView, region: string, link: RegionLink): boolean {
   return !isPartial(view, region) && !link.isIndexUnreliable;
 }

@@ -2,8 +2,7 @@
  * Answers a router's `/placement` requests, which ask where an app's machines are. The global index supplies a plan of
  * which regions to ask, and their answers are merged into a placement.
  *
- * `resolve` asks the regions now, which for a subscribed app costs a few bytes each way. `fromCache` serves a request
- * with `max_age` from their cached states, if those are recent enough.
+ * `resolve` asks the regions. `fromCache` uses only the router's cache, for a request whose `max_age` allows that.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import {
@@ -30,7 +29,7 @@ export interface Resolved {
 /** A placement built from cached states alone. It can be served again with updated ages. */
 export interface CachedPlacement {
   readonly placement: Placement;
-  /** The present ages of its regions; undefined once it is outdated or too old. */
+  /** Returns the current age of each region's data, or undefined if the placement may no longer be served. */
   readonly agesAt: (nowMs: number) => number[] | undefined;
 }
 
@@ -49,8 +48,8 @@ export class Resolver {
   }
 
   /**
-   * Asks the regions. If nothing has changed, the result is `earlier`, a previous placement for the same request.
-   * Throws `too-many`.
+   * Asks the regions, and calls `done` with the placement. `earlier` is a previous placement for the same request, and
+   * is reused if nothing has changed. Throws `too-many` if too many requests are waiting.
    */
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
@@ -61,20 +60,22 @@ export class Resolver {
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
     this.#trySubscribe(plan);
-    // Ask the regions in `asks` first, and those in `fallback` only if the first have no healthy machine.
+    // Ask the regions in `plan.asks`. If they have no healthy machine, also ask the regions in `plan.fallback`.
     this.#asker.askAll(plan, plan.asks, "not-found", (answers) => {
       if (!mustAskFallback(plan, answers)) return finish(answers);
-      // If some region has the app (`here`), there is already a result, so the second round skips unresponsive regions.
+      // If a region has the app (`here`), the client gets a result anyway, so unresponsive fallback regions are
+      // skipped.
       const progress = answers.some(({ outcome }) => outcome === "here") ? "found" : "not-found";
       this.#asker.askAll(plan, plan.fallback, progress, (more) => finish([...answers, ...more]));
     });
   }
 
-  /** Returns undefined if any region has to be asked, or is known only from the index. */
+  /** Returns a placement built from cached states, or undefined if the caller has to use `resolve`. */
   fromCache(app: string, options: ResolveOptions): CachedPlacement | undefined {
     const { clock, source } = this.#options;
     const plan = source.plan(app, options);
-    // The request must accept cached ("kept") states, and no region may be listed from the index alone (`unasked`).
+    // `keptMaxMs` is the oldest cached state that the request accepts. `unasked` has the regions that run the app but
+    // that the plan skips. Their entries would come from the index, and not from the cache.
     const mayUseCache = plan.keptMaxMs > 0 && plan.unasked.length === 0;
     const snapshot = mayUseCache ? this.#trySubscribe(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#asker.cachedAnswer(plan, ask) ?? []);
@@ -83,7 +84,7 @@ export class Resolver {
 
     const placement = mergeAnswers(plan, answers, clock.now());
     const agesAt = this.#agesWhileValid(app, placement, snapshot, plan.keptMaxMs);
-    // `agesAt` updates only the ages, so the placement is reusable only if every region is labelled as cached.
+    // `agesAt` can only update the ages of cached states, so every region must come from the cache (`kept`).
     const isEntirelyFromCache = placement.regions.every((region) => region.source === "kept");
     return isEntirelyFromCache ? { placement, agesAt } : undefined;
   }
@@ -105,8 +106,9 @@ export class Resolver {
   }
 
   /**
-   * Subscribes to the app, so that its last known machines remain if a region becomes unreachable. Returns a snapshot
-   * that can later tell whether the app has changed. At the limit on subscriptions, the lookup works without one.
+   * Subscribes to the app, so that the router keeps its machines if a region becomes unreachable. Returns a snapshot,
+   * which can later tell whether the app has changed. Returns undefined if there is nothing to subscribe to, or if the
+   * router has too many subscriptions.
    */
   #trySubscribe({ app, asks }: Plan): AppSnapshot | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;

@@ -18,8 +18,8 @@ export interface RouterComposerOptions extends CollectOptions {
 }
 
 /**
- * How soon a result expires if the plan had to skip a region, because its address is unknown or there were too many
- * regions to ask. That can change without any change to the app, so nothing else would trigger a new plan.
+ * How soon a result expires if its plan has skipped a region (`unasked`), for lack of an address or because there were
+ * too many regions. If the address arrives later, the app does not change, so only this expiry causes a new plan.
  */
 const UNASKED_AGAIN_MS = 1000;
 
@@ -34,14 +34,14 @@ export class RouterComposer {
     this.#fallback = fallback;
   }
 
-  /** `need` says whether the clients use whole rows or only endpoints. `plan.asks` has one entry per region to ask. */
+  /** Returns the app's result from the regions in `plan`. `need` says whether the result must have whole rows. */
   compose(app: string, need: Need, plan: Plan): Composed {
     const responses = new CollectedRegions(app, need, this.#options);
     if (plan.unasked.length > 0) responses.expireBy(plan.plannedMs + UNASKED_AGAIN_MS);
 
     const indexedRegions = plan.asks;
     for (const ask of indexedRegions) this.#subscribeAndCollect(app, ask, responses);
-    // An app without a healthy machine is also looked for in the regions for which the index may be outdated.
+    // If those regions have no healthy machine, also search the regions for which the index may be outdated.
     const fallbackRegions = this.#fallback.choose(app, plan, responses);
     for (const ask of fallbackRegions) this.#subscribeAndCollect(app, ask, responses);
 
@@ -51,12 +51,13 @@ export class RouterComposer {
 
   #subscribeAndCollect(app: string, ask: Ask, responses: CollectedRegions): void {
     const link = this.#options.links.to(ask.region);
+    // All clients of the app share one subscription, so it has whole rows if any client needs them.
     const wantsAllColumns = this.#subscriptions.needingRows.has(app);
     link.follow(app, wantsAllColumns);
     responses.add(ask, link);
   }
 
-  /** Keeps the app's subscriptions in the regions that were just asked, and cancels those left from earlier plans. */
+  /** Makes `asked` the only regions in which the app is subscribed, which cancels subscriptions from earlier plans. */
   #replaceSubscribedRegions(app: string, asked: readonly Ask[]): void {
     const regions = asked.map(({ region }) => region);
     this.#subscriptions.subscribeIn(app, regions);

@@ -1,9 +1,10 @@
 /**
- * Supplies the data for the feed through which workers subscribe to apps at a router. A worker in iad, for example,
- * subscribes in one of two formats:
+ * Supplies the apps that a router pushes to subscribing workers. A worker in iad subscribes in one of two formats:
  *
- * - Normally, `{ without: "iad" }`. It has its own region already, and gets the others from the router's cache, `view`.
- * - While its replica is stale, also `{ only: "iad" }`. The router then relays what its connection to iad receives.
+ * - `{ without: "iad" }` is the normal format. The worker reads iad from its own replica, and gets the other regions
+ *   from the router's cache, `view`.
+ * - `{ only: "iad" }` requests a relay, because the worker's replica is stale. The router passes on the data that it
+ *   receives from iad.
  */
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
@@ -31,8 +32,8 @@ export interface RouterFeedOptions {
 type Status = ReturnType<FeedSource["status"]>;
 
 /**
- * Thousands of workers request the status every second, so it is cached for this long. Its lags are computed for the
- * end of that time, so that they are never too low.
+ * How long the status is cached, because thousands of workers request it every second. The lags in the status are
+ * computed for the moment when it expires, so a cached status never understates them.
  */
 const STATUS_KEEP_MS = 10;
 
@@ -54,8 +55,8 @@ export class RouterFeed implements FeedSource {
     this.#heldApps = new HeldApps({
       view,
       config,
-      // Names that are not apps, such as typos, have a smaller quota. To recognise them, the router must have loaded
-      // its whole index of apps. That index is `links.view`, which is not the cache `view`.
+      // A name that is not an app, such as a typo, has a smaller quota. The router can be sure of that only once its
+      // index of apps (`links.view`) is completely loaded.
       isUnknown: (app) => !view.isKnown(app) && links.view.complete,
       onChanged: (app) => this.feed.changed(app),
     });
@@ -72,15 +73,16 @@ export class RouterFeed implements FeedSource {
     this.#heldApps.release(app, this.#detailFor(format), reader);
   }
 
-  /** Returns the app's state, which is sent when a worker subscribes and after each change. */
+  /** Returns the app's state to send to a worker, or undefined while the router is itself waiting for the app. */
   replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
-    // A relay (`only`) does not use this result, but the cache reports an app's next change only after a read.
+    // Read the cache even for a relay, which ignores the result. After reporting one change, the cache reports no more
+    // until the app is read again, so the relay would otherwise stop getting updates.
     const { placement, isPending, hasPartialMap, names, madeMs: cachedAtMs } = view.peek(app, this.#detailFor(format));
     if (format.only !== undefined) return relayedReply(links.find(format.only), app, clock.monotonicMs());
-    if (isPending) return undefined; // The router is itself still waiting for the app.
+    if (isPending) return undefined;
 
-    // Leave out the worker's own region, and add the time spent in the cache to the age of the others' data.
+    // Leave out the worker's own region. The other regions' data has aged in the cache, so add that time to its age.
     const isOtherRegion = ({ region }: { readonly region: string }): boolean => region !== format.without;
     const cachedForMs = clock.monotonicMs() - cachedAtMs;
     const regions = placement.regions.filter(isOtherRegion).map((region) => aged(region, cachedForMs));
@@ -103,7 +105,7 @@ export class RouterFeed implements FeedSource {
     return this.#cachedStatus.status;
   }
 
-  /** Lists the fleet's regions and their locations, also for each ping. */
+  /** Returns the fleet's regions and their locations. Every ping calls this, so the list is cached. */
   regions(): readonly KnownPlace[] {
     const { regions } = this.#options.view;
     if (this.#cachedRegions?.of === regions) return this.#cachedRegions.list;
@@ -113,8 +115,8 @@ export class RouterFeed implements FeedSource {
   }
 
   /**
-   * Whether the router needs whole rows for this worker. A worker with different endpoint rules may read columns that
-   * the router does not normally fetch.
+   * Returns `endpoints` if the columns that the router normally fetches are enough for this format, and otherwise
+   * `rows`. A worker can need further columns if its endpoint rules differ from the router's.
    */
   #detailFor(format: AppFormat): "endpoints" | "rows" {
     const cached = this.#detailByFormat.get(format);

@@ -25,7 +25,7 @@ export class RouterSource implements ViewSource {
   readonly #fallback = new FallbackRegions();
   /** Combines the regions' replies into one result for an app. */
   readonly #composer: RouterComposer;
-  /** Tells the `onChanged` listeners when such a result is outdated. */
+  /** Tells the `onChanged` listeners when an app's result is outdated. */
   readonly #invalidator: AppInvalidator;
 
   constructor(options: RouterSourceOptions) {
@@ -44,7 +44,7 @@ export class RouterSource implements ViewSource {
       subscriptions.unsubscribe(app);
       this.#fallback.forget(app);
     } else {
-      // Subscribing again in the same regions applies the new need.
+      // Repeat the existing subscriptions, so that the regions send the columns that are now needed.
       subscriptions.subscribeIn(app, subscriptions.regions(app));
     }
   }
@@ -58,8 +58,9 @@ export class RouterSource implements ViewSource {
   /** Decides from the index which regions to ask about the app. */
   plan(app: string, options: ResolveOptions, overrides: Partial<RouterConfig> = {}): Plan {
     const { clock, config, switches } = this.#options;
-    // In an emergency, an operator can turn off `probe`, which asks regions that the index does not list for the app,
-    // and `kept`, which lets a lookup use cached responses up to the age `keptMaxMs`.
+    // An operator can turn off two features in an emergency:
+    // - `probe`: asking regions that the index does not list for the app.
+    // - `kept`: answering from cached responses up to the age `keptMaxMs`.
     const { features: turnedOff } = switches();
     const mayProbeUnlistedRegions = !turnedOff.includes("probe");
     const probeLimit = mayProbeUnlistedRegions ? {} : { probesMax: 0 };
@@ -72,9 +73,9 @@ export class RouterSource implements ViewSource {
     this.#invalidator.addListener(listener);
   }
 
-  /** Call it when the index's entries for an app (its routes) have changed. */
+  /** Handles a change in the regions that the index lists for an app. */
   onRoutes(app: string): void {
-    // A subscription extends to the app's new regions before any client asks.
+    // If a subscribed app has spread to syd, subscribe to it in syd now, before a client asks.
     if (this.#subscriptions.has(app)) {
       const regions = this.#indexEntriesOf(app).map(({ region }) => region);
       this.#subscriptions.subscribeIn(app, regions);
@@ -84,8 +85,8 @@ export class RouterSource implements ViewSource {
   }
 
   /**
-   * A worker whose replica is stale reads its own region through this router. This subscribes to the app in that region
-   * on the worker's behalf, even if the index does not list it there.
+   * Subscribes to the app in one region, even if the index does not list that region for the app. This serves a worker
+   * that reads its own region through this router, because its replica is stale.
    */
   relay(app: string, region: string): void {
     this.#subscriptions.relay(app, region);
@@ -99,7 +100,9 @@ export class RouterSource implements ViewSource {
     return this.#indexEntriesOf(app).length > 0;
   }
 
-  /** Whether the cache has machines of the app from an unreachable region, which could not be fetched again. */
+  /**
+   * Whether the cache has the app's machines from an unreachable region. If dropped, they could not be fetched again.
+   */
   isLastKnown(app: string): boolean {
     const { clock, config, links } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -107,7 +110,7 @@ export class RouterSource implements ViewSource {
       const link = links.find(region);
       const cached = link?.mirror.get(app); // A link's mirror holds the last state that the region sent.
       if (link?.failure === undefined) return false; // Only regions whose link has failed count.
-      if (!cached?.part?.class) return false; // That state has a class (serving or standby) only if the app was there.
+      if (!cached?.part?.class) return false; // A state without a `class` means that the region did not run the app.
       // An unreachable region's machines stay listed for `silentKeepMs`.
       const isStillUsable = link.mirror.ageMs(cached, nowMs) <= config.silentKeepMs;
       return isStillUsable;

@@ -8,20 +8,22 @@ import type { AgentStatus } from "../wire/messages.js";
 import type { RegionLinks } from "./region-links.js";
 
 /**
- * Regions with up to this lag share one figure, which covers any healthy link to a nearby region. Listing every region
- * would make each status several times as long.
+ * The greatest lag at which a link counts as fast, as any healthy link to a nearby region does. The status has one
+ * shared lag for all fast links, because listing each region would make the status several times as long.
  */
 const SHARED_LAG_MAX_MS = 400;
 
 export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   const allLinks = [...links.all()];
+  // Count the regions for which this router has no current data.
   const unreached = allLinks.filter(([region, link]) => {
-    // The link is down, or leads to an agent whose own data is stale. Such data's age is sent with each app, not here.
+    // The link is down, or the agent at its other end has a stale replica.
     const lacksCurrentAgent = link.failure !== undefined || link.staleness.sinceMs !== undefined;
     const lacksHeartbeats = links.unheard.all.includes(region);
     return lacksCurrentAgent || lacksHeartbeats;
   }).length;
 
+  // Failed links do not count towards the lag. The age of their data is sent with each app instead.
   const workingLinks = allLinks.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
   const { sharedMs, slow } = summariseLags(workingLinks, nowMs);
 
@@ -29,7 +31,7 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
   if (!links.view.complete) problems.behind = true; // The router's map of apps to regions is incomplete.
   if (unreached > 0) problems.unreached = unreached;
   if (slow.length > 0) problems.slow = slow;
-  // Subscribers use `generation` to reject a region's data from before a restore. A router always sends 0.
+  // `generation` counts a region's restores. It does not apply to a router, which always sends 0.
   return { generation: 0, lag_ms: sharedMs, late: [...lagsOfLateApps(workingLinks, nowMs)], ...problems };
 }
 
@@ -38,7 +40,8 @@ export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
  * 100, 300 and 900 ms, the result is `{ sharedMs: 300, slow: [["syd", 600]] }`.
  */
 function summariseLags(links: readonly [region: string, link: RegionLink][], nowMs: number) {
-  // A link's lag is the time since its cache (the mirror) was last confirmed to be current, or infinite before that.
+  // A link's lag is the time since its cache (`mirror`) was last confirmed to be current. A link that was never
+  // confirmed has an infinite lag, and is left out.
   const lags = links
     .map(([region, { mirror }]) => ({ region, ms: nowMs - mirror.allCurrentAtMs }))
     .filter(({ ms }) => Number.isFinite(ms));
@@ -48,7 +51,7 @@ function summariseLags(links: readonly [region: string, link: RegionLink][], now
   return { sharedMs, slow };
 }
 
-/** A single app can be further behind than its link. This returns each such app's greatest lag in any region. */
+/** Returns the apps that lag more than the rest of their link, each with its greatest lag in any region. */
 function lagsOfLateApps(links: readonly [region: string, link: RegionLink][], nowMs: number): Map<string, number> {
   const lags = new Map<string, number>();
   for (const [, { mirror }] of links) {

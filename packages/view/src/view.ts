@@ -31,7 +31,6 @@ export class View {
     this.#entries = new Entries(options);
   }
 
-
   /**
    * Returns the app's latest snapshot without waiting. The snapshot `isPending` if a region has yet to send the app.
    */

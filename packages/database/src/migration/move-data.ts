@@ -21,11 +21,7 @@ import { quoteName } from "../sql/tokens.js";
 import { prepareColumnStatements } from "./column-statements.js";
 
 /** Moves all rows to the side table for rows, and drops the table. */
-export function moveTableOut(
-  db: Database,
-  table: Table,
-  { columns: sideColumns, rows: sideRows }: UnknownData,
-): void {
+export function moveTableOut(db: Database, table: Table, { columns: sideColumns, rows: sideRows }: UnknownData): void {
   for (const { keyBytes, values, clock, unknownColumns } of [...eachRow(db, table, sideColumns)]) {
     const rowClock = must(clock, "the clock of a row that the engine wrote");
     sideRows.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, unknownColumns) });

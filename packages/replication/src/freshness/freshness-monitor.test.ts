@@ -127,6 +127,26 @@ test("a member that returns and dies before it has taken its departure back stop
   expect(freshnessAt(1)).toEqual(FRESH);
 });
 
+test("a member that returns after it had stopped counting is as late as its whole absence", () => {
+  const beganMs = net.nowMs;
+  for (const n of [1, 2]) {
+    const { database } = must(net.hosts.get(address(n)), "a host");
+    database.members = { ...database.members, voters: () => [1, 2].map(idOf) };
+  }
+  net.isCut = net.losesDatagram = (from, to) => [from, to].includes(address(3));
+  net.closeCut();
+  writeFor(40, 3);
+  expect(freshnessAt(1)).toEqual(FRESH);
+
+  net.loses = (from, frame) => from === address(3) && isChange(frame);
+  net.isCut = net.losesDatagram = () => false;
+  net.run(60_000);
+  expect(freshnessAt(1).late.get(idOf(3))).toBeLessThanOrEqual(beganMs);
+  net.loses = () => false;
+  net.run(30_000);
+  expect(freshnessAt(1)).toEqual(FRESH);
+});
+
 test("a process that stood still is stale until the others have answered", () => {
   const { agent } = must(net.hosts.get(address(1)), "a host");
   const now = { monotonicMs: net.nowMs + 60_000, wallMs: 0 };

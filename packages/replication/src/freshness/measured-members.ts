@@ -26,6 +26,9 @@ export interface MeasuringAgent {
   readonly peers: PeerSelection;
 }
 
+/** How many absent members' last proofs are remembered. The members that have been absent longest are dropped first. */
+const ABSENT_MEMBERS_MAX = 5000;
+
 export class MeasuredMembers {
   /** For each member, the time of its latest proof, and whether a newer proof is outstanding. */
   readonly watermarks = new Map<NodeId, Watermark>();
@@ -39,6 +42,11 @@ export class MeasuredMembers {
   assumedCurrentAtMs = 0;
   readonly #agent: MeasuringAgent;
   readonly #schedule = new AskSchedule();
+  /**
+   * The time of the last proof of each member that was recorded as gone while unreachable. Such a member may return
+   * with weeks of writes from behind a partition. Treating it as new would report those writes as only seconds late.
+   */
+  readonly #lastProofOfAbsent = new Map<NodeId, number>();
 
   constructor(agent: MeasuringAgent) {
     this.#agent = agent;
@@ -51,6 +59,11 @@ export class MeasuredMembers {
     this.counted = [...allMembers].filter((node) => node !== self && !this.#hasStoppedCleanly(node));
     this.askable = new Set(this.counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     this.#dropUnusedWatermarks(allMembers);
+    // In a large cluster, a member may return without connecting to this agent. Other agents then measure its lag.
+    if (!delivery.isRelayed) return;
+    for (const node of this.#lastProofOfAbsent.keys()) {
+      if (!this.#isDown(node) && !this.askable.has(node)) this.#lastProofOfAbsent.delete(node);
+    }
   }
 
   /** Returns the members that the database records as present, plus any others that are known to be running. */
@@ -63,14 +76,22 @@ export class MeasuredMembers {
     return new Set([...recordedAsPresent, ...this.returned.nodes, ...peers.up().keys()]);
   }
 
-  /** Drops a member's watermark unless the member is askable, or is down but may still be writing. */
+  /** Drops a member's watermark unless the member is askable, or is unreachable but not recorded as gone. */
   #dropUnusedWatermarks(allMembers: ReadonlySet<NodeId>): void {
-    for (const node of this.watermarks.keys()) {
+    for (const [node, watermark] of this.watermarks) {
       if (this.askable.has(node)) continue;
       // A member that seems down may still be writing behind a network partition, so its lag still matters.
-      const mayStillWrite = allMembers.has(node) && this.#isDown(node) && !this.#hasStoppedCleanly(node);
-      if (!mayStillWrite) this.watermarks.delete(node);
+      const mayStillWrite = this.#isDown(node) && !this.#hasStoppedCleanly(node);
+      if (mayStillWrite && allMembers.has(node)) continue;
+      this.watermarks.delete(node);
+      if (mayStillWrite) this.#rememberAbsent(node, watermark);
     }
+  }
+
+  #rememberAbsent(node: NodeId, { currentAtMs, assumedMs }: Watermark): void {
+    this.#lastProofOfAbsent.set(node, currentAtMs ?? assumedMs);
+    const [longestAbsent = node] = this.#lastProofOfAbsent.keys();
+    if (this.#lastProofOfAbsent.size > ABSENT_MEMBERS_MAX) this.#lastProofOfAbsent.delete(longestAbsent);
   }
 
   #isDown(node: NodeId): boolean {
@@ -82,7 +103,10 @@ export class MeasuredMembers {
   }
 
   ensureWatermark(node: NodeId): Watermark {
-    const watermark = this.watermarks.get(node) ?? new Watermark(this.assumedCurrentAtMs);
+    const existing = this.watermarks.get(node);
+    if (existing !== undefined) return existing;
+    const watermark = new Watermark(this.#lastProofOfAbsent.get(node) ?? this.assumedCurrentAtMs);
+    this.#lastProofOfAbsent.delete(node);
     this.watermarks.set(node, watermark);
     return watermark;
   }

@@ -70,7 +70,7 @@ const EXCEPTIONS: readonly Exception[] = [
       "ops/cli/src/commands/tour.ts",
       "packages/data-dir/src/disk-probe.ts",
       "packages/data-dir/src/fallback-copy.ts",
-      "packages/restore/src/procedures/opening.ts",
+      "packages/restore/src/procedures/restored-data.ts",
       "packages/backup/src/restoring/restore-aside.ts",
       "packages/database/src/files/delta.ts",
     ],

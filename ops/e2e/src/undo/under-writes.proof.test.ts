@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { API } from "@patina/contract";
 import { Fleet, FLAWLESS, type Host, Observer, PATINA, until } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.js";
 
 const ROWS = 10_000;
@@ -60,9 +60,26 @@ async function signalAt(step: string, signal: NodeJS.Signals) {
   return { child, ended };
 }
 
+/** Collects the workers that any agent of the region reports as late, until `signal` aborts and none is late any more. */
+async function collectLateWorkers(signal: AbortSignal): Promise<Set<string>> {
+  const everLate = new Set<string>();
+  const isOver = async (): Promise<boolean> => {
+    const lists = await Promise.all(
+      fleet.hosts("iad").map(async ({ client }) => client.call(API.listWorkers, { query: { details: true } })),
+    );
+    const late = lists.flatMap(({ details = [] }) => details).filter(({ avoided }) => avoided === "late");
+    for (const { worker } of late) everLate.add(worker);
+    return signal.aborted && late.length === 0;
+  };
+  await vi.waitUntil(isOver, { interval: 300, timeout: 180_000 });
+  return everLate;
+}
+
 describe("10,000 deleted rows", { timeout: 180_000 }, () => {
   test("come back with one undo, while no good write is lost and no request fails", async () => {
-    const observer = await Observer.start(fleet);
+    const missingByAnswer: (readonly string[])[] = [];
+    const observer = await Observer.start(fleet, { onAnswer: (_, { missing }) => void missingByAnswer.push(missing) });
+    missingByAnswer.length = 0; // Answers count only once they have all been right.
     const done = new AbortController();
     const keepWriting = async (worker: Host): Promise<void> => {
       while (!done.signal.aborted) await fleet.machines.start([{ app: "good", worker }]);
@@ -70,12 +87,23 @@ describe("10,000 deleted rows", { timeout: 180_000 }, () => {
     const writing = Promise.all(fleet.hosts("iad").map(keepWriting));
     const mistake = deleteByMistake().then(async () => fleet.patina(...undoing));
     // The writers also stop after a failure, since they would disturb the next test.
-    const [result] = await Promise.all([mistake.finally(() => done.abort()), writing]);
+    const [result, lateWorkers] = await Promise.all([
+      mistake.finally(() => done.abort()),
+      collectLateWorkers(done.signal),
+      writing,
+    ]);
     expect(outcomesOf(result)).toEqual({ status: 0, insert: ROWS });
     expect(await agreedRows(fleet, ALL)).toEqual(before);
     const good = fleet.machines.running("good").map(({ id }) => id);
     expect(await agreedRows(fleet, "SELECT id FROM machines WHERE app = 'good' ORDER BY id")).toEqual(good.toSorted());
-    expect(await observer.stop()).toEqual(FLAWLESS);
+    // A bulk write can make a worker's changes late, and lists then prefer the region's other machines (decision 96).
+    // An answer may therefore lack the machines of one worker, but only if an agent has reported that worker as late.
+    const report = await observer.stop();
+    const workerOf = new Map(fleet.machines.running("web").map(({ id, worker }) => [id, worker.name]));
+    const isExplained = (ids: readonly string[]): boolean =>
+      ids.length === 0 || [...lateWorkers].some((late) => ids.every((id) => workerOf.get(id) === late));
+    expect(missingByAnswer.filter((ids) => !isExplained(ids))).toEqual([]);
+    expect(report).toEqual({ ...FLAWLESS, missing: report.missing, findings: report.findings });
     await until("a router has all machines again", async () => {
       const { endpoints = [], regions = [] } = await fleet
         .client("global-1")

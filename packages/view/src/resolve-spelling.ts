@@ -1,5 +1,6 @@
 /**
- * Finds the app that a name means if case is ignored. The exact spelling is preferred, then lower case, then any other.
+ * App names are case-sensitive, but DNS names are not. This file finds the app that a name means if case is ignored.
+ * For `Web`, it prefers the app `Web`, then `web`, and then any other spelling, such as `WEB`.
  */
 import { appNamed as chooseSpelling } from "@patina/placement";
 import type { AppSnapshot, Need } from "./app-snapshot.js";

@@ -25,7 +25,10 @@ export abstract class MirrorAges {
   /** The primary has sent every change up to this time. */
   currentAtMs = -Infinity;
   protected abstract readonly entries: ReadonlyMap<string, EntryAge>;
-  /** Tracks a failover, in which every app is requested again from a new primary. */
+  /**
+   * Tracks a failover, in which every app is requested again from a new primary. `inFlight` has the requested apps that
+   * have yet to arrive. `hasOnlyStragglers` means that all apps have arrived, or all but a few.
+   */
   protected abstract readonly resumption: Resumption;
   /** The late apps and slow regions in the last response. */
   readonly #lags = new ReportedLags();
@@ -34,8 +37,8 @@ export abstract class MirrorAges {
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     const confirmedAtMs = sentMs - lagMs;
     this.currentAtMs = Math.max(this.currentAtMs, confirmedAtMs);
-    // A slow region's lag is stored relative to `currentAtMs`, which never goes back. If an earlier ping has already
-    // confirmed 990, syd's 930 is 60 behind instead of 50. The second argument is that difference of 10.
+    // The second argument is normally 0. If an earlier ping has confirmed a later time, the cache stays at that time,
+    // and the slow regions are that much further behind the cache.
     this.#lags.replaceSlowRegions(slow, this.currentAtMs - confirmedAtMs);
     // Set `lateSinceMs` in the entries of late apps, and clear it for the apps that have caught up.
     this.#lags.replaceLateApps(late, sentMs, this.entries);
@@ -63,8 +66,7 @@ export abstract class MirrorAges {
 
   /** The time up to which all apps except `lateApps` are current. */
   get allCurrentAtMs(): number {
-    // Normally, no app is outstanding. Near the end of a failover, a few apps ("stragglers") still are, but `lateApps`
-    // reports those. In both cases, the rest of the cache is current.
+    // A few large apps that are slow to arrive must not make the whole cache look old, so they count as `lateApps`.
     if (this.resumption.hasOnlyStragglers) return this.currentAtMs;
     // Earlier in a failover, the cache is current only up to the last time that the old primary confirmed.
     return this.resumption.interruptedAtMs ?? this.currentAtMs;

@@ -1,8 +1,9 @@
 /**
- * Caches the apps that another agent (the primary) pushes to this agent. One app's state is called a "part". The class
- * has three jobs: subscribing to apps, storing the primary's replies, and subscribing again after a failover.
+ * Caches the apps that another agent pushes to this agent. For example, a router subscribes to `web` at one agent in
+ * iad, its "primary". The primary sends `web`'s state (a "part") at once, and again after each change.
  *
- * An entry is "stale" while its updates have stopped. The inherited `markStale` records that in `staleSinceMs`.
+ * If the primary fails, the cached parts are still served, but are marked as stale: the inherited `markStale` sets an
+ * entry's `staleSinceMs`. Every app is then requested from a new primary, whose reply clears that mark.
  */
 import type { AppReply, LinkRequest } from "../wire/messages.js";
 import { AppRetries } from "./app-retries.js";
@@ -36,6 +37,7 @@ export interface PreviousPart<Part> {
 }
 
 export interface MirrorOptions<Part> {
+  /** The most apps that are requested from a new primary at a time. */
   readonly resumingMax: number;
   /** Sends a request to the primary, and to a former primary that is still connected. */
   readonly tellAll: (request: LinkRequest) => void;
@@ -53,7 +55,7 @@ export class Mirror<Part> extends MirrorAges {
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #sendToPrimary: ((request: LinkRequest) => void) | undefined;
-  /** After a failover, requests the subscribed apps again, `resumingMax` at a time. `finish` frees an app's slot. */
+  /** The queue of apps to request from a new primary. `finish(app)` makes room for the next request. */
   protected readonly resumption: Resumption;
   readonly #retries = new AppRetries((app) => this.#sendFollow(app));
   #followsAllApps = false;
@@ -149,7 +151,7 @@ export class Mirror<Part> extends MirrorAges {
 
   #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
     if (entry.isFollowed) return;
-    // The subscription to all apps does not keep a part that has no size, such as the part of a deleted app.
+    // The subscription to all apps covers only the apps that exist. A deleted app's size is undefined.
     const belongsInListOfAllApps = this.#followsAllApps && this.#sizeOf(entry.part) !== undefined;
     if (belongsInListOfAllApps) return;
     this.#setPartAndCount(entry, undefined);

@@ -83,8 +83,9 @@ export class Outages<Part> {
     const { clock, config } = this.#options;
     // A refused connection is noticed at once, whereas a timeout means that the outage began earlier.
     const noticedAfterMs = this.current?.kind === "timed-out" ? config.failAfterMs : 0;
-    // If the primary responds, the network works, so the fault is the region's. An outage, however, could be a fault in
-    // this router's own network. It counts against the region only if no other router hears from the region either.
+    // A lost region that was at fault must prove stable before it gets its traffic back. If the primary responds, the
+    // network works, so the fault is the region's. An outage, however, could be a fault in this router's own network,
+    // so it counts only if the region's heartbeats have stopped too (`isRegionSilent`).
     const isRegionAtFault = (): boolean => this.current === undefined || this.#options.isRegionSilent?.() === true;
     watch.noteNoContact(clock.monotonicMs(), noticedAfterMs, isRegionAtFault);
   }

@@ -31,7 +31,7 @@ export class Peer<Part> {
   #closedMs = -Infinity;
   /** When the last byte arrived from the agent. */
   heardMs = -Infinity;
-  /** When the agent last failed, was late or reported a problem. The agent with the earliest time is tried first. */
+  /** When the agent last failed, was late or reported a problem. Recently failed agents are tried last. */
   failedMs = -Infinity;
   failure = "not asked yet";
 
@@ -41,14 +41,11 @@ export class Peer<Part> {
   isBehind = false;
   /** The agent was asked for all apps, and has not finished sending them. */
   isLoading = false;
-  /**
-   * The number of regions from which the agent is cut off. If the agent is a router, these are the regions for which it
-   * has no current data. If the agent is a worker, the value is 1 while it reaches less than half of its own region.
-   */
+  /** The number of regions from which the agent is cut off. A worker counts only its own region, so it sends 0 or 1. */
   unreached = 0;
   /** True if the agent is cut off from its region, but learns from the routers which members are running. */
   hasRollCall = false;
-  /** True if the agent has caught up before, but may now lack recent changes. */
+  /** True if the agent had caught up, but may now lack recent changes, for example because its disk is full. */
   isStale = false;
   /** True if the agent reports that some member of its region is lagging. */
   isUneven = false;
@@ -115,7 +112,7 @@ export class Peer<Part> {
 
   #onReply(message: WireReply<Part>, receiver: Receiver<Part>, events: PeerEvents<Part>): void {
     events.onActivity(this);
-    // A mark only requests an acknowledgement, for the sender's flow control.
+    // The agent limits its unacknowledged data. It sends `{ mark: 3 }` between replies, and expects `{ got: 3 }`.
     if ("mark" in message) return this.send({ got: message.mark });
     let reply: LinkReply<Part> | undefined;
     try {

@@ -79,17 +79,17 @@ export class Peers<Part> {
     return peer.flaws < primary.flaws && hasPrimaryHadTimeToRecover;
   }
 
-  /** Whether there is a primary, and it has been silent for at most `withinMs` plus a round trip. */
+  /** Whether there is a primary, and it has kept this link waiting for at most `withinMs` plus a round trip. */
   isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
     const { primary } = this;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
     const sinceLastByteMs = nowMs - primary.heardMs;
     if (sinceLastByteMs <= patienceMs) return true;
-    // An idle link pings rarely, so the primary may be silent only because it was not asked. Silence before the oldest
-    // unanswered request therefore counts as just `pingEveryMs`, the gap between two pings on a busy link.
-    const silenceOnBusyLinkMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
-    return silenceOnBusyLinkMs <= patienceMs;
+    // An idle link pings rarely, so the primary may be silent only because nobody has asked it. Count only the time for
+    // which a request has been unanswered, plus one normal ping interval, which `withinMs` allows for.
+    const countedSilenceMs = this.#options.config.pingEveryMs + primary.unansweredForMs(nowMs);
+    return countedSilenceMs <= patienceMs;
   }
 
   /** Drops the peers that are no longer `candidates`. A peer that its cluster does not list may be cut off from it. */

@@ -17,7 +17,8 @@ export type AskResult<Part> =
       /** The app's state, or the reason why the agent cannot supply it. */
       readonly reply: AppReply<Part> | undefined;
       /**
-       * Whether the agent has waited for the write that the request named. It waits only for its own region's writes.
+       * A client that wants to read its own write can ask the agent to wait for that write. This is true if the agent
+       * has waited, and false if the write was made in another region.
        */
       readonly waited: boolean | undefined;
       /** True if `reply` is missing because the app's latest state is still on its way. */
@@ -27,6 +28,7 @@ export type AskResult<Part> =
       /** When the app's state arrived, if it came through a subscription before this response. */
       readonly arrivedMs?: number | undefined;
     }
+  /** No agent gave a usable response. */
   | { readonly api?: undefined; readonly failure: string };
 
 export interface Caller<Part> {
@@ -76,14 +78,14 @@ export class Round<Part> {
  */
 export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
-  const embeddedReplies = new Map(apps.map((reply) => [reply.app, reply]));
+  const repliesInResponse = new Map(apps.map((reply) => [reply.app, reply]));
 
   return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
     // An `owed` app has no reply: its latest state is too large for the response, or has not reached the cache yet. Any
     // other app comes from the response, or else from the cache.
-    const reply = owed.includes(app) ? undefined : (embeddedReplies.get(app) ?? cachedReply(mirror, app));
-    const arrivedMs = embeddedReplies.has(app) ? undefined : mirror?.get(app)?.atMs;
+    const reply = owed.includes(app) ? undefined : (repliesInResponse.get(app) ?? cachedReply(mirror, app));
+    const arrivedMs = repliesInResponse.has(app) ? undefined : mirror?.get(app)?.atMs;
     return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
   };
 }

@@ -1,6 +1,9 @@
 /**
- * Tells a router's cache which apps it must build again. That is necessary when a region sends a change over its
- * connection (link), and when the router's index of apps to regions changes or may have become outdated.
+ * Tells a router's cache which apps it must build again. The router builds an app from two inputs: its index, which
+ * says that `web` runs in iad, and the machines that iad sends over its connection (link). Either input can change.
+ *
+ * The index can also fall behind, and miss that `web` has started in fra. The router then asks fra directly: about
+ * every app if fra's heartbeat is overdue, and on weaker evidence only about the apps that have no healthy machine.
  */
 import { relatedNames } from "@patina/placement";
 import type { FallbackRegions } from "./fallback-regions.js";
@@ -20,8 +23,7 @@ export class AppInvalidator {
     this.#subscriptions = subscriptions;
     this.#fallback = fallback;
     links.onChanged((app) => {
-      // An undefined app means that the index has become more or less reliable. For example, if fra's heartbeats stop
-      // reaching this router, fra's updates to the index may not be arriving either.
+      // An undefined app means that the index may have fallen behind for some region, or has caught up.
       if (app === undefined) this.#onIndexFreshnessChanged();
     });
   }
@@ -41,11 +43,8 @@ export class AppInvalidator {
     const overdue = this.#links.unheard.overdue.join();
     const haveOverdueRegionsChanged = overdue !== this.#overdueRegionsText;
     this.#overdueRegionsText = overdue;
-    // A region with an overdue heartbeat may run any app without the index knowing, so all apps are rebuilt.
     if (haveOverdueRegionsChanged) return this.#invalidate([...this.#subscriptions.apps()]);
-    // Otherwise, the change concerns the "suspect" regions, for which the index may be outdated although no heartbeat
-    // is overdue. In a large fleet, those change too often to rebuild every app. The router searches suspect
-    // regions only for apps without a healthy machine, so rebuilding those apps is enough.
+    // Only the weaker evidence has changed. In a large fleet, that happens too often to rebuild every app.
     this.#invalidate(this.#fallback.unhealthyApps());
   }
 

@@ -68,18 +68,15 @@ export class CollectedRegions {
     }
   }
 
-  /**
-   * Adds a region that is sending its changes. A change takes two hops: from its writer to the region's sending agent,
-   * and from that agent to this router.
-   */
+  /** Adds the machines of a region in which an agent is sending the app's changes to this router. */
   #addLive(region: string, link: RegionLink, entry: CacheEntry, appState: RegionPart, nowMs: number): void {
-    // The delay of the first hop is stored in the answer.
+    // That agent may itself lag behind its region. Its lag becomes the answer's age.
     const agentDelays = delaysOf(link, entry, nowMs);
     // If the cache lacks some columns or long values, a caller that needs whole rows gets a warning.
     const stateForCaller = flagIncompleteRows(this.#need, appState);
     const machinesWithAge = liveAnswer(region, stateForCaller, agentDelays);
     this.answers.push(machinesWithAge);
-    // The delay of the second hop keeps changing, so it is stored as a function.
+    // The router's lag behind the agent changes with every ping, so it is computed whenever the snapshot is served.
     const computeRouterLag = regionAgeOf(link.mirror, entry, region);
     this.liveAges.push(computeRouterLag);
   }

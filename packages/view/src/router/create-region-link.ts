@@ -46,12 +46,15 @@ export function createRegionLink(
   });
 }
 
-/** Whether the region's heartbeats have stopped, although this router has a working network and a current index. */
+/**
+ * If the link to fra fails, either fra is down, or this router is cut off. Returns true if the evidence points to fra:
+ * its heartbeats have stopped too, although this router still reaches another region and has a current index.
+ */
 function isRegionAtFault(region: string, options: RegionLinkOptions, allLinks: LinksByRegion): boolean {
   const { clock, config, linkConfig, map } = options;
   const { regions, isStale: mayHaveMissedHeartbeats = false } = map();
   const { ageMs: heartbeatAgeMs } = gradeOf(regions.get(region), clock.now(), config);
-  // If any link has had unbroken contact (`heardForMs`) for long enough, this router's own network works.
+  // `heardForMs` is how long a link has had unbroken contact. It is 0 for the failed link, so only other links count.
   const hasSteadyLink = [...allLinks.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
   return hasSteadyLink && !mayHaveMissedHeartbeats && heartbeatAgeMs >= linkConfig.lostAfterMs;
 }

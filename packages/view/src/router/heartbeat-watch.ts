@@ -1,6 +1,7 @@
 /**
- * Makes a router's connection (link) to one region react to that region's heartbeats. It detects a change by comparing
- * a string of the relevant values (a fingerprint) with the previous one.
+ * Each region regularly sends the routers a heartbeat with its agents' addresses (`apis`) and its `generation`, which
+ * increases when the region is restored from a backup. When one region's heartbeats change or stop, this class retests
+ * the router's connection (link) to that region, and has the region's cached apps rebuilt.
  */
 import { type gradeOf, type RouterView, rttRank } from "@patina/placement";
 import type { RegionLink } from "../sources/region-answers.js";
@@ -37,8 +38,8 @@ export class HeartbeatWatch {
 }
 
 /**
- * A restore raises a region's generation, and its old machines stay listed for a grace period. The link starts that
- * period when it is first asked for its end, which would otherwise wait for a lookup.
+ * After a restore, a region's old machines stay listed for a grace period. The first call of `handoverEndMs` with the
+ * new generation starts that period. Without this call, the period would not start until a client's lookup.
  */
 function startGracePeriodIfRestored(link: RegionLink, heartbeat: LastHeartbeat): void {
   link.handoverEndMs(heartbeat?.generation ?? 0);

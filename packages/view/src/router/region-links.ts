@@ -45,10 +45,10 @@ export class RegionLinks {
   #reliabilityFingerprint = "";
   readonly #unheardRegions: UnheardRegions;
   /**
-   * The regions that respond on their links, but whose heartbeats are not arriving. For example, fra may publish to a
-   * router that this router cannot reach.
-   * - `overdue` has the regions that have missed a heartbeat.
-   * - `all` also has the suspects: no heartbeat has arrived since the index became stale, but none is overdue yet.
+   * The regions that are running, but whose updates are not reaching the index. For example, fra may publish to a
+   * router that this router cannot reach. Lookups then ask fra even about apps that the index does not list there.
+   * - `overdue` has the regions that have missed a heartbeat. Lookups ask them at once.
+   * - `all` adds the regions that are only suspected so far. Lookups ask those if they find no healthy machine.
    */
   unheard: Unheard = { all: [], overdue: [] };
   readonly #locations = new RegionLocations();
@@ -72,7 +72,6 @@ export class RegionLinks {
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
       isMinority: (region) => this.#linked.get(region)?.link.isMinority === true,
-      // A lookup asks a suspect region only as a fallback, but asks an overdue region (`unheard`) at once.
       isIndexUnreliable: (region) =>
         this.#linked.get(region)?.link.isIndexUnreliable === true || this.unheard.all.includes(region),
       unheard: this.unheard.overdue,

@@ -1,7 +1,9 @@
 /**
- * Records in which regions a router subscribes to each app, and keeps the links to those regions in step. An app is
- * subscribed in the regions that its lookups need. A worker with a stale replica can also have the router "relay" an
- * app from the worker's own region, which adds that region whatever the index says.
+ * Records in which regions a router subscribes to each app, and subscribes or unsubscribes on its connections (links)
+ * to those regions. Normally, these are the regions that the app's lookups need.
+ *
+ * A worker in iad whose replica is stale reads iad's apps through the router instead, which is called a relay. While
+ * any such worker reads an app, the router stays subscribed to that app in iad too.
  */
 import type { RegionLinks } from "./region-links.js";
 
@@ -10,7 +12,7 @@ export class RegionalSubscriptions {
   readonly needingRows = new Set<string>();
   readonly #links: RegionLinks;
   readonly #regionsByApp = new Map<string, readonly string[]>();
-  /** For each app, one region per stale worker to which the app is being relayed. */
+  /** The regions of each app's relays. If two workers in iad read the app, its list is `["iad", "iad"]`. */
   readonly #relayed = new Map<string, readonly string[]>();
 
   constructor(links: RegionLinks) {

@@ -34,7 +34,9 @@ export interface CachedPlacement {
 }
 
 export interface ResolverOptions extends RegionAskerOptions {
+  /** Plans which regions to ask. */
   readonly source: RouterSource;
+  /** The router's cache of apps. Reading an app with `peek` subscribes to its changes. */
   readonly view: View;
 }
 
@@ -70,12 +72,14 @@ export class Resolver {
     });
   }
 
-  /** Returns a placement built from cached states, or undefined if the caller has to use `resolve`. */
+  /**
+   * Returns a placement if every region of the app has a cached state that is recent enough for the request
+   * (`plan.keptMaxMs`). Otherwise returns undefined, and the caller has to use `resolve`.
+   */
   fromCache(app: string, options: ResolveOptions): CachedPlacement | undefined {
     const { clock, source } = this.#options;
     const plan = source.plan(app, options);
-    // `keptMaxMs` is the oldest cached state that the request accepts. `unasked` has the regions that run the app but
-    // that the plan skips. Their entries would come from the index, and not from the cache.
+    // `unasked` has the app's regions that the plan skips, for example for lack of an address. They are not cached.
     const mayUseCache = plan.keptMaxMs > 0 && plan.unasked.length === 0;
     const snapshot = mayUseCache ? this.#trySubscribe(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#asker.cachedAnswer(plan, ask) ?? []);

@@ -9,9 +9,9 @@ import type { Now } from "@patina/base";
 import { gradeOf, type RouterConfig, type RouterView } from "@patina/placement";
 
 export interface Unheard {
-  /** The suspected regions and the overdue regions. The router distrusts their entries in the index. */
+  /** The overdue regions, and those that are only suspected. A lookup that finds no healthy machine also asks these. */
   readonly all: readonly string[];
-  /** The regions that have definitely missed a heartbeat. Only these regions are reported to clients. */
+  /** The regions that have missed a heartbeat. Lookups ask them at once, and only they are reported to clients. */
   readonly overdue: readonly string[];
 }
 

@@ -1,6 +1,7 @@
 /**
- * Builds one region's answer in the lookup of an app: `answerOf` if the region responds, and `unreachable` if it does
- * not. The helpers at the end deal with rows that have arrived incomplete.
+ * A lookup of the app `web` merges one answer from each region. This file builds those answers: `here` with `web`'s
+ * machines, `not-here`, or `unreachable`. If fra is unreachable, its machines may still be running, so for a while its
+ * answer includes the last known ones.
  *
  * The input is a "part", which is the app's state in the region. One of the region's agents sends parts over a
  * connection (`link`), and `link.mirror` caches them.

@@ -4,6 +4,8 @@
  * fetches ("borrows") the apps that clients request from a healthy agent of the same region:
  *
  *   healthy agent ──► router ──link──► this worker
+ *
+ * If that path fails too, the worker has two stale copies of each app, and this class chooses which one to serve.
  */
 import { WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel } from "../clock.js";
@@ -59,7 +61,7 @@ export class BorrowedRegion {
    */
   #link: RegionLink | undefined;
   #cancelCheck: Cancel | undefined;
-  /** Whether the region has drained or removed this worker. If so, the worker serves borrowed copies unamended. */
+  /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
   #isClosed = false;
 
@@ -118,7 +120,8 @@ export class BorrowedRegion {
     const nowMs = clock.monotonicMs();
     const fromRouter = withCurrentAge(entry.part, entry.atMs, nowMs);
 
-    // The region may not know that this worker is running, or what it has written lately, so `amended` adds both.
+    // The region may think that this worker is dead, and lack its latest writes. `amended` corrects both from the
+    // replica. A drained or removed worker skips that, so that it does not put its own machines back into service.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isWorkerOutOfService
       ? fromRouter

@@ -1,8 +1,9 @@
 /**
  * Recovers rows that this replica lacks because a writer is permanently gone (design decision 5).
  *
- * Suppose that A writes a row, and B overwrites it. A peer then sends A's transaction (version) without the row, and
- * this replica is "incomplete" until B's version arrives. If B's version is lost, the replica gets the row by merging
+ * Suppose that host A writes a row, and host B overwrites it. Peers keep only current rows, so they then send A's
+ * transaction (version) without the row, and this replica is "incomplete" until B's version arrives. If B is destroyed
+ * and no peer can send that version, the row may still be in some peer's tables. This replica looks for it by merging
  * peers, which means copying all their rows. One complete peer can be enough. Failing that, it merges all members.
  *
  * The caller repeatedly calls `nextPeer`, merges that peer, and calls `onMerged`, until `takeResult` ends the repair.
@@ -153,7 +154,7 @@ export class LostWriterRepair {
     return origins.length === 0 ? undefined : { origins, from: finishedWith };
   }
 
-  // The remaining methods take news from normal replication.
+  // Normal replication continues during a repair, and reports what it learns through the methods below.
 
   /** Records whether a peer is complete. */
   noteComparable(peer: NodeId, isComplete: boolean): void {
@@ -170,7 +171,7 @@ export class LostWriterRepair {
     repair.notBeforeMs = Math.max(repair.notBeforeMs, now.monotonicMs + this.#config.lostAfterMs);
   }
 
-  /** Counts missing versions as lost if the peer's own node wrote them, but the peer does not have them. */
+  /** Counts missing versions as lost if this peer wrote them, but no longer has them itself. */
   noteWriter(peer: NodeId, peerHoldings: HoldingLookup): void {
     this.#lostVersions.checkWriter(peer, peerHoldings);
   }

@@ -29,7 +29,7 @@ export class MemberWrites {
 
   /** Writes the records that are due. `seen` says which members are live. Throws `store-failed`. */
   onRound(seen: MembersSeen, now: Now): ReplicaEffect[] {
-    // After a restart, `mayWrite` is false while peers check that this disk has not been rolled back.
+    // After a restart, `mayWrite` is false while peers check that this host has not started from an old disk image.
     const effects = this.#diskCheck.mayWrite ? this.#recordOwnReturn(now) : [];
     const recordsAboutOthers = this.#eviction.due(seen, now);
     effects.push(...recordsAboutOthers.flatMap((row) => this.#writes.writeOwn(row, now)));

@@ -27,14 +27,14 @@ import { PieceWriter } from "./piece-writer.js";
 import type { PurgeAnnouncement } from "./purge-announcements.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
-/** A batch of the peer's rows. `number` and `previous` chain the pieces, so that a stale response is recognised. */
+/** A batch of the peer's rows. `previous` is the `number` of the piece that this piece builds on, or 0 for none. */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
-/** The timer that makes `RemoteChanges` call `sweep` again. */
+/** Asks the caller to run `sweep` once other work has had a turn. */
 const SCHEDULE_SWEEP: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
 
 export interface Merged extends Pick<Transfer, "peer" | "reason"> {
-  /** The peer's state when the first piece was read. */
+  /** The versions that the peer held, and those that it needed, when it sent the first piece. */
   readonly first: MergeProgress["first"];
   /** Whether the merge brought rows that were missing although their versions were held. */
   readonly hasRecovered: boolean;

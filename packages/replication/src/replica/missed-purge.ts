@@ -1,7 +1,8 @@
 /**
  * Decides, after reading a snapshot of a peer's rows, whether this replica has missed a deletion for good. Suppose that
  * a writer's transaction (version) 9 deleted a row, and the peer has since purged the tombstone. If this replica has
- * only versions 1-7, it still has the row, and nothing in the snapshot deletes the row.
+ * only versions 1-7, it still has the row, and nothing in the snapshot deletes the row. The caller must then search for
+ * local rows that the snapshot lacks.
  *
  * `Heads` is a map from each writer (origin) to one version number.
  */

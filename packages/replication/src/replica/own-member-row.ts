@@ -1,10 +1,11 @@
 /**
- * Keeps this node's row in the member table pointing at its current database id (origin). The row can be wrong because:
+ * Keeps this node's row in the replicated member table correct. The row names the id (origin) under which the node's
+ * database writes, and can be wrong in two ways:
  *
- * - the id is new, or the other members have evicted the node. The row is then simply written.
- * - it has lost a last-writer-wins conflict. With a slow clock, for example, the row of the node's previous database
- *   has the later timestamp. The row is then written again, but not twice in a row, because two processes with the same
- *   node id would overwrite each other for ever.
+ * - The database has taken a new id, or the other members have evicted the node. The row is then simply written.
+ * - The row has lost a last-writer-wins conflict. With a slow clock, for example, the row of the node's previous
+ *   database has the later timestamp. The row is then rewritten once. If it loses again, it is left alone, because two
+ *   processes with the same node id would overwrite each other for ever.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { DatabasePort } from "../ports.js";

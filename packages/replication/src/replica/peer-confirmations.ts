@@ -1,7 +1,9 @@
 /**
- * Collects, for `StaleDiskCheck`, the peers' confirmations that a restarted database is not an old copy, and decides
- * how long to wait for them. The first peer has `aloneAfterMs` (15 s by default) to confirm. All other members then
- * have `confirmAllMs` (2 s) from that first confirmation.
+ * A host that restarts from an old copy of its disk has forgotten its latest transactions, and would reuse their
+ * numbers. After a restart, its writes therefore wait until the peers confirm that they know of no such transactions.
+ *
+ * This class collects the confirmations, and decides how long to wait. The first peer has `aloneAfterMs` (15 s by
+ * default) to confirm. All other members then have `confirmAllMs` (2 s) from that first confirmation.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -33,7 +35,10 @@ export class PeerConfirmations {
     this.#firstConfirmedMs ??= now.monotonicMs;
   }
 
-  /** A peer that was asked for changes counts only when its response is complete, as it may reveal further members. */
+  /**
+   * Delays a peer's confirmation until the changes requested from that peer have arrived (`onResponse`). The changes
+   * may add members to the member table, and those members must confirm too.
+   */
   awaitResponse(peer: NodeId): void {
     this.#awaitedPeers.add(peer);
   }

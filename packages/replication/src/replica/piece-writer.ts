@@ -1,6 +1,9 @@
 /**
- * Writes the rows of one piece of a peer's snapshot to the database. Each origin (writing database) numbers its
- * transactions as versions, and a `Change` holds the rows of one version. `Heads` has one version number per origin.
+ * A replica that is far behind, or has rows missing, downloads a snapshot of all of a peer's rows in pieces. This class
+ * writes one piece to the database.
+ *
+ * Each writer (origin) numbers its transactions as versions, and a piece groups its rows into one `Change` per version.
+ * `Heads` has one version number per origin.
  */
 import type { Change, Heads, Now } from "@patina/base";
 import type { SnapshotPiece } from "@patina/gossip";

@@ -9,7 +9,11 @@
  * 4. A requests the versions that it lacks. If B lacks some too, A replies with its own holdings.
  * 5. B's response ends with a `repaired` frame. If there may be more to fetch, A starts again (`onRepaired`).
  *
- * Along the way, this class passes what it learns about the peer to `#tombstoneGc`, `#diskCheck` and `#planner`.
+ * The same exchange answers three side questions, so each step also passes on what it has learned:
+ *
+ * - Does every member have a deletion on disk, so that its tombstone can be purged? (`#tombstoneGc`)
+ * - Has this member lost some of its own writes, because it started from an old copy of its disk? (`#diskCheck`)
+ * - Is fetching versions not enough, so that a snapshot of all the peer's rows must be merged? (`#planner`)
  */
 import type { Heads, Holdings, NodeId, Now, Rng } from "@patina/base";
 import {
@@ -53,14 +57,8 @@ export interface ReconciliationParts {
 export class Reconciliation {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Purges the records of deleted rows (tombstones), once comparisons show that every member has them on disk. */
   readonly #tombstoneGc: TombstoneGc;
-  /**
-   * Detects that this member's disk was reset to an old copy. The sign is that a peer holds some of this member's own
-   * writes which the disk lacks. A peer without such writes "confirms" the disk.
-   */
   readonly #diskCheck: StaleDiskCheck;
-  /** Decides when to merge a snapshot of all of a peer's rows, for example because the digests differ. */
   readonly #planner: MergePlanner;
   /** Times the rounds, and picks their peers. Its `onAnswer` ends the round with a peer. */
   readonly #antiEntropy: AntiEntropy;
@@ -169,15 +167,15 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     this.#peersWithSameVersions.add(from);
     this.#planner.noteEqualHoldings(from);
-    // Tell the tombstone collector that the peer has this member's versions on disk, without any exception.
+    // The peer has exactly this member's versions on disk, so the optional list of exceptions is left out.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [
       ...this.#caughtUp.announce(from, now), // Emits the `synced` event.
       ...this.dependencies.remindWriter(from),
-      // Full reports are costly, so some peers may have been kept waiting. Compare with those peers now.
+      // While catching up, this member asks only one peer at a time for its full holdings. Now return to the others.
       ...this.#receiver.resumePostponedPeers(from),
     ];
-    // The peer holds nothing that this member lacks, so it confirms the disk at once.
+    // The peer holds nothing that this member lacks, so it knows of no write that this disk has lost.
     const awaitsResponse = false;
     this.#diskCheck.onHoldings(from, this.#database.held, awaitsResponse, now);
     const ours = this.#database.comparableDigest();
@@ -243,7 +241,7 @@ export class Reconciliation {
   /** Handles the end of a peer's response, and compares again immediately if there may be more to fetch. */
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
-    this.#diskCheck.onAnswered(from, now); // A peer that was ahead confirms only now that this disk is current.
+    this.#diskCheck.onAnswered(from, now); // The check waits for the response of a peer that was ahead.
     // `onFetchEnded` returns true if other peers had to wait for this response. They may have further versions.
     const mayHaveMore = !isComplete || this.#receiver.onFetchEnded(from);
     // If the last request has brought nothing new, repeating it at once would loop.

@@ -1,13 +1,16 @@
 /**
- * Chooses the next peer from which to copy rows that are missing here because their writer is gone. A complete peer,
- * which lacks no such rows itself, is preferred, because one of those can be enough.
+ * If a host is lost for good before its last writes have spread, other members can be left with rows missing. Such a
+ * member repairs itself by copying all rows from one peer after another, and this class chooses the next peer. It
+ * prefers a "complete" peer, which lacks no rows itself, because one complete peer can be enough.
  *
- * Many members may need this repair at once. `rank`, a member's position in the order of node ids, spreads them out.
+ * Many members may need the repair at once. `rank`, this member's position in the order of node ids, makes them choose
+ * different peers and times.
  */
 import type { NodeId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
 
 export class RepairPeerChoice {
+  /** The time from which an incomplete peer will do. */
   readonly #incompletePeersFromMs: number;
   /** Rotates the choice, so that an unresponsive peer is not chosen for ever. */
   #choiceCount = 0;

@@ -11,7 +11,7 @@ export class ResponseDraft {
   readonly wants: readonly OriginRanges[];
   readonly #database: DatabasePort;
   readonly #config: GossipConfig;
-  /** The database's record of purged tombstones when the draft began. Only the object's identity is used. */
+  /** The database's record of purged tombstones when the draft began, kept only to notice a later purge. */
   readonly #forgotten: unknown;
   /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
@@ -27,7 +27,10 @@ export class ResponseDraft {
   /** False once the response has a rebuilt version, which lacks any rows that were overwritten since. */
   #isExact = true;
 
-  /** `steps` must be 1 unless `database.isComplete`, or a dependency could be dropped before `frames` reads it. */
+  /**
+   * `steps` limits the calls of `readStep`. Pass 1 if this replica is itself waiting for missing rows. The response has
+   * to warn the peer of those rows, and the warning would be lost if this replica gave up waiting between two steps.
+   */
   constructor(database: DatabasePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
     this.#database = database;
     this.#config = config;

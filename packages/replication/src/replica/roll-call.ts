@@ -1,7 +1,10 @@
 /**
- * Compares the cluster's member table with the members that are responding. The result shows which nodes are missing.
- * Two further checks say whether this member may record a missing node in the table: `isOurTurn` and
- * `hasHeardMajoritySince`.
+ * When a host dies, another member records that in the replicated member table. There is no leader to do so, and every
+ * member therefore asks three questions:
+ *
+ * - Which members of the table are not responding? (`takeRollCall`)
+ * - Is it up to this member to write the record? (`isOurTurn`)
+ * - Is this member in touch with the majority, rather than cut off itself? (`hasHeardMajoritySince`)
  */
 import { type NodeId, originNode } from "@patina/base";
 import type { AgentConfig } from "../config.js";

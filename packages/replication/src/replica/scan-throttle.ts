@@ -1,6 +1,8 @@
 /**
- * Spaces out a task that visits every origin (database that has ever written to the cluster). Each origin beyond
- * `wholeOriginsMax` lengthens the pause between two scans. A cluster with fewer origins is never throttled.
+ * Limits how often a background task scans the version vector (`database.held`). The vector has an entry for every
+ * database that has ever written to the cluster (origin), so scans get slower as hosts are replaced.
+ *
+ * Up to `wholeOriginsMax` entries, there is no limit. Each further entry adds `restPerOriginMs` to the pause.
  */
 import type { Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";

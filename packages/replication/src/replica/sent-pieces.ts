@@ -1,6 +1,7 @@
 /**
- * Remembers the last piece of a snapshot that each peer was sent. If the next piece can continue it, that piece need
- * not repeat which transactions (versions) this replica holds, and which tombstones it has purged.
+ * A peer downloads a snapshot of this replica's rows in numbered pieces. The first piece also lists which transactions
+ * (versions) this replica holds, and which tombstones it has purged. Those lists are large, so this class remembers
+ * what each peer was last sent, and the next piece need carry only what has changed in them.
  */
 import type { Heads, NodeId } from "@patina/base";
 import type { DatabasePort } from "../ports.js";
@@ -27,7 +28,10 @@ export class SentPieces {
     this.#lastSentPieces.set(peer, { number, revision: held.revision, purged: deletions.forgotten() });
   }
 
-  /** The piece that was sent most recently, unless the peer missed it, or more tombstones have been purged since. */
+  /**
+   * Returns the piece on which the next piece can build. Returns undefined if the full lists must be sent, because the
+   * peer has not received the last piece, or more tombstones have been purged since.
+   */
   findContinuable(peer: NodeId, lastReceivedByPeer: number): SentPiece | undefined {
     const sent = this.#lastSentPieces.get(peer);
     if (sent?.number !== lastReceivedByPeer) return undefined;

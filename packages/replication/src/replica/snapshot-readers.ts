@@ -1,6 +1,7 @@
 /**
- * Tracks the peers that are reading a snapshot of this replica, one request at a time. `TombstoneGc` purges nothing
- * meanwhile. A peer that stays silent for as long as all its retries would take has abandoned the snapshot.
+ * Tracks the peers that are downloading a snapshot of this replica's rows, one request at a time. No tombstones are
+ * purged meanwhile, because a purge would force those peers to start again. A peer that stays silent for as long as all
+ * its retries would take has abandoned its download.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { AgentConfig } from "../config.js";

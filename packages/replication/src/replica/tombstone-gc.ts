@@ -3,7 +3,8 @@
  * tombstone can go once every member has the deletion on disk.
  *
  * Members therefore keep reporting their holdings, a version vector such as "versions 1 to 40 written by database A".
- * A round ends when all members have reported, and `run` then allows the next purge.
+ * A round ends when all members have reported, and `run` then allows the next purge. Reports are counted by database
+ * id (`OriginId`), so a member that gets a new database has to report again.
  */
 import {
   headsOf,
@@ -137,9 +138,9 @@ export class TombstoneGc {
 
   /** The id of a member's database. The cache is rebuilt whenever the member table returns a new array of ids. */
   #databaseIdOf(member: NodeId): OriginId | undefined {
-    const copies = this.#database.members.copies();
-    if (this.#copyOf?.copies !== copies)
-      this.#copyOf = { copies, byNode: new Map(copies.map((copy) => [originNode(copy), copy])) };
+    const databaseIds = this.#database.members.copies();
+    if (this.#copyOf?.copies !== databaseIds)
+      this.#copyOf = { copies: databaseIds, byNode: new Map(databaseIds.map((id) => [originNode(id), id])) };
     return this.#copyOf.byNode.get(member);
   }
 

@@ -1,8 +1,9 @@
 /**
- * Builds the messages (frames) that list this member's transactions (versions) for each writer (origin). A full list
- * has every origin. A short list has only the origins that have changed recently, and a hash of the rest.
+ * Members find out what they have missed by exchanging lists such as "I have writer A's transactions (versions) 1-40,
+ * and writer B's 1-7". This class builds the messages (frames) with this member's list. A full list has every writer
+ * (origin) that the cluster has ever had. A short list has only the recently active writers, and a hash of the rest.
  *
- * Both describe the current versions, or those of `savedState` if it is given. `flags` are copied into the frame.
+ * Both describe the current versions, unless the caller passes `atLastFsync` to describe the versions on disk.
  */
 import { holdingsWithin, type Now } from "@patina/base";
 import { type Frame, RecentOrigins, type Report } from "@patina/gossip";
@@ -21,13 +22,13 @@ export class VersionLists {
     this.#recentOrigins = new RecentOrigins(database.held, config.gossip);
   }
 
-  shortIfPossible(flags: Report, savedState?: DurableHoldings): Frame {
-    const recent = this.#recentOrigins.describe(savedState);
-    return recent === undefined ? this.full(flags, savedState) : { kind: "recent", ...recent, ...flags };
+  shortIfPossible(flags: Report, atLastFsync?: DurableHoldings): Frame {
+    const recent = this.#recentOrigins.describe(atLastFsync);
+    return recent === undefined ? this.full(flags, atLastFsync) : { kind: "recent", ...recent, ...flags };
   }
 
-  full(flags: Report, savedState?: DurableHoldings): Frame {
-    const allVersions = savedState?.holdings ?? this.#database.holdings();
+  full(flags: Report, atLastFsync?: DurableHoldings): Frame {
+    const allVersions = atLastFsync?.holdings ?? this.#database.holdings();
     // A peer accepts only `spansMax` gaps in an origin's versions, so any versions beyond them are left out.
     const holdings = holdingsWithin(allVersions, this.#config.gossip.spansMax);
     return { kind: "holdings", holdings, ...flags };

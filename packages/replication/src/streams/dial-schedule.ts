@@ -1,5 +1,6 @@
 /**
- * Decides for `PeerStreams` which members to dial next, and how long to back off after a failure.
+ * An agent keeps connections (streams) open to other members, but dials only a few at a time. This class decides which
+ * members to dial next, and how long to back off after a failure.
  *
  * A member is wanted while this agent should keep a stream to it. A wanted member without a stream waits in a queue
  * until there is room for another dial. When its stream closes, a timer queues it again. The delay doubles with each
@@ -47,7 +48,7 @@ export class DialSchedule {
     return this.#queue.size === 0;
   }
 
-  /** Takes up to `count` members, those with the fewest failures first. Members that have dialled us come last. */
+  /** Takes up to `count` members, fewest failures first. `reachable` members have dialled us, and so can wait. */
   dequeue(count: number, reachable: ReadonlySet<NodeId>): NodeId[] {
     const rank = (node: NodeId): number => (reachable.has(node) ? Number.MAX_VALUE : (this.#failures.get(node) ?? 0));
     const nodes = [...this.#queue].sort((a, b) => rank(a) - rank(b)).slice(0, count);

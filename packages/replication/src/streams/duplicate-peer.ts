@@ -22,7 +22,7 @@ export class DuplicatePeerDetector {
   }
 
   /**
-   * Handles the frame in which a peer announces its boot number, which increases with every start of its process.
+   * Handles the frame in which a peer announces its boot number, which is based on the start time of its process.
    * `member` is the failure detector's record of the node's latest known process.
    */
   onStart(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, member: Member | undefined): Effect[] {
@@ -46,7 +46,10 @@ export class DuplicatePeerDetector {
     if (starts?.size === 0) this.#starts.delete(node);
   }
 
-  /** Whether a frame on this stream shows that the member is alive. False only for a known older process. */
+  /**
+   * Whether a frame on this stream shows that the member is alive. A frame from an older process says nothing about the
+   * member's latest process. If either boot number is unknown, the frame counts.
+   */
   isSignOfLife(stream: StreamId, member: Member | undefined): boolean {
     const start = member === undefined ? undefined : this.#starts.get(member.nodeId)?.get(stream);
     return start === undefined || member === undefined || start.boot >= member.boot;

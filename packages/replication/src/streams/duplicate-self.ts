@@ -3,7 +3,7 @@
  * host of a region was given the same certificate. Such processes meet because they all dial the seeds.
  *
  * The process that started later wins. The earlier process is superseded, and "watches" the winner by dialling it
- * regularly. If the winner stops responding, the superseded process restarts and takes over.
+ * regularly. If the winner stops responding, the superseded process restarts, which makes it the latest process.
  */
 import type { Now } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
@@ -42,7 +42,7 @@ export class DuplicateSelfDetector {
     const events = this.#supersededState.onMet(start, now);
     const isOlderThanWatched = this.#laterProcess !== undefined && isLater(this.#laterProcess.start, start);
     // Watch only the latest process. If the watched process itself has answered, this call resets `unanswered`.
-    if (!isOlderThanWatched) this.#watchIfLater(start, now);
+    if (!isOlderThanWatched) this.#watchIfCredible(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
     const closingEffects = this.#endStream(stream, start, reason);
@@ -61,10 +61,10 @@ export class DuplicateSelfDetector {
     return this.#streams.closeAccepted(stream, reason);
   }
 
-  /** Handles an `outlived` frame, which refers this process to a later process. Watches the latest known process. */
+  /** Handles a referral: "a later process runs at this address". Watches that process if it is the latest known. */
   onOutlived({ boot, address }: ProcessStart, now: Now): void {
     const start = { boot, address };
-    if (this.#laterProcess === undefined || isLater(start, this.#laterProcess.start)) this.#watchIfLater(start, now);
+    if (this.#laterProcess === undefined || isLater(start, this.#laterProcess.start)) this.#watchIfCredible(start, now);
   }
 
   /** Dials the winner again if a dial is due, or takes over if the winner is gone. */
@@ -73,7 +73,7 @@ export class DuplicateSelfDetector {
     if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
     if (later.unanswered === UNANSWERED_MAX) {
       this.#laterProcess = undefined;
-      // This local event makes the daemon restart the agent with a boot number above the winner's.
+      // Unlike the frame of the same name, this event stays local. It restarts the agent with a higher boot number.
       return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
     }
     later.dialedMs = monotonicMs;
@@ -81,8 +81,8 @@ export class DuplicateSelfDetector {
     return this.#streams.dialOnce(later.start.address);
   }
 
-  /** Starts watching a process if it started later than this process, unless its start time is in the future. */
-  #watchIfLater(start: ProcessStart, now: Now): void {
+  /** Starts watching a process if it is a credible winner: it started after this process, but not in the future. */
+  #watchIfCredible(start: ProcessStart, now: Now): void {
     if (!this.#supersededState.isCredible(start, now)) return;
     this.#laterProcess = { start, dialedMs: now.monotonicMs, unanswered: 0 };
   }

@@ -16,7 +16,7 @@ export interface GreetingState {
   authenticatedNode: NodeId | undefined;
   /** A greeting has been accepted, so the stream can carry other frames. */
   isReady: boolean;
-  /** The other end has greeted with this node's own id (see `duplicate-self.ts`). The stream never becomes ready. */
+  /** The other end has greeted with this node's own id, as a cloned host would. The stream never becomes ready. */
   hasOwnNodeId: boolean;
 }
 

@@ -1,9 +1,11 @@
 /**
- * Generates entries of the table that tells users which Consul features Patina supports. An entry rates a feature as
- * `carried` (supported), `harmless` (ignored without affecting lookups) or `unsupported`.
+ * Generates entries of the manual's table of which Consul features Patina supports. They are derived from the rules by
+ * which Patina parses Consul's requests and files, so that the table cannot disagree with the parsers:
  *
- * The entries are derived from the rules by which Patina parses Consul's requests and files, so that the table cannot
- * disagree with the parsers. For example, a rule refuses the field `udp`, so the table lists `UDP` as unsupported.
+ *   What the parser does with a field       How the table rates the field
+ *   honours it (`followed`, `of-kind`)      `carried`, which means supported
+ *   ignores it with a warning (`reported`)  `unsupported`, or `harmless` if no lookup is affected
+ *   rejects the definition (`refused`)      `unsupported`
  */
 import { type Fields, plainKey } from "./fields.js";
 import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";

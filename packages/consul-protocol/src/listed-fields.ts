@@ -1,7 +1,7 @@
 /**
  * Classifies each field that Consul's API returns for a service, a check or a node, by what happens to it in a move to
  * Patina. A field is either carried over, dropped harmlessly, or unsupported. The fields are those of Consul's Go
- * client 1.35. `fields.ts` has the equivalent tables for the definitions that clients register.
+ * client 1.35.
  */
 import { SCOPES } from "./scopes.js";
 

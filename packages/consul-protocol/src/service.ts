@@ -64,7 +64,10 @@ const schema = z.object({
   checks: z.unknown().optional(),
 });
 
-/** `unfollowed` has a warning for each field that has no effect. Throws status 400 for an invalid definition. */
+/**
+ * `dialect` says whether the definition came from a request, from Consul's files or from Patina's, whose defaults
+ * differ. The result's `unfollowed` has a warning for each ignored field. Throws status 400 for an invalid definition.
+ */
 export function readService(document: unknown, dialect: Dialect): { service: Service; unfollowed: string[] } {
   const fields = parsed(schema, document, "service");
   const { name, id = name, address, port, meta, check = [], checks = [] } = fields;
@@ -129,8 +132,8 @@ export function defaultPort(ports: unknown): number | undefined {
 }
 
 /**
- * Suppresses the warning for tagged addresses that merely repeat the service's address, as those that Consul adds do.
- * Patina's catalog returns the same ones, so nothing is lost.
+ * Returns the table that says which fields get a warning. Tagged addresses are ignored, and normally get one. But those
+ * that Consul adds by itself only repeat the service's address, and Patina's catalog adds them too, so they need none.
  */
 function fieldHandling({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
   const given = Object.entries(taggedaddresses);

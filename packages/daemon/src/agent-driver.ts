@@ -1,6 +1,7 @@
 /**
- * Runs the replication logic in a real process. That logic, the class `Agent`, does no I/O. In each _step_, it takes
- * one input and returns effects. The driver collects the inputs from four components, and has them perform the effects:
+ * Connects the replication logic to real sockets and timers. That logic, the class `Agent`, is a state machine that
+ * also runs in a simulator. In each _step_, it takes one input, such as "these bytes have arrived", and returns
+ * effects, such as "send these bytes". Four components supply the inputs, and perform the effects:
  *
  * - local writes;
  * - timers;
@@ -68,10 +69,10 @@ export class AgentDriver {
     this.upkeep = new DatabaseUpkeep(database, (event) => this.#emit(event));
     this.#dataDir = dataDir;
     const remembered = dataDir.rememberedPeers();
+    // A newcomer is an agent that has never caught up with a member. It is not ready until it does.
     const isNewcomer = startsAsNewcomer({ dataDir, database, gossip }, remembered.length);
     this.beganEmpty = isNewcomer;
-    // A newcomer has never caught up with a member, and is not ready until it does. Note this state on disk, so that an
-    // agent that restarts halfway is still a newcomer.
+    // Note this on disk, so that an agent that restarts with half of the data is still a newcomer.
     dataDir.noteJoining(isNewcomer);
     this.#agent = new Agent({
       isNewcomer,
@@ -122,8 +123,7 @@ export class AgentDriver {
   }
 
   #startPeriodicTasks(): void {
-    // `sweep` runs one batch of housekeeping, and returns true if work remains. While other work has exclusive use of
-    // the database (`isHeld`), `sweep` skips the batch and returns true.
+    // Runs one batch of housekeeping, unless other work holds the database. A result of true means "call me again".
     const sweep = (): boolean => this.#steps.queue.isHeld || this.upkeep.sweep();
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),

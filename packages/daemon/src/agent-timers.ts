@@ -1,8 +1,9 @@
 /**
- * Runs the timers that the replication logic asks `AgentDriver` for. Most are plain timeouts. The exceptions are two
- * periodic _rounds_: `sync` compares versions with a peer, and `marks` measures replication lag. A round that is due in
- * about a second fires at the one-second tick of all periodic work instead, which saves a wake-up. Agents tick at
- * different moments, so the rounds of a cluster are still spread out.
+ * Runs the timers of the replication logic. Most are plain timeouts.
+ *
+ * Two timers start periodic _rounds_: `sync` asks a peer for missing changes, and `marks` measures replication lag. The
+ * process already wakes up once a second for its other periodic work, so a round that is due in about a second fires at
+ * that tick, which saves a wake-up. Agents tick at different moments, so a cluster's rounds are still spread out.
  */
 import type { AgentTimer } from "@patina/replication";
 

@@ -9,10 +9,6 @@
  *
  * Each component registers its cleanup with `closing`, which runs in reverse order when the agent stops or the start
  * fails.
- *
- * Two groups of components are optional. Without an object store for checkpoints, there is no `agentStore` (which
- * tracks the store in use), no `objects` (its client) and no `backups`. A plaintext cluster has no `security` (the
- * certificates and keys loaded at the start) and no `liveSecurity`.
  */
 import type { DataDir } from "@patina/data-dir";
 import type { LiveQueriesHost } from "@patina/queries";
@@ -39,11 +35,11 @@ import { openDatabase, openTime, startDriver } from "./start-replication.js";
 export async function assemble(options: DaemonOptions, closing: CleanupStack): Promise<DaemonParts> {
   const { config, tier, version, onFatal } = options;
   const log = createLogger(config.log.level, `${tier.role}/${config.cluster.name}`);
-  const security = await openTransport(config, tier.role);
+  const security = await openTransport(config, tier.role); // Undefined if the cluster uses plaintext.
   const time = await openTime(config, security, closing);
 
   const data = await openData({ config, log, closing }, security);
-  const { agentStore, objects, restoreCheck, dataDir } = data;
+  const { agentStore, objects, restoreCheck, dataDir } = data; // The first two need an object store for checkpoints.
   const { database, schemaFiles, blackBox } = await openWritableDatabase(options, data, closing);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing }, log);
@@ -128,7 +124,8 @@ function openMaintenance({
   driver,
   closing,
 }: Pick<DaemonParts, "dataDir" | "driver" | "closing">): Maintenance {
-  // `doubtful` means that the disk has returned an error, and may have lost pages of the write-ahead log.
+  // Maintenance moves SQLite's write-ahead log into the database file. It pauses after a disk error (`doubtful`),
+  // because the disk may have lost pages of that log.
   const isPaused = (): boolean => driver.database.disk.trouble === "doubtful";
   const maintenance = new Maintenance(dataDir.databasePath, {
     holdWrites: (during) => driver.holdWrites(during),

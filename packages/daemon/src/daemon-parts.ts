@@ -30,6 +30,7 @@ export interface Tier {
   readonly schemaSql: string;
   /** Returns the API URLs of the routers to which a regional agent publishes. */
   readonly globalApis?: () => readonly string[];
+  /** Whether this region is the whole deployment, without routers. */
   readonly isStandalone?: () => boolean;
   /** Tables that only the tier's own routes may write, because their rows are computed. */
   readonly derivedTables?: readonly string[];

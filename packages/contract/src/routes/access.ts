@@ -1,7 +1,10 @@
 /**
  * Declares the API routes for credentials. Operators use them to manage tokens and revocations, and to list the callers
- * that enforced access would reject. Hosts use them to enrol and to renew their certificates at a _signer_, a worker
- * that issues certificates. `route.ts` explains the fields of a declaration.
+ * that enforced access would reject. A new host presents a _join token_ to get its certificate from a _signer_, a
+ * worker that issues certificates, and later renews the certificate there.
+ *
+ * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
+ * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
  */
 import { APP_PATTERN, isNodeId } from "@patina/base";
 import { CREDENTIAL_ID, isNetwork } from "@patina/security";
@@ -26,6 +29,7 @@ const seconds = () =>
     .int()
     .positive()
     .max(10 * YEAR_SECONDS);
+/** An operator's signature, with the certificate that verifies it. */
 const signatureFields = () => ({ certificate: z.base64().max(4096), signature: z.base64().max(200) });
 /**
  * A time in Unix milliseconds. It is limited to half of the range, so that adding a token's lifetime still gives a
@@ -102,6 +106,7 @@ const revoked = named("Revoked", () =>
 
 const hosts = lazy(() => z.object({ nodes: z.array(z.string().refine(isNodeId)) }));
 
+/** What a signer gives a host: its certificate, the region's CA and gossip keys, and the URLs of the signers. */
 const issuedFields = () => ({
   certificate: z.string(),
   ca: z.string(),
@@ -221,7 +226,7 @@ export const accessRoutes = declare({
     at: "POST /v1/revoked-hosts",
     summary: "Receives the hosts that a region has revoked, and returns those that the global tier has revoked.",
     right: "member",
-    guestsAt: "global",
+    guestsAt: "global", // The global index servers accept this request from the members of any region.
     isRepeatable: true,
     body: hosts,
     answer: hosts,
@@ -232,7 +237,7 @@ export const accessRoutes = declare({
       "Issues a certificate and the region's keys to a host with a join token. Only signers serve this route, over HTTPS.",
     right: "public",
     isRepeatable: true,
-    takes: "application/jose",
+    takes: "application/jose", // The media type of the request's body.
     answer: named("Enrolment", () => z.object({ ...issuedFields(), fleet: row() })),
   },
   renew: {

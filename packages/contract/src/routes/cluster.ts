@@ -1,7 +1,9 @@
 /**
- * Declares the API routes with which every agent reports its health and its cluster's members, and repairs its replica.
- * The _quarantine_ holds replicated changes that could not be applied. A _digest_ is a fingerprint of rows, and a
- * _bucket_ is a part of a table with its own digest. `route.ts` explains the fields of a declaration.
+ * Declares the API routes with which every agent reports its health and its cluster's members, and checks and repairs
+ * its replica of the cluster's database.
+ *
+ * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
+ * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
  */
 import { z } from "zod";
 import { AFTER, text, whole } from "../parameters.js";
@@ -76,6 +78,7 @@ export const clusterRoutes = declare({
         hint: z.string().optional(),
       }),
     ),
+    // Status 503 comes with the normal body. Its field `ready` tells it from an error with the same status.
     knownBy: "ready",
     answers: { 503: "Not ready." },
   },
@@ -84,7 +87,7 @@ export const clusterRoutes = declare({
     at: "GET /v1/members",
     summary: "Lists the cluster's members, as this agent sees them.",
     right: "read",
-    guestsAt: "global",
+    guestsAt: "global", // Routers (the global index servers) also accept this request from the members of regions.
     answer: named("Members", () =>
       z.object({
         cluster: cluster(),
@@ -130,6 +133,9 @@ export const clusterRoutes = declare({
     isRepeatable: true,
     answer: named("Evicted", () => z.object({ evicted: z.string() })),
   },
+
+  // Replicas are compared by digests, which are hashes of their rows. Each table is divided into buckets with their own
+  // digests, so that a difference can be located, and repaired without copying the whole table.
   getDigest: {
     at: "GET /v1/digest",
     summary: "Summarizes this agent's data as digests.",
@@ -141,6 +147,7 @@ export const clusterRoutes = declare({
         node: z.string(),
         digest: z.string(),
         tables: z.record(z.string(), z.string()),
+        // An origin is a database that makes writes. It numbers its transactions with consecutive versions.
         holdings: counts().describe("The latest version that this agent has from each origin."),
         gaps: z.int().describe("The number of versions that are known to be missing."),
         hlc: stamp(),

@@ -1,7 +1,6 @@
 /**
  * Declares the API routes of a cluster's event log, the record of who did what that `patina events` shows. Agents
- * record most events themselves, and commands report the operations that no single agent sees in full. `route.ts`
- * explains the fields of a declaration.
+ * record most events themselves, and commands report the operations that no single agent sees in full.
  */
 import { z } from "zod";
 import { text, whole } from "../parameters.js";
@@ -41,7 +40,7 @@ export const eventRoutes = declare({
   listEvents: {
     at: "GET /v1/events",
     summary: "Lists who did what in this cluster, the newest first.",
-    right: "read",
+    right: "read", // The permission that the caller needs.
     query: {
       since: text("A time with its zone, or an age such as 90s, 2h or 3d."),
       action: text("Only this action."),
@@ -53,7 +52,7 @@ export const eventRoutes = declare({
     at: "POST /v1/events",
     summary: "Records, under the caller's name, that a command has begun an operation or has ended it.",
     right: "write",
-    isRepeatable: true,
+    isRepeatable: true, // A client may retry after a lost response.
     headers: {
       [OPERATION_HEADER]: text("`id=…&reason=…`. Requests with the same id, action and subject form one event."),
     },

@@ -1,7 +1,10 @@
 /**
- * Declares the API routes that report the health of apps and of individual workers, for commands and the dashboard. In
- * released names, `hurt` means unhealthy (down or degraded), and an `emptied` app has recently lost its last endpoint.
- * `route.ts` explains the fields of a declaration.
+ * Declares the API routes that report the health of apps and of workers (nodes), for commands and the dashboard. A
+ * router (a global index server) answers for the whole fleet by asking an agent in each region. The routes that it
+ * calls for this have `guestsAt: "regional"`, which makes regional agents admit members of other clusters.
+ *
+ * In a declaration, `right` is the permission that the caller needs, and `answer` is the schema of the response. The
+ * API calls an app `hurt` if it is down or degraded, and `emptied` if it has recently lost its last endpoint.
  */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { APP_STATES } from "@patina/health";
@@ -114,6 +117,7 @@ export const healthRoutes = declare({
       }),
     ),
   },
+  // A regional agent serves this report about a worker of its own region. The next route offers it for any region.
   getWorkerReport: {
     at: "GET /v1/overview/workers/:name",
     summary: "Shows a worker's hosts, findings and machines.",

@@ -1,8 +1,10 @@
 /**
- * Declares the API routes for backup and recovery, which every agent serves. A _checkpoint_ is a backup in the object
- * store: either a full _base_ or an incremental _delta_. Each restore starts a new _generation_ of the cluster. In
- * released names, a `drill` is a test restore, and a `salvage` file holds the rows that an agent saved before a restore
- * replaced its data. `route.ts` explains the fields of a declaration.
+ * Declares the API routes for backup and recovery, which every agent serves. A backup is called a _checkpoint_, and is
+ * kept in an object store such as S3. It is either a full _base_ or an incremental _delta_. Each restore raises the
+ * cluster's _generation_, a number by which the other agents notice that they must restore too.
+ *
+ * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
+ * `isRepeatable` says whether a retry is safe.
  */
 import { z } from "zod";
 import { flag } from "../parameters.js";
@@ -31,6 +33,7 @@ const chunk = () =>
     copy: z.int().optional(),
   });
 
+/** Describes one checkpoint, and lists the objects (chunks) that hold its data. */
 const manifest = named("Manifest", () =>
   z.object({
     fmt: z.literal(1),
@@ -45,6 +48,7 @@ const manifest = named("Manifest", () =>
     by: z.object({ node: z.string(), origin: z.string(), authority: z.string().optional() }),
     app: z.string().describe("The release of Patina that took the checkpoint."),
     schema: z.object({ hash: z.string(), sql: z.string() }),
+    // An origin is a database that makes writes. It numbers its transactions with consecutive versions.
     holdings: z.record(z.string(), z.string()).describe("The versions held of each origin, such as `1-4,7`."),
     hlc: stamp(),
     digest: z.string(),
@@ -61,6 +65,7 @@ const damage = named("Damage", () =>
   z.object({ object: z.string(), problem: z.enum(["missing", "damaged"]), expected: z.string(), got: z.string() }),
 );
 
+/** Earlier states of some rows, to be written again as ordinary writes. This reverts the rows without a restore. */
 const rewriteBatch = lazy(() => {
   const rewritten = z.strictObject({
     values: z
@@ -159,7 +164,7 @@ export const recoveryRoutes = declare({
     at: "GET /v1/checkpoints/:id/beyond",
     summary: "Counts, by table, the rows newer than a checkpoint.",
     right: "read",
-    guestsAt: "regional",
+    guestsAt: "regional", // A region's agents also accept this request from members of other clusters.
     answer: named("RowsBeyond", () => z.object({ rows: counts() })),
   },
   probeStore: {
@@ -223,6 +228,8 @@ export const recoveryRoutes = declare({
       });
     }),
   },
+
+  // Before a restore replaces an agent's data, the agent saves the rows that would be lost in a "salvage" file.
   listSalvage: {
     at: "GET /v1/salvage",
     summary: "Lists the files of saved rows that are waiting for an operator's decision.",

@@ -2,6 +2,9 @@
  * Declares the API routes that write, audit and control the global index, which records the regions of each app.
  * Routers (the `global` tier) keep the index. In each region, one agent of the `regional` tier sends them the region's
  * apps and heartbeats. That agent is the publisher, called "border" in the paths.
+ *
+ * For example, when the first instance of `web` starts in iad, iad's publisher sends the index row "web, serving". When
+ * the app is gone from iad, the publisher _withdraws_ that row.
  */
 import { INDEX_PARTS_MAX } from "@patina/base";
 import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/placement";
@@ -26,15 +29,15 @@ const FROM_PUBLISHERS = {
   right: "member",
   // The tier whose agents accept this request from members of other clusters. Here, routers accept it from regions.
   guestsAt: "global",
-  isSigned: true,
-  isRepeatable: true,
+  isSigned: true, // The publisher's signature covers the request's body.
+  isRepeatable: true, // A retry after a lost response is safe.
   hint: "Regional agents send this request: do they run the same release as this router?",
 } as const;
 
 /** A timestamp in a request. It is a string of digits, because a JSON number could not hold it exactly. */
 export const sentStamp = lazy(() => z.string().regex(/^\d{1,18}$/));
 
-/** What an operator has switched off at a router. */
+/** A router's emergency switches: the tables and writers (`origins`) whose rows it ignores, and disabled features. */
 const switchFields = () => {
   const names = z.array(z.string().min(1).max(255)).max(SWITCHES_MAX).default([]);
   return { tables: names, origins: names, features: z.array(z.enum(FEATURES)).max(SWITCHES_MAX).default([]) };
@@ -250,6 +253,7 @@ export const tierRoutes = declare({
         trusted: z.boolean().optional().describe("Whether this router has the region's CA."),
         ...regionHealth(),
       });
+      // An agent that is cut off from its peers learns from this roll call which of them are still running.
       const roll = z
         .object({ nodes: strings(), isWhole: z.boolean().describe("False just after the router's start.") })
         .describe(

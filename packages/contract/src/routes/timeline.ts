@@ -31,8 +31,8 @@ export const timelineRoutes = declare({
     at: "GET /v1/timeline",
     summary:
       "Lists operations, outages and changed apps, newest first. A router covers the fleet, and a worker its region.",
-    right: "read",
-    guestsAt: "regional",
+    right: "read", // The permission that the caller needs.
+    guestsAt: "regional", // A region's agents also admit members of other clusters, so that a router can ask them.
     query: {
       since: text("A time with its zone, or an age such as 90s, 2h or 3d. Default: 1h."),
       limit: whole(`The most entries of each kind. Default: ${TIMELINE_PAGE.usual}.`, 1, TIMELINE_PAGE.max),

@@ -1,8 +1,10 @@
 /**
- * Declares the API routes with which a regional agent manages workers. They list, drain, resume and remove workers,
- * drain the whole region, renew the leases of registrars and schedulers, and move machines between workers or regions.
- * Each entry gives a route's path, its required permission (`right`) and its schemas. The handlers are in
- * `regional/src/workers/` and `regional/src/moves/`.
+ * Declares the API routes that manage a region's _workers_ (Consul's nodes) and the _machines_ (service instances) on
+ * them. A worker is a name, so a host that is replaced and its successor can be the same worker. Its machines are
+ * written by a _registrar_ (`patina register`) or by the user's own scheduler.
+ *
+ * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
+ * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
  */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { z } from "zod";
@@ -256,6 +258,7 @@ export const workerRoutes = declare({
     answer: leased,
   },
 
+  // `patina move` moves a machine in steps. Each region records the progress in a note beside the machine's row.
   getMove: {
     at: "GET /v1/moves/:id",
     summary: "Shows a machine's row and its last move between regions.",

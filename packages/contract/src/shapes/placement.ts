@@ -1,7 +1,10 @@
 /**
- * The API schemas of the responses that say where an app runs. `/placement` returns the app's regions with their
- * machine rows, `/endpoints` returns only the addresses to connect to, and a watch streams the changes line by line.
- * The descriptions appear in the OpenAPI document.
+ * The API schemas of the responses that say where an app runs. `/placement` returns the app's regions with the rows of
+ * their machines (service instances), `/endpoints` returns only the addresses to connect to, and a watch streams the
+ * changes line by line. The descriptions appear in the OpenAPI document.
+ *
+ * A lookup first reads the global _index_, which lists only the app's regions, and then asks those regions for their
+ * machines. A region may be unreachable, so each response also says how complete and how old it is.
  */
 import { type Endpoint, ENDPOINT_FIELDS, type Field, type FieldKinds } from "@patina/endpoints";
 import { z } from "zod";
@@ -42,11 +45,11 @@ const out = named("Out", () =>
 );
 
 /**
- * A region's record of a machine's move. In a move from iad to fra, iad records `leaving` and later `gone`, and fra
- * records `here`.
+ * Regions share no transaction, so a lookup could find a machine twice, or not at all, while it moves from iad to fra.
+ * Each region therefore keeps a note of the move: iad records `leaving` and later `gone`, and fra records `here`.
  */
 export const moveNoteFields = () => ({
-  // The move's number, which rises with each move of this machine id.
+  // Rises with each move of this machine id. The note with the highest number decides which region's row counts.
   number: z.int().positive(),
   state: z.enum(["leaving", "gone", "here"]),
   region: z.string().min(1).describe("The destination, or for `here` the source."),

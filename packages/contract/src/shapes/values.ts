@@ -1,6 +1,6 @@
 /**
  * Small schemas that many API routes share, such as a row, a timestamp and the body of an error response (`problem`).
- * Each is a function that builds its schema on first use (see `schema.ts`).
+ * Each is a function that builds its schema on first use, to save memory.
  */
 import { z } from "zod";
 import { lazy, named } from "../schema.js";

@@ -3,7 +3,7 @@
  * cause a warning only if a client still uses them. Suppose that a proxy calls with a token that expires tomorrow:
  *
  * 1. The API's guard calls `note`, which remembers the token in memory.
- * 2. A later `update` sees that this is a _late use_, one near the expiry, and writes a replicated _use record_.
+ * 2. A later `update` sees that the token expires soon, and writes a replicated record of this use.
  * 3. Every agent computes its warnings from these records, so they are the same everywhere and survive restarts.
  * 4. Some time after the expiry, an `update` deletes the record.
  */
@@ -118,7 +118,7 @@ export class ExpiryWatch {
     this.#obsoleteRecordDeletions = this.#findObsoleteRecords();
   }
 
-  /** Returns the deletions of old use records, and of old _extensions_ (records that postpone a token's expiry). */
+  /** Returns the deletions of old use records, and of old extensions whose token is gone. */
   #findObsoleteRecords(): RowWrite[] {
     const { database, tokens } = this.#parts;
     // Warnings continue for up to `WARN_BEFORE_MS` after an expiry, so records are kept for that long.

@@ -28,7 +28,7 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
   if (defect !== undefined)
     throw new AppError("bad-request", `${id} cannot be extended: ${defect}`, { hint: "Make a new token." });
   const at = signed?.at ?? Math.floor(rules.wallMs());
-  // The signature is stored even if it is not needed now, because `api.signed_operators` may be enabled later.
+  // The signature (`grant`) is stored even if it is not needed now, because the cluster may require signatures later.
   const extension = { expiresMs: at + seconds * 1000, at, grant: signed };
   if (extension.expiresMs < endMs) {
     throw new AppError("bad-request", `the token ${id} is already valid until ${new Date(endMs).toISOString()}`, {
@@ -40,8 +40,8 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
     const message = `an extension of the token ${id} needs the signature of an operator's certificate`;
     throw new AppError("right-missing", message, { hint: SIGNING_HINT, details: { right: "operate" } });
   }
-  // `termOf` lists a signer only if the signature is valid. The old expiry is passed as 0, so that the extension always
-  // counts as later, and its signature is always checked.
+  // Verify the signature: `signers` is empty unless it is valid. `termOf` would skip an extension that merely equals
+  // the current expiry, so 0 is passed as that expiry.
   const { signers } = termOf(id, 0, extension, needsSignature, rules);
   if (signers.length > 0 && !signers.some(rules.isRevoked)) return extension;
   throw new AppError("bad-request", "the extension's signature is not that of a valid operator", {

@@ -8,9 +8,9 @@ import { type Addressee, portOfUrl, sharedNameOf } from "@patina/security";
 import type { DaemonConfig } from "../config/config.js";
 
 /**
- * Whether a signed request was addressed to another port of this agent's host, where an agent of the other tier may
- * listen. Only the advertised host name counts: under any other name, the port may belong to a load balancer in front
- * of this agent.
+ * Whether a signed request was meant for another server on this host. For example, this agent advertises `iad-1:8080`,
+ * and the request names `iad-1:9090`, where a second agent may listen. Only the advertised host name is checked,
+ * because an address such as `lb:443` may be a load balancer in front of this agent.
  */
 export function isNeighbour({ advertise, address }: DaemonConfig["api"], { host, port }: Addressee): boolean {
   if (advertise === undefined || port === undefined) return false;
@@ -20,7 +20,7 @@ export function isNeighbour({ advertise, address }: DaemonConfig["api"], { host,
   return !isOwnPort;
 }
 
-/** The host names by which clients may call this agent. */
+/** The host names, without ports, by which clients may call this agent. One is the cluster's, such as `patina-iad`. */
 export function ownHostNames({ api, gossip, cluster }: DaemonConfig): ReadonlySet<string> {
   const advertised = api.advertise === undefined ? [] : [new URL(api.advertise).host];
   const hosts = [...advertised, api.address, gossip.advertise, hostname(), sharedNameOf(cluster.name), ...api.hosts];

@@ -1,8 +1,9 @@
 /**
- * A region and the global tier tell each other which of their own hosts are revoked, so that both reject those hosts.
- * This file computes a short hash of the two lists, which a router includes in its response to each heartbeat of the
- * region. If the agent that sent the heartbeat (the region's publisher) computes a different hash, it exchanges the
- * full lists with the router. A cluster cannot revoke another cluster's hosts in this way.
+ * A region and the routers (the global index servers) are separate clusters that call each other, so each must learn
+ * which hosts the other has revoked. A cluster can report only its own hosts.
+ *
+ * This short hash of both lists shows cheaply whether the two sides agree. A router sends it in response to each of the
+ * region's heartbeats. If the region computes a different hash, the two exchange their full lists.
  */
 import { hashOf } from "@patina/api";
 import { GLOBAL_CLUSTER } from "@patina/operator";

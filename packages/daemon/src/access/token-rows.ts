@@ -64,6 +64,7 @@ export function readExtension(database: ReadableDatabase, id: string): Extension
 
 /** Returns the rows that store a new extension, and delete the token's other extensions that this agent knows. */
 export function extensionRows(database: ReadableDatabase, id: string, next: Extension): RowWrite[] {
+  // An extension with the same expiry has the same key. It is overwritten, and so is left out of the deletions.
   const row = recordRow(EXTENSION, [id, String(next.expiresMs)], next);
   return [...extensionDeletions(database, id).filter(({ values }) => values["id"] !== row.values["id"]), row];
 }

@@ -2,8 +2,8 @@
  * Decides which tokens and certificates get a warning that they are about to expire. Only a credential that clients
  * still use gets a warning, so this file also decides which uses to record.
  *
- * Suppose that the warning period is a credential's last 10 days. A use then counts as "shortly before the expiry" in
- * the last 20 days. This period is twice as long so that even a job that runs rarely is noticed in time.
+ * For example, a token gets a warning during its last 10 days, provided that it was used during its last 20 days
+ * ("shortly before the expiry"). The second period is twice the first, so that even a rare job is noticed in time.
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
 import { type ACCESS_RECORDS, type DetailsOf } from "@patina/database";

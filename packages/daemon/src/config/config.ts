@@ -7,7 +7,7 @@ import { checkpointConfigSchema } from "@patina/backup";
 import { z } from "zod";
 import { apiSection, gossipSection } from "./network-sections.js";
 
-/** A fixed token that is configured for one listener; see `ListenerAccess`. */
+/** A fixed token, written in the configuration, that admits clients to one listener. */
 export const listenerTokenSchema = z
   .string()
   .regex(/^[\x21-\x7e]{1,1024}$/, "must be 1 to 1,024 ASCII characters without spaces");

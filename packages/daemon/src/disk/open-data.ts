@@ -1,7 +1,10 @@
 /**
- * Prepares a starting agent's data. `openData` runs before the database is opened: it restores a checkpoint if
- * necessary, rejects another fleet's database, and locks the data directory. `prepareForWrites` runs once the database
- * is open.
+ * Prepares a starting agent's data. `openData` runs before the database is opened: it restores a checkpoint (a backup)
+ * if necessary, rejects a database from another deployment, and locks the data directory. `prepareForWrites` runs once
+ * the database is open.
+ *
+ * SQLite cannot open a database on an unwritable disk. The agent then opens a _fallback copy_ in another place, so that
+ * it can at least serve reads.
  */
 import { AppError } from "@patina/base";
 import { DataDir, FallbackCopy } from "@patina/data-dir";
@@ -43,8 +46,7 @@ export async function openData(
   closing.add(() => agentStore?.close());
   const objects = agentStore?.objects;
 
-  // SQLite cannot open a database on an unwritable disk. In that case, copy the database elsewhere, so that the agent
-  // can still serve reads.
+  // Any fallback copy is made first, because deciding on a restore already requires reading the database.
   const copyBeforeRestore = await FallbackCopy.ifNecessary(config.node_dir);
   closing.add(async () => copyBeforeRestore?.remove());
 

@@ -18,7 +18,7 @@ const CHECK_EVERY_SECONDS = 2;
  */
 export function recordOutages(daemon: Daemon, kind: OutageKind, observe: () => OutageObservation | undefined): void {
   const rateLimit = new OutageRateLimit();
-  // The stored records are cached until their table changes.
+  // The records are stored in the replicated table of members, and are cached until that table changes.
   let records: Outage[] | undefined;
   daemon.onEvent((event) => {
     if (event.kind === "changed" && event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) records = undefined;

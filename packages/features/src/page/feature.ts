@@ -1,6 +1,7 @@
 /**
- * Serves the files of the dashboard at routers, and at the workers of a standalone fleet. The feature `overview` serves its data.
- * Manual: ops/guide/operate/monitoring.md#the-dashboard.
+ * Serves the web dashboard's static files at `/ui/`. The dashboard shows the whole fleet, so it normally runs on the
+ * routers, the global agents that index all regions (`globalPage`). A "standalone" fleet has one region and no routers,
+ * so its workers serve the dashboard instead (`regionalPage`). Manual: ops/guide/operate/monitoring.md#the-dashboard.
  */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
@@ -20,6 +21,7 @@ export const globalPage: Feature<GlobalContext, typeof uiSections> = {
 export const regionalPage: Feature<RegionalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, { ui }) {
+    // Only workers have this field, whether or not their fleet is standalone. Each request checks that separately.
     if (context.standalone === undefined) return;
     addPageRoutes(context.routes, () => {
       assertStandalone(context);

@@ -8,7 +8,7 @@ import { extname } from "node:path";
 import { gzipSync } from "node:zlib";
 import type { Context } from "hono";
 
-/** bundle.mjs writes the files beside the bundled router. This code runs in `global/bundle` or in `regional/bundle`. */
+/** The built dashboard. The path works from both bundles that have this code, `global/bundle` and `regional/bundle`. */
 const PAGE_DIR = new URL("../../global/bundle/page/", import.meta.url);
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html",
@@ -40,7 +40,8 @@ function load(name: string): PageFile {
 
 export function pageFiles(): (c: Context) => Response {
   const names = readdirSync(PAGE_DIR, { recursive: true, encoding: "utf8" }).filter((name) => extname(name) in TYPES);
-  // The page's own files are read together, so that an upgrade cannot mix two releases. The manual is large, and is read on demand.
+  // Read the dashboard's files together, so that an upgrade on disk cannot mix two releases. Only the manual's pages
+  // are read on demand, because the manual is large.
   const files = new Map(names.flatMap((name) => (name.startsWith("manual/") ? [] : [[name, load(name)] as const])));
   return ({ req }) => {
     const name = names.find((it) => req.path === `/ui/${it}`) ?? "index.html";

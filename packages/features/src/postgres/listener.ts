@@ -1,13 +1,14 @@
 /**
- * Opens the listener for PostgreSQL clients, and builds the `PostgresAgent` adapter through which the protocol code in
- * `wire/` uses the agent. A client's password is checked as a bearer token, and its queries run in a pool of child
- * processes.
+ * Opens the listener through which PostgreSQL clients, such as psql, query the agent's database. It connects the
+ * protocol code to two services of the agent. Logins go through the HTTP API's authentication, with the password as
+ * the bearer token. Queries run in a pool of child processes (`readers`).
  */
 import type { Daemon, ListenerAccess, ListenerAuth } from "@patina/daemon";
 import { newBytes } from "@patina/system";
 import { defaultPostgresLimits as limits, type PostgresAgent } from "./ports.js";
 import { postgresConnections } from "./wire/connections.js";
 
+/** Where to listen, and who may connect. `name` is the setting that gave the address, such as `postgres.address`. */
 export type ListenerSettings = ListenerAccess & { readonly name: string };
 
 /** Empty values for the HTTP fields that the agent's shared authentication code expects. */
@@ -21,6 +22,7 @@ export async function startListener(daemon: Daemon, settings: ListenerSettings):
     limits,
     needsPassword: auth.needsCredential,
     hasCaughtUp: () => daemon.hasSynced,
+    // `held` is a handle with which the agent closes the connection if the token later expires or is revoked.
     admit: async ({ password, socket, held }) => {
       const authorization = password === undefined ? undefined : `Bearer ${password}`;
       const connection = { from: socket.remoteAddress, to: socket.localAddress, socket, held };

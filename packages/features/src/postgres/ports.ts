@@ -46,6 +46,7 @@ export interface Caller {
 
 export interface Rows {
   readonly columns: readonly string[];
+  /** The PostgreSQL type of each column, such as `int8`. */
   readonly types?: readonly string[];
   /** The rows as JSON lines, with several lines in each batch. */
   readonly batches: AsyncGenerator<string, void, void>;
@@ -58,7 +59,8 @@ export interface PostgresAgent {
   hasCaughtUp(): boolean;
   /** Authenticates a client, and throws if it may not read. */
   admit(caller: Caller): Promise<Lease>;
-  /** Runs a query with `PostgresDialect`. */
+  /** Compiles a query into SQLite's SQL and runs it, both in a child process. */
   query(statement: Statement, asker: Requester): Promise<Rows>;
+  /** Returns random bytes, for the key with which a client can cancel its queries. */
   newSecret(bytes: number): Uint8Array;
 }

@@ -5,6 +5,7 @@
  */
 import type { SqlValue, Statement } from "@patina/base";
 
+/** The value of a parameter such as `$1`, as the client sent it. `bytes` is null for NULL. */
 export interface Bound {
   readonly bytes: Uint8Array | null;
   readonly isBinary: boolean;

@@ -27,6 +27,7 @@ const sections = {
 export const prometheus: Feature<RegionalContext, typeof sections> = {
   sections,
   start({ routes, followCatalog }, config) {
+    // The catalog is an in-memory list of the machines of all apps. `followCatalog` starts keeping it up to date.
     const followed = config.prometheus.discovery ? followCatalog() : undefined;
     serve(routes, API.listPrometheusTargets, async (c) => {
       if (followed === undefined) throw notConfigured("discovery for Prometheus", "prometheus.discovery");

@@ -16,7 +16,7 @@ export interface TargetQuery {
   readonly port: number | undefined;
   /** Whether to include machines that are stopped, or whose worker is down. */
   readonly isAll: boolean;
-  /** Whether the index lists the app in this region. */
+  /** Whether the global index, which maps apps to regions, lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
 }
 
@@ -65,8 +65,8 @@ function selectMachines(catalog: Catalog, query: TargetQuery): { app: string; ma
 function assertNoRegionMissing(catalog: Catalog, query: TargetQuery, machineCount: number): void {
   const { apps, mayHave } = query;
   const unavailable = [...catalog.regions("loading", "unknown")];
-  // A long-lost region causes an error only if the list is empty. Otherwise it would keep new machines in other regions
-  // from being scraped.
+  // A region is `lost` once it has been unreachable for a while. Failing for as long as fra is down would keep new
+  // machines in iad from being scraped, so a lost region causes an error only if there is nothing to list.
   if (machineCount === 0) unavailable.push(...catalog.regions("lost"));
   const missing = unavailable.filter((region) => {
     if (!isRequestedRegion(query, region)) return false;
@@ -86,8 +86,8 @@ function isRequestedRegion({ regions }: TargetQuery, region: string): boolean {
 }
 
 /**
- * The machines that lookups return (`isUsed`) are targets. So are those of a lost region, and of an unconfirmed worker
- * (whose rows may be outdated), so that their alerts fire.
+ * Machines that may get traffic (`isUsed`) are targets. A machine stays a target if its region is unreachable or its
+ * row may be outdated (`unconfirmed`), because Prometheus can alert on a machine only while it tries to scrape it.
  */
 function isTarget({ isUsed, reason }: ListedMachine): boolean {
   return isUsed || reason === "region-lost" || reason === "unconfirmed";

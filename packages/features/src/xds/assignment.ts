@@ -159,6 +159,7 @@ function resolveName(view: View, [reading, next, ...more]: Readings): { reading:
   return mayExist ? { reading, snapshot } : resolveName(view, [next, ...more]);
 }
 
+/** Whether every region that may run the app has sent its machines (`complete`), and is still responding (`live`). */
 function isCompleteAndCurrent({ complete, regions }: AppSnapshot["placement"]): boolean {
   return complete && regions.every(({ grade }) => grade === "live");
 }

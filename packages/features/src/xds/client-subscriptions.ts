@@ -1,6 +1,7 @@
 /**
- * Tracks the endpoint lists that one xDS client subscribes to, and which of them it has yet to be sent.
- * `conversation.ts` calls `update` with the names in each request, and `takeChangedLists` to fill a response.
+ * Tracks the endpoint lists that one xDS client (Envoy or gRPC) subscribes to, and which of them it has yet to be sent.
+ * Each request from the client names all the apps that it wants (`update`). Each response carries the lists that have
+ * changed (`takeChangedLists`).
  *
  * Subscribing can fail for a while, for example when the agent is at its limit of apps. Clients never repeat a request
  * for a name, so such subscriptions are retried here.
@@ -24,11 +25,12 @@ const RETRY_REFUSALS_MAX = 20;
 const PERMANENT_CODES: readonly string[] = ["bad-request", "right-missing"];
 
 export interface SubscriptionOptions {
+  /** The endpoint lists, which xDS calls assignments. All clients share them. */
   readonly assignments: Pick<Assignments, "subscribe">;
   readonly clock: Clock;
   /** Identifies the caller, so that limits can be divided fairly between callers. */
   readonly share: string;
-  /** Throws `right-missing`. */
+  /** Throws `right-missing` if the client's token does not cover this app. */
   readonly assertMayAsk: (app: string) => void;
   /** Called when there may be something to send. */
   readonly onDue: () => void;
@@ -74,7 +76,7 @@ export class ClientSubscriptions {
     let bytes = 0;
     for (const name of this.#changedNames) {
       const subscribed = this.#subscribed.get(name);
-      // `latest` is undefined if there is nothing to send, as when the client should keep the list that it came with.
+      // `latest` is undefined if there is no list yet, or if it may be less complete than the one the client came with.
       const latest = subscribed?.subscription.latest(subscribed.cameWithList);
       bytes += latest?.length ?? 0;
       if (bytes > RESPONSE_BYTES_MAX && lists.length > 0) break;

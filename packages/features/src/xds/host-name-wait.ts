@@ -1,6 +1,7 @@
 /**
- * Postpones the update of an xDS endpoint list while some of its host names are being resolved for the first time.
- * Sending the list without their machines could move their region's traffic elsewhere.
+ * A machine may register with a host name, but Envoy and gRPC clients accept only IP addresses in an xDS endpoint list.
+ * Until a new name is resolved, the list would lack that machine, which could move its region's traffic elsewhere. This
+ * class postpones the list's update until the first DNS lookup of each name has finished or timed out.
  */
 import type { HostNames } from "../host-names.js";
 

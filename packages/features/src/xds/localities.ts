@@ -19,6 +19,7 @@ interface ClientView extends Viewpoint {
 
 /**
  * Returns undefined while the app's endpoints are unknown, because an empty list would fail all the client's requests.
+ * `tags` and `scope` narrow the list if the client asked for a name such as `primary.web.service.fra.consul`.
  */
 export function localitiesOf(
   app: KnownApp,
@@ -57,6 +58,7 @@ function collectTargets(list: CallerList, { rules, addressesOf }: ClientView): R
   if (list.endpoints === undefined) return undefined;
   const targets = new LocalityTargets(addressesOf);
   for (const endpoint of list.endpoints) targets.add(endpoint, "healthy");
+  // `add` skips an endpoint without a port or an IP address. So if one with a port was skipped, its name is unresolved.
   const areAllNamesUnresolved = targets.isEmpty && list.endpoints.some(({ port }) => port !== undefined);
   if (areAllNamesUnresolved) return undefined;
 
@@ -78,9 +80,11 @@ function doesPatinaSplitTraffic(list: CallerList, rules: ClientView["rules"]): b
 }
 
 /**
- * Removes a lost region's machines while another region has healthy ones. Clients keep their connections to listed
- * machines, and a host that lost power resets those on the first request after it returns. The empty locality stays in
- * the list, or gRPC would keep its old contents for 15 minutes.
+ * Removes the machines of an unreachable ("lost") region, provided that another region has healthy machines.
+ *
+ * Suppose that fra loses power. If its machines stayed listed, clients would keep their dead connections to them, and
+ * the first request on each would fail when fra returns. fra itself stays in the list as an empty locality, because
+ * gRPC keeps the contents of a removed locality for 15 minutes.
  */
 function emptyLostRegions(regions: RegionTargets[], list: CallerList): RegionTargets[] {
   // `used` has the machines that would take the region's traffic, even if it gets none now. A lost region has none.

@@ -1,14 +1,17 @@
 /**
  * Works out what a resource name from an xDS client may refer to. A name is normally an app's name. A name such as
  * `primary.db.service.consul` can also be read as one of Consul's DNS names, which selects an app's machines by tag or
- * region. Each possible interpretation is called a reading, and `assignment.ts` uses the first whose app exists.
+ * region. Each possible interpretation is called a reading, and the client gets the first whose app exists.
  */
 import { appNameProblem } from "@patina/base";
 import { CONSUL_DOMAIN, type ConsulName, readConsulName } from "@patina/endpoints";
 
 export type Readings = readonly [ConsulName, ...ConsulName[]];
 
-/** An app with exactly this name comes first, so that names keep the meaning that they had in earlier releases. */
+/**
+ * The first reading takes the whole name as an app, in all regions (the scope `shared`). An existing app whose name
+ * happens to end in `.service.consul` therefore stays reachable.
+ */
 export function readingsOf(name: string): Readings {
   const whole: ConsulName = { app: name, tags: [], scope: "shared" };
   const labels = name.split(".");

@@ -1,7 +1,10 @@
 /**
- * Gives a region a new sub-zone name when it returns after being lost, which makes clients open new connections. gRPC
- * for C++ and Python would otherwise reuse dead ones, because it keeps even an emptied locality's connections for 15
- * minutes. A locality is a group of addresses in an xDS update, and a lost region is sent as an empty one.
+ * Makes xDS clients open new connections to a region that returns from an outage.
+ *
+ * An xDS endpoint list groups its addresses into localities, each identified by a region and a sub-zone. While fra is
+ * unreachable, Patina sends its locality without addresses. gRPC for C++ and Python still keeps the locality's dead
+ * connections for 15 minutes, and would reuse them when fra returns. So fra returns with a new sub-zone, `return-TIME`,
+ * which makes it a different locality.
  */
 import type { Locality } from "./weighted-localities.js";
 
@@ -10,8 +13,8 @@ export class ReturnedRegions {
   readonly #returnedMs = new Map<string, number>();
 
   /**
-   * Call this with every list of one app. Names include the time, so they do not repeat on another agent or after a
-   * restart.
+   * Renames the localities of regions that have returned. Call this with each successive version of one list. `wallMs`
+   * is the current time. Unlike a counter, it does not repeat on another agent or after a restart.
    */
   named(localities: readonly Locality[], wallMs: number): Locality[] {
     return localities.map((locality) => {

@@ -1,7 +1,7 @@
 /**
- * Serves one xDS client's gRPC stream, once `listener.ts` has authenticated it. Requests are decoded and passed to a
- * `Conversation`, which decides what to send. Its responses are written after each request, when an endpoint list
- * changes, and when a full stream has drained. The client's problems are logged and counted in the metrics.
+ * Serves the authenticated stream on which one Envoy or gRPC client receives its endpoint lists over xDS. This file
+ * does the I/O, and a `Conversation` decides what to send. Responses are written after each request, when an endpoint
+ * list changes (`onDue`), and when a full stream has drained. The client's problems are logged and counted in metrics.
  */
 import type { ServerHttp2Stream } from "node:http2";
 import { type Caller, rightMissing } from "@patina/api";
@@ -49,6 +49,7 @@ export function serveStream(context: StreamContext, stream: ServerHttp2Stream): 
       stream.write(framed(response));
     }
   };
+  // The random id prefixes the versions of this stream's responses, so that they differ from those of earlier streams.
   const conversation = new Conversation(newNodeId(), {
     assignments,
     clock: systemClock,

@@ -1,7 +1,7 @@
 /**
- * Finishes the translation of a PostgreSQL aggregate or window function into SQLite's SQL. `calls.ts` supplies a
- * template such as `sum(#)`, and this file replaces `(#)` with the arguments and their DISTINCT, ORDER BY, FILTER and
- * OVER clauses. It also works around the cases in which SQLite would compute a different result.
+ * Finishes the translation of a PostgreSQL aggregate or window function into SQLite's SQL. The call arrives as a
+ * template such as `sum(#)`. This file replaces `(#)` with the arguments and their DISTINCT, ORDER BY, FILTER and OVER
+ * clauses, and works around the cases in which SQLite would compute a different result.
  *
  * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type.
  */
@@ -38,8 +38,8 @@ export function compileAggregate(call: Call, args: readonly Typed[], compiled: C
 }
 
 /**
- * Copies the mark `loose` from an aggregate's argument to its result. The mark lets a query use text as a number, as in
- * `meta ->> 'n' > 5`, which PostgreSQL would reject. With the copied mark, `max(meta ->> 'n') > 5` works too.
+ * Unlike PostgreSQL, Patina lets a query use text as a number, as in `meta ->> 'cpus' > 5`. The field `loose` marks the
+ * values for which that is allowed. This passes the mark on to the result, so `max(meta ->> 'cpus') > 5` works too.
  */
 function keepUsableAsNumber(
   { name }: Call,

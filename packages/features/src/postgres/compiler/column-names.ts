@@ -15,6 +15,7 @@ export function columnNameOf(node: Expression): string {
 /** Returns the name of the column or function behind an expression, looking through wrappers such as casts. */
 function ownName(node: Expression): string | undefined {
   if (node.kind === "column") return node.name;
+  // The parser represents `a LIKE b` as a call of "operator like", but an operator gives its column no name.
   if (node.kind === "call") return node.name.startsWith("operator ") ? undefined : node.name;
   if (node.kind === "cast" || node.kind === "collate" || node.kind === "subscript") return ownName(node.operand);
   if (node.kind === "case") return node.otherwise && ownName(node.otherwise);

@@ -16,12 +16,14 @@ export interface From {
   readonly fields: readonly Field[];
 }
 
+/** The first argument is the parsed join. `left` and `right` are its two sides, which are already compiled. */
 export function joinSources({ side, on, using, ...sources }: Join, left: From, right: From, scope: Scope): From {
   const isShared = ({ name, isMerged }: Field): boolean =>
     isMerged !== true && fieldIn(right.fields, undefined, name) !== undefined;
   const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
   const pairs = names.map((name) => [usingColumn(left, name), usingColumn(right, name)] as const);
-  // USING and NATURAL merge each pair of columns into one, whose value comes from the side that keeps all its rows.
+  // An outer join fills the unmatched side with NULLs, so a merged column reads the side that keeps all its rows. In a
+  // FULL join, either side may be NULL, so the column reads both. `oneOf` converts them to their common type.
   const merged = pairs.map(([one, other]): Field => {
     const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
     const preserved = side === "right" ? other : one;

@@ -1,7 +1,7 @@
 /**
- * Lets queries on the PostgreSQL listener use text as a number and a number as text, as SQLite does, for example in
- * `sum(meta ->> 'cpus')`. Clients whose SQL was written for Patina's other listeners rely on this. PostgreSQL rejects
- * such queries, so accepting them does not change the result of any valid PostgreSQL query.
+ * Patina serves PostgreSQL clients by compiling their queries into SQLite's SQL. Some of those queries were written for
+ * SQLite, and use text as a number or a number as text, as in `sum(meta ->> 'cpus')`. This file makes them work.
+ * PostgreSQL would reject them, so no valid PostgreSQL query changes its result.
  *
  * A `Typed` is a fragment of SQL with its type. These functions change that type to `any` (known only at run time),
  * which passes the compiler's type checks. `loose: "number"` marks a number that was computed from text.
@@ -53,6 +53,7 @@ export function argumentsFor(name: string, args: readonly Typed[]): readonly Typ
  * has no type for such a column, so the column returns whatever SQLite computes.
  */
 export function inView(value: Typed): Typed {
+  // `patina_number` comes from `asNumber` above. `patina_member_value` reads a JSON number as a number, not as text.
   const usesTextOrJsonAsNumber = /patina_(member_value|number)\(/.test(value.sql);
   return usesTextOrJsonAsNumber ? { sql: value.sql, type: "any" } : value;
 }

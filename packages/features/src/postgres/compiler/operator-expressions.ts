@@ -41,8 +41,8 @@ export function compileBinary({ operator, left, right }: Extract<Expression, { k
   if (shiftedTime !== undefined) return shiftedTime;
 
   const second = compile(right, scope);
-  // In a view, `meta ->> '$.cpus'` must have the type text. But given a literal path, `compileOperator` returns the
-  // JSON value with its own type. `withDefaultType` hides the literal by turning it into an ordinary text expression.
+  // `->>` returns text, unless its key is a literal path as in `meta ->> '$.cpus'`, which may return a number. In the
+  // definition of a view, it must always be text, so `withDefaultType` turns the literal into a plain text expression.
   if (scope.context.isView && operator === "->>") return compileOperator(operator, first, withDefaultType(second));
   return compileOperator(operator, first, second);
 }

@@ -46,13 +46,13 @@ function compileJsonAccess(operator: "->" | "->>", left: Typed, right: Typed): T
   // Without json(), SQLite's JSON functions would treat the extracted member as a plain string.
   if (operator === "->") return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 
-  // `->>` has two forms, and both use this SQL. It keeps the member's JSON type, so it returns 2 rather than '2'.
+  // Suppose that `meta` is {"cpus":2}. SQLite's `->>` returns the number 2, whereas PostgreSQL's returns the text '2'.
   const sqlKeepingType = `patina_member_value(${json}, ${key.sql})`;
-  // SQLite's form, `meta ->> '$.cpus'`, returns 2. `loose: "number"` lets later operators use the result as a number.
+  // Only SQLite has paths, so `meta ->> '$.cpus'` returns 2. The mark `loose` lets the result be used as a number.
   if (isPath(right.literal ?? "")) return { sql: sqlKeepingType, type: "any", loose: "number" };
 
-  // PostgreSQL's form, `meta ->> 'cpus'`, returns '2'. But `meta ->> 'cpus' > 1` should work, as it does in SQLite.
-  // `loose: "member"` tells an operator such as `>` to use the SQL in `native` if its other operand is a number.
+  // `meta ->> 'cpus'` returns '2', but `meta ->> 'cpus' > 1` should work too. So the result offers both: `sql` gives
+  // '2', and `native` gives 2. The mark "member" tells an operator that needs a number to use `native`.
   return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native: sqlKeepingType };
 }
 

@@ -10,6 +10,7 @@ import { itemOf, type SqlType } from "../values/sql-types.js";
 import { compile, type Scope } from "./scope.js";
 import { withDefaultType, type Typed } from "./typed.js";
 
+/** Writes the parentheses after OVER. `base` names a window to extend, and `frame` is SQL like ` rows 2 preceding`. */
 export function windowSql({ base, partition, order, frame }: Window, scope: Scope): string {
   const keys = partition.map((key) => keySql(compile(key, scope))).join();
   const baseWindow = base === undefined ? "" : quoteName(base);

@@ -93,7 +93,10 @@ function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Ty
   return { ...common, type, sql: `${turnsIntoLead ? "lead" : name}(#)`, aggregated: argumentSqls };
 }
 
-/** Makes the default NULL if the offset is NULL. SQLite would otherwise return the default, unlike PostgreSQL. */
+/**
+ * `lag(x, NULL, 0)` is NULL in PostgreSQL, whereas SQLite returns the fallback 0. So the fallback tests the offset.
+ * That evaluates the offset a second time, which is why `requireStable` rejects an offset that calls `random()`.
+ */
 function nullIfOffsetIsNull(offset: string, fallback: string): string {
   if (offset.length > OFFSET_CHARS_MAX) throw unsupported("an offset this long", "Compute it in a subquery in FROM.");
   return `iif(${requireStable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;

@@ -11,7 +11,10 @@ export function isVolatile(sql: string): boolean {
   return sql.includes("random") && /\brandom(blob)?\(/.test(sql.replace(/'[^']*'|"[^"]*"/g, ""));
 }
 
-/** Returns `sql`, but rejects it if it is volatile. Use this where only one of the two databases evaluates it twice. */
+/**
+ * Returns `sql`, but rejects it if it is volatile. Use this where only one of the two databases evaluates it twice.
+ * `place` goes into the error message, and is a phrase such as "in GROUP BY".
+ */
 export function requireStable(sql: string, place: string): string {
   if (!isVolatile(sql)) return sql;
   throw unsupported(`a random value ${place}`, "Compute it in a subquery in FROM, and use its column.");
@@ -25,8 +28,9 @@ export function fenced(query: string): string {
 }
 
 /**
- * Makes a volatile expression in a filter appear to depend on every column, so that it runs for each row. SQLite would
- * otherwise evaluate it once for an index search, or in the outer loop of a join.
+ * Makes a volatile expression in WHERE or ON (`isFilter`) run for each row. `random()` mentions no column, so SQLite
+ * may evaluate it once for an index search, or in the outer loop of a join. This wraps it in a CASE whose ELSE never
+ * runs, but mentions every input column (`fields`). For a time column, `stored` is the column without its conversion.
  */
 export function forEachRow(sql: string, { fields, isFilter }: Scope): string {
   if (isFilter !== true) return sql;

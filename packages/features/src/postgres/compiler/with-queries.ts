@@ -19,7 +19,7 @@ export function compileWithQuery(
     scope.named.set(foldName(alias.name), { sql: sqlName, columns: renamed(columns, alias) });
   };
   // A recursive query reads itself, so its columns must be known before it is compiled. They are taken from its
-  // anchor, the part before UNION.
+  // anchor, the part before UNION. In the syntax tree, a UNION has the kind "set".
   const isRecursive = enclosingQuery.isRecursive || readsItself(alias.name, query, scope);
   const anchor = isRecursive && query.body.kind === "set" ? anchorColumns(query, scope) : undefined;
   if (anchor !== undefined) addToScope(anchor);
@@ -55,8 +55,8 @@ function readsItself(name: string, { body }: Query, { named, context }: Scope): 
 }
 
 /**
- * Returns the columns of a recursive query's initial part. The scale is dropped, as later rounds may add decimal
- * places.
+ * Returns the columns of the part before UNION. Only their names and types are kept. Their number of decimal places is
+ * dropped, because each round of the recursion may add more.
  */
 function anchorColumns(query: Query, scope: Scope): Column[] {
   const body = query.body.kind === "set" ? query.body.left : query.body;

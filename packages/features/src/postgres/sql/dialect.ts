@@ -45,8 +45,9 @@ export class PostgresDialect {
   }
 
   /**
-   * Returns the names in a query, quoted for SQLite, for the check on secrets. The check cannot read the original
-   * query, because SQLite and PostgreSQL disagree about where strings and comments end.
+   * Lists a query's words as quoted names: `SELECT * FROM machines` gives `"select" "from" "machines"`. The process
+   * searches this text to see whether the query reads secrets. It cannot search the original query, because it reads
+   * SQL by SQLite's rules, and PostgreSQL has other rules for where strings and comments end.
    */
   translate(sql: string): string {
     let names = "";

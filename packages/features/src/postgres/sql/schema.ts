@@ -69,6 +69,7 @@ export class Schema {
     return this.cached(name);
   }
 
+  /** Returns undefined if there is no such table or view. `tableOf` supplies the tables that a view selects from. */
   #read(name: string, tableOf: (name: string) => Table | undefined): Table | undefined {
     const declared = this.#db.prepare<[string], { name: string; type: string }>(COLUMNS).all(name);
     if (declared.length === 0) return undefined;
@@ -79,7 +80,8 @@ export class Schema {
       const type = inferred.length === declared.length ? storable(inferred[i]?.type) : undefined;
       // The scale is the number of decimal places, such as the 2 in `NUMERIC(10, 2)`.
       const scale = /^(?:NUMERIC|DECIMAL) *\(\d+, *(\d\d?)\)$/i.exec(column.type)?.[1];
-      // If only the inference says that a column is text, SQLite may return a number in it, as it does with `->>`.
+      // A view's column such as `meta ->> 'cpus'` is text by PostgreSQL's rules. But SQLite runs the view, and may
+      // return a number, so queries must cast the column.
       const needsCast = type === "text" && declaredType(column.type) !== "text";
       return {
         name: column.name,

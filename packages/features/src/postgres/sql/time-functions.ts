@@ -22,6 +22,7 @@ export const TIME_FUNCTIONS: Readonly<Record<string, (...args: string[]) => SqlV
   elapsed: (to, from) => microsOf(to) - microsOf(from),
   date_trunc: (field, time) => truncateTime(field.toLowerCase(), time),
   to_char: (time, format) => (format === "" ? null : formatTime(time, format)),
+  // Implements AT TIME ZONE. Only UTC is supported, which leaves the time unchanged.
   in_utc: (zone, time) => {
     if (/^(etc\/)?(utc|gmt)$/i.test(zone)) return time;
     throw unsupported(`the time zone ${zone}`, "Use UTC, and convert times in the client.");

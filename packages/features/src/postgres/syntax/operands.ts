@@ -58,10 +58,11 @@ function readParenthesized(parser: ExpressionParser): Expression {
   return cursor.take(",") ? { kind: "row", items: [first, ...parser.list()] } : first;
 }
 
+/** Parses a literal such as `date '2026-03-01'` as a cast of its string. `interval '5' day` becomes '5 day'. */
 function readTypedLiteral(parser: ExpressionParser): Expression {
   const { cursor } = parser;
   const type = readTypeName(cursor);
-  let text = cursor.name();
+  let text = cursor.name(); // `name` also accepts a quoted string.
   if (type.name === "interval" && UNIT.test(cursor.word())) {
     if (!/^-?\d+$/.test(text))
       throw unsupported("a unit after this interval", "Write it inside: interval '90 minutes'.");

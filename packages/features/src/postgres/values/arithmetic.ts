@@ -147,8 +147,8 @@ export function decimalResult(operator: string, left: Value, right: Value, scale
 }
 
 /**
- * Rounds to 15 digits, unless the result ends in a zero. For example, 1.9999999999999998 would become exactly 2, and
- * `floor` would then return 2 instead of 1.
+ * Rounds a quotient to the 15 digits that a double holds reliably. If the last of them is 0, the rounding may have
+ * reached a round number, so it is skipped. Otherwise 1.9999999999999998 would become 2, and its `floor` 2 as well.
  */
 function roundedQuotient(quotient: number): number {
   const rounded = quotient.toExponential(14);

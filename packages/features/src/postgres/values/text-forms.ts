@@ -78,6 +78,7 @@ function parseNumber(word: string, type: "numeric" | "float8"): Value | undefine
   throw outOfRange();
 }
 
+/** Returns an interval's microseconds. Throws if it also has months, because a month has no fixed length. */
 export function withoutMonths(months: number, micros: bigint): bigint {
   if (months === 0) return checkedInt64(micros);
   throw unsupported("an interval of months or years in this place", "Add it to a time as a literal, or count in days.");
@@ -144,7 +145,10 @@ function plainText(value: Value): string {
   return value instanceof Uint8Array ? `\\x${Buffer.from(value).toString("hex")}` : String(value);
 }
 
-/** A value that is not of its column's type is cast from its text, so that a cast can read any column. */
+/**
+ * Casts a value whose declared type is `from.type`. SQLite lets even an INTEGER column hold text or a blob, so this
+ * goes by what the value really is, and parses its text if necessary.
+ */
 export function cast(value: Value, from: Shape, to: SqlType): Value {
   if (to === "text") {
     if (from.type === "bool" && (value === 0n || value === 1n)) return String(value === 1n);

@@ -38,8 +38,9 @@ const BY_MESSAGE: readonly (readonly [RegExp, string])[] = [
 export function asPostgresError(thrown: unknown): PostgresError {
   if (thrown instanceof PostgresError) return thrown;
   const { code, message, hint, details } = asAppError(thrown);
+  // Errors from Patina's own query compiler already carry a SQLSTATE.
   if (typeof details["state"] === "string") return new PostgresError(details["state"], message, hint);
-  // PostgreSQL accepts a NULL argument here, so report this as unsupported rather than as the client's mistake.
+  // SQLite raises this error for `ntile(NULL)`, which is valid in PostgreSQL. So report it as unsupported (0A000).
   if (/(ntile|nth_value) must be a positive integer$/.test(message))
     return new PostgresError("0A000", message, "Pass a number of at least 1, not NULL.");
   const state = BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? BY_CODE[code] ?? "XX000";

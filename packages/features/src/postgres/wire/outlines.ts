@@ -1,4 +1,8 @@
-/** Splits a PostgreSQL client's SQL at its semicolons, and notes what is needed to classify each statement. */
+/**
+ * A PostgreSQL client may send several statements in one message, as in `BEGIN; SELECT …; COMMIT`. Only the queries go
+ * to the database. The listener handles session commands such as BEGIN and SET itself. This file splits the text at its
+ * semicolons, and notes enough about each statement to tell what it is without parsing it.
+ */
 import { type Token, tokensOf } from "../syntax/tokens.js";
 import { PostgresError } from "./errors.js";
 
